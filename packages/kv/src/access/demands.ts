@@ -116,6 +116,7 @@ export const ADMINISTRATION: Readonly<
   'user-change': 'change-of-users',
   group: 'hosts',
   asked: 'hosts',
+  'range-feed': 'hosts',
   membership: 'hosts',
   fence: 'hosts',
   prepare: 'hosts',

@@ -49,6 +49,8 @@ type Writes = Iterable<readonly [RawKey, Stored | undefined]>
 
 /** The keys of a shard. */
 export interface Keyspace {
+  /** Called for each write, deletion, expiry and lease renewal of a served key. */
+  onChange?: ((key: RawKey, valueBytes: number) => void) | undefined
   /** How many keys there are. */
   readonly size: number
   /** Bytes of keys and values. */
@@ -117,6 +119,7 @@ export function keyspaceOf(parts: KeyspaceParts, range: KeyRange | undefined): K
 }
 
 class Space implements Keyspace {
+  onChange: Keyspace['onChange']
   readonly entries: EntryMap
   readonly #due: ExpiryIndex
   readonly #pool = new BytePool()
@@ -273,6 +276,7 @@ class Space implements Keyspace {
 
   #commit(key: RawKey, stored: Stored | undefined, revision: number, changes: Change[]): void {
     const before = this.#set(key, stored)
+    this.onChange?.(key, valueLength(stored))
     // A key that a transaction created and removed again was never visible to others.
     if (before === undefined && stored === undefined) return
     // A lease renewal.

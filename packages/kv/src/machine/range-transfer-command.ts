@@ -76,13 +76,7 @@ export function writeRangeTransfer(writer: ByteWriter, command: RangeTransferCom
       writer.varint(command.token)
       writer.varint(command.piece)
       writer.varint(command.entries.length)
-      for (const { key, stored } of command.entries) {
-        writer.bytes(key)
-        writer.varint(stored?.version ?? 0)
-        if (stored === undefined) continue
-        writer.varint(stored.expiresMs)
-        writer.bytes(stored.value)
-      }
+      for (const entry of command.entries) writeSentEntry(writer, entry)
       break
     case 'own':
       for (const field of [command.token, command.next, command.from, command.revision]) {
@@ -116,7 +110,7 @@ export function readRangeTransfer(
       const count = reader.count(2)
       if (count > kvLimits.opsMax) throw malformed(`more than ${kvLimits.opsMax} entries`)
       const entries: SentEntry[] = []
-      for (let at = 0; at < count; at++) entries.push(readEntry(reader))
+      for (let at = 0; at < count; at++) entries.push(readSentEntry(reader))
       return { type, handover, token, piece, entries }
     }
     case 'own': {
@@ -139,7 +133,15 @@ function readBounds(reader: ByteReader): ByteRange {
   return { start, end }
 }
 
-function readEntry(reader: ByteReader): SentEntry {
+export function writeSentEntry(writer: ByteWriter, { key, stored }: SentEntry): void {
+  writer.bytes(key)
+  writer.varint(stored?.version ?? 0)
+  if (stored === undefined) return
+  writer.varint(stored.expiresMs)
+  writer.bytes(stored.value)
+}
+
+export function readSentEntry(reader: ByteReader): SentEntry {
   const key = reader.bytes()
   if (key.length === 0 || key.length > kvLimits.keyBytesMax) throw malformed('a key of that length')
   const version = reader.varint()

@@ -4,6 +4,7 @@ import type { RebalancerHooks, RebalancerTools } from '@quorate/cluster/internal
 import type { CallOptions, ShardId } from '@quorate/core'
 import { encodeAdmin } from '../protocol/admin.ts'
 import type { ShardMapChange } from '../protocol/map-changes.ts'
+import { decodeFeedPage } from '../protocol/range-feed.ts'
 import type { Store } from '../replica/store.ts'
 import type { MoverOptions } from './managed-options.ts'
 import { mayFence } from './ranges/ownership-checks.ts'
@@ -57,6 +58,15 @@ function transferContext(
     isTimeAgreed: () => store.isTimeAgreed(),
     aheadMs: async (shard: ShardId, within: CallOptions) =>
       (await tools.group(shard, within)).aheadMs,
+    readFeed: async (request, within) =>
+      decodeFeedPage(
+        await store.router.admin(
+          store.routes.route(request.shard),
+          encodeAdmin(request),
+          within,
+          'copying changed keys',
+        ),
+      ),
     commandBytesMax: store.commandBytesMax,
     limitRate: async (bytes: number, isUrgent: boolean) => {
       if (isUrgent) tools.limiter.owe(bytes)

@@ -11,6 +11,8 @@ import type { CaptureRequest } from './capture.ts'
 import { isComparing } from './compare.ts'
 import type { CompareRequest, DigestRequest } from './compare.ts'
 import type { ShardMapChange } from './map-changes.ts'
+import { isFeedRequest } from './range-feed.ts'
+import type { FeedRequest } from './range-feed.ts'
 
 /** An administrative request, for the host that can carry it out. */
 export type AdminRequest =
@@ -19,6 +21,7 @@ export type AdminRequest =
   | CaptureRequest
   | CompareRequest
   | DigestRequest
+  | FeedRequest
   | UserRequest
   | PlacementRequest<ShardMapChange>
   /** To a shard's leader. */
@@ -61,6 +64,7 @@ export function isStoreRequest(value: object): boolean {
     isBackupRequest(value) ||
     isCaptureRequest(value) ||
     isComparing(value) ||
+    isFeedRequest(value) ||
     isUserRequest(value)
   )
 }

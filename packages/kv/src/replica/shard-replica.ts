@@ -1,5 +1,6 @@
 // One shard's replica on this host. Connects the request handlers in `shard/`, and has no durable state of its own.
 import type { CallOptions, Replica, Unsubscribe } from '@quorate/core'
+import { isTransferStep } from '../machine/command.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { KvRequest, Respond } from '../protocol/wire.ts'
 import type { ReplicaSubscriptions } from '../watch/host/replica-subscriptions.ts'
@@ -11,6 +12,7 @@ import { ShardBackups } from './shard/backups.ts'
 import { ShardCommands } from './shard/commands.ts'
 import type { ShardReplicaContext } from './shard/context.ts'
 import { Expiry } from './shard/expiry.ts'
+import { RangeFeed } from './shard/range-feed.ts'
 import { ShardReads } from './shard/reads.ts'
 import { RequestStats } from './shard/request-stats.ts'
 import { ShardReservations } from './shard/reservations.ts'
@@ -23,6 +25,7 @@ export class ShardReplica {
   readonly replica: Replica
   readonly machine: ReplicaMachine
   readonly backups: ShardBackups
+  readonly feed: RangeFeed
   readonly #commands: ShardCommands
   readonly #reads: ShardReads
   readonly #watches: ShardWatches
@@ -47,6 +50,7 @@ export class ShardReplica {
     this.#stats = new RequestStats(context.sampled)
     this.#batcher = new ProposalBatcher(context)
     this.backups = new ShardBackups(context, gate)
+    this.feed = new RangeFeed(machine, clock, replica.id)
     this.#watches = new ShardWatches(context, stall)
     this.#commands = new ShardCommands({ ...parts, batcher: this.#batcher })
     this.#reads = new ShardReads({
@@ -112,7 +116,10 @@ export class ShardReplica {
     nowMs?: number,
   ): void {
     this.#stats.count('command', payload)
-    this.#commands.submit(payload, { epoch, timeoutMs, respond, isBatched }, nowMs)
+    const call = { epoch, timeoutMs, respond, isBatched }
+    if (this.feed.isBehind && !isTransferStep(payload))
+      this.feed.delay(() => this.#commands.submit(payload, call))
+    else this.#commands.submit(payload, call, nowMs)
   }
 
   /** Proposes a command of this host that carries a time. It must not overtake commands with an earlier one. */
@@ -141,6 +148,7 @@ export class ShardReplica {
 
   /** Stops serving, and responds to all waiting requests. */
   close(): void {
+    this.feed.close()
     this.#expiry.close()
     this.#batcher.flush()
     this.machine.marks.drop()

@@ -6,10 +6,11 @@ import { QuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ShardId } from '@quorate/core'
 import { rawKey, rawKeyBytes } from '../../key.ts'
 import type { RawKey } from '../../key.ts'
-import { rangeBytes, rangeFromJson } from '../../machine/key-range.ts'
+import { rangeBytes, rangeFromJson, rangeJson, rangeOfBytes } from '../../machine/key-range.ts'
 import type { ShardInfo } from '../../machine/query.ts'
 import type { ByteRange, SentEntry } from '../../machine/range-transfer-command.ts'
 import type { ShardMapChange } from '../../protocol/map-changes.ts'
+import type { FeedPage, FeedRequest } from '../../protocol/range-feed.ts'
 import { epochAfterKeep } from '../map/range-changes.ts'
 import { hasMappedRange, isAsMapped, notAsMapped } from './ownership-checks.ts'
 import { hasLifetime, isEitherAhead, shifted, timeShiftMs } from './time-shift.ts'
@@ -28,10 +29,9 @@ const PIECE_ENTRIES = 1_024
 const PIECE_BYTES = 262_144
 /** Bytes that an entry needs in a command besides its key and value. */
 const ENTRY_OVERHEAD_BYTES = 24
-/**
- * Copying runs concurrently with writes until this many changes are left, which need only a short
- * pause.
- */
+/** The feed of changed keys is read after so many pages of the range, for at most so many pages of its own. */
+const FEED = { everyPages: 4, pagesMax: 16 }
+/** Without a feed, the range is compared again until this many changes are left. */
 const CHANGES_LEFT_MAX = 64
 const PASSES_MAX = 5
 /** Log time that is ahead runs slower, so the difference between two shards changes by 100 ms in this time. */
@@ -39,6 +39,8 @@ const SHIFT_VALID_MS = 100_000
 
 /** What a range transfer works with. */
 export interface RangeTransferContext extends TimeShiftContext {
+  /** Reads the source's feed of changed keys. Releases up to 0.2.0 refuse the request. */
+  readFeed?(request: FeedRequest, options: CallOptions): Promise<FeedPage>
   /** Most bytes of one command. */
   readonly commandBytesMax: number
   /**
@@ -114,6 +116,8 @@ class RangeTransfer {
   readonly #copying: CallOptions
   #token = 0
   #piece = 0
+  /** The position in the feed; `undefined` if there is none, or it was lost. */
+  #feedAt: string | undefined
   /** Whether the giver serves the keys no more. */
   #isGiven = false
   #toEpoch = 0
@@ -163,16 +167,15 @@ class RangeTransfer {
     this.#isGiven = source.outgoing?.handover === id
     if (!this.#isGiven) {
       if (!isAsMapped(source, giver)) throw notAsMapped(this.#from)
-      for (let pass = 0; pass < PASSES_MAX; pass++) {
-        if ((await this.#copy()) <= CHANGES_LEFT_MAX) break
-      }
+      await this.#copyWhileServed()
       const given = { type: 'yield', handover: id, to, next: giverEpoch, ...this.#range } as const
       // Replicas of the first release apply it with any version, and all replicas must do the same.
       const epoch = (await this.#context.refusesOutdated()) ? giverEpoch : undefined
       await router.propose({ ...given, epoch }, router.routes.route(this.#from), CALL)
       this.#isGiven = true
     }
-    await this.#copy()
+    await this.#copyChanged(this.#range.end, Infinity)
+    if (this.#feedAt === undefined) await this.#copy()
     const { outgoing } = (await this.#info(this.#from)).ownership
     if (outgoing?.handover !== id) throw new QuorateError('CONFLICT', 'the source kept the keys')
     const { revision } = outgoing
@@ -205,6 +208,57 @@ class RangeTransfer {
     return this.#context.router.query(shard, { type: 'info' }, CALL, 'the status of a shard')
   }
 
+  /** One pass is enough if the feed lasts, since it has every key that changes behind the pass. */
+  async #copyWhileServed(): Promise<void> {
+    const { start, end } = this.#range
+    for (let pass = 0; pass < PASSES_MAX; pass++) {
+      await this.#readFeed(end)
+      const isEmpty = (await this.#page(this.#transfer.to, start, end, true)).entries.length === 0
+      const changes = await (isEmpty ? this.#fill() : this.#copy())
+      if (this.#feedAt !== undefined || changes <= CHANGES_LEFT_MAX) return
+    }
+  }
+
+  /** Copies the range to a receiver that has none of it; resolves with the number of keys. */
+  async #fill(): Promise<number> {
+    let count = 0
+    for (
+      let start: Uint8Array | undefined = this.#range.start, pages = 1;
+      start !== undefined;
+      pages++
+    ) {
+      if (this.#context.isStopped()) throw stopped()
+      const { entries, more } = await this.#page(this.#from, start, this.#range.end, false)
+      await this.#send(await this.#inTargetTime(entries))
+      count += entries.length
+      const last: SentEntry | undefined = entries.at(-1)
+      start = more && last !== undefined ? afterKey(last.key) : undefined
+      if (start === undefined || pages % FEED.everyPages === 0) await this.#copyChanged(start)
+    }
+    return count
+  }
+
+  /** Copies the keys before `end` that the feed has. It must not overlap a page, which could then install an older value. */
+  async #copyChanged(
+    end: Uint8Array = this.#range.end,
+    pagesMax: number = FEED.pagesMax,
+  ): Promise<void> {
+    for (let pages = 0; pages < pagesMax && this.#feedAt !== undefined; pages++) {
+      const page = await this.#readFeed(end)
+      await this.#send(await this.#inTargetTime(page?.entries ?? []))
+      if (page?.more === false) return
+    }
+  }
+
+  /** Reads the next page, or begins a feed. Any failure loses the feed, since the page may have been taken. */
+  async #readFeed(end: Uint8Array): Promise<FeedPage | undefined> {
+    const range = rangeJson(rangeOfBytes({ start: this.#range.start, end }))
+    const request = { op: 'range-feed', shard: this.#from, range, after: this.#feedAt } as const
+    const page = await this.#context.readFeed?.(request, this.#copying).catch(() => undefined)
+    this.#feedAt = page?.position
+    return page
+  }
+
   /** Makes the receiver's entries those of the giver; resolves with how many differed. */
   async #copy(): Promise<number> {
     let changes = 0
@@ -217,6 +271,7 @@ class RangeTransfer {
         page.more && last !== undefined ? afterKey(last.key) : undefined
       const there = await this.#versions(start, next ?? this.#range.end)
       changes += await this.#install(page.entries, there)
+      await this.#copyChanged(next)
       start = next
     }
     return changes

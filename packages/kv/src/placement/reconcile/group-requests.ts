@@ -49,6 +49,9 @@ export async function answerForGroup(
     case 'raise-revision-once':
     case 'raise-revision':
       return encodeAnswerJson(await fenceShard(store, served, request, timeoutMs))
+    case 'range-feed':
+      await replica.readBarrier('quorum', { timeoutMs })
+      return served.feed.answer(request, store.pageBytesMax)
     case 'asked':
       return encodeAnswerJson(served.sampledKeys())
     case 'compare':
