@@ -3,6 +3,18 @@
 import { isContainer } from './values.ts'
 import type { Container } from './values.ts'
 
+/** Commands are synchronous, so only one has assigned objects at a time. */
+let adopt: ((value: unknown) => void) | undefined
+
+/** A prototype without properties that sees each new property, as in `user.tags ??= {}`. */
+const WATCHER: object = new Proxy(Object.create(null) as object, {
+  set(_target, key, value: unknown, receiver: object) {
+    adopt?.(value)
+    const property = { value, writable: true, enumerable: true, configurable: true }
+    return Reflect.defineProperty(receiver, key, property)
+  },
+})
+
 export class AssignedObjects {
   /** The members of each object when it was assigned. */
   readonly #before = new Map<Container, Container>()
@@ -14,20 +26,22 @@ export class AssignedObjects {
     this.#isState = isState
   }
 
-  /** Adds a value and everything in it. */
-  add(value: unknown): void {
+  /** Adds a value and everything in it. Members get no watcher, since deep merges would not take them for plain objects. */
+  add(value: unknown, replacement: object | null = WATCHER): void {
     if (!isContainer(value) || this.#isState(value) || this.#before.has(value)) return
     const prototype: unknown = Object.getPrototypeOf(value)
     if (prototype !== Object.prototype && prototype !== null && !Array.isArray(value)) return
-    if (prototype === Object.prototype && Reflect.setPrototypeOf(value, null))
+    if (prototype === Object.prototype && Reflect.setPrototypeOf(value, replacement))
       this.#stripped.push(value)
     const members = (Array.isArray(value) ? value.slice() : { ...value }) as Container
+    if (this.#before.size === 0) adopt = (member) => this.add(member)
     this.#before.set(value, members)
-    for (const member of Object.values(members)) this.add(member)
+    for (const member of Object.values(members)) this.add(member, null)
   }
 
   /** Makes the objects what they were. One may be a constant, which would carry this command's changes into the next. */
   restore(): void {
+    adopt = undefined
     for (const [object, members] of this.#before) {
       for (const key of Object.keys(object))
         if (!Object.hasOwn(members, key)) Reflect.deleteProperty(object, key)

@@ -148,8 +148,8 @@ test('a callback that outlives its command cannot change what the command has as
 
 test('any key is safe in assigned objects until the command ends', () => {
   const draft = new Draft(treeOf({}).root, new Map(), true)
-  const user = (stateOf(draft)['user'] ??= { tags: {} }) as Container
-  const tags = user['tags'] as Record<string, Container>
+  const user = (stateOf(draft)['user'] ??= {}) as Container
+  const tags = (user['tags'] ??= {}) as Record<string, Container>
   for (const key of ['constructor', '__proto__']) (tags[key] ??= {})['n'] = 1
   expect(draft.finish().changes).toEqual([
     '["set",["state"],"user",{"tags":{"constructor":{"n":1},"__proto__":{"n":1}}}]',
