@@ -174,6 +174,10 @@ class DirectoryStorage implements FsStorage {
     return this.#isRepaired
   }
 
+  get awaitsResources(): boolean {
+    return this.#journal?.awaitsResources ?? false
+  }
+
   get spaceLow(): boolean {
     return this.#meters?.spaceLow ?? false
   }

@@ -46,7 +46,7 @@ export class SetRequests {
           setReport(
             this.#context.sets,
             this.#mapReplica.votes,
-            this.#context.store.host.health().progress?.verdict === 'stalled',
+            this.#context.store.host.health().progress,
           ),
         )
       default:

@@ -1,6 +1,7 @@
 // Builds the status of sets and services from the shard map and the reports of the hosts that respond.
 import { compareIds, finishesWithin, isQuorateError } from '@quorate/core'
 import type { CallOptions, NodeId, Replica, ShardId } from '@quorate/core'
+import type { HostProgress } from '@quorate/runtime'
 import type { ClusterStatus, ServiceHealth, ServiceStatus, SetStatus } from '../api/status.ts'
 import { askJson } from '../hosts/placed-store.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
@@ -34,16 +35,23 @@ interface IndexedReport extends Omit<SetReport, 'voters' | 'leads'> {
 }
 
 /** The report of this host. The votes of a stalled host do not count. */
-export function setReport(sets: LocalSets, votesInMap: boolean, isStalled: boolean): SetReport {
+export function setReport(
+  sets: LocalSets,
+  votesInMap: boolean,
+  progress: HostProgress | undefined,
+): SetReport {
+  const hasStalled = (replica?: Replica): boolean =>
+    progress?.verdict === 'stalled' &&
+    (progress.group === undefined || progress.group === replica?.group)
   const voters = [...sets.open.keys()].filter(
-    (shard) => !isStalled && isVoting(sets.running(shard)?.replica),
+    (shard) => !hasStalled(sets.running(shard)?.replica) && isVoting(sets.running(shard)?.replica),
   )
   const leads = sets.led().map((shard) => [shard, sets.running(shard)?.bytes?.() ?? 0] as const)
   const kinds = [...sets.kinds.keys(), ...sets.services.keys()]
   const stores = [...sets.stores].map((store) => store.report())
   return {
     kinds,
-    votesInMap: votesInMap && !isStalled,
+    votesInMap: votesInMap && !hasStalled(),
     voters,
     leads,
     stores,

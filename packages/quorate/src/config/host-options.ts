@@ -16,6 +16,7 @@ export interface ClusterOptions extends OutputOptions {
   readonly bind: string
   readonly hibernateAfter: number
   readonly log: LogLevel
+  readonly diskTimeout?: number
   readonly suspectAfter: number
   readonly replaceAfter: number
   readonly moves: number

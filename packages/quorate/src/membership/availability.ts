@@ -10,7 +10,10 @@ export function votersOf({ voters, owners }: ShardStatus): readonly string[] {
 function silentVoters({ hosts }: KvStatus, shard: ShardStatus): readonly string[] {
   return votersOf(shard).filter((id) =>
     hosts.some(
-      (host) => host.id === id && (!host.reachable || host.progress?.verdict === 'stalled'),
+      ({ id: host, reachable, progress }) =>
+        host === id &&
+        (!reachable ||
+          (progress?.verdict === 'stalled' && (progress.group ?? shard.group) === shard.group)),
     ),
   )
 }

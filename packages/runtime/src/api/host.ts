@@ -166,10 +166,12 @@ export interface HealthReason {
 /** Why a connected host makes too little progress. */
 export interface HostProgress {
   /**
-   * `slow`: its disk is much slower than those of its peers, or its snapshots fail. It votes, but avoids leading.
+   * `slow`: its disk is much slower than those of its peers, its applies lag or its snapshots fail. It votes, but avoids leading.
    * `stalled`: writes or applies do not complete, so it does not count for fault tolerance.
    */
   readonly verdict: 'slow' | 'stalled'
+  /** A group that is affected, unless the whole host is. */
+  readonly group?: GroupId | undefined
   /** What was measured, in words. */
   readonly reason: string
 }

@@ -1,6 +1,6 @@
 // The one verdict on whether a host makes progress, from its disk and its replicas (ADR 81).
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { Clock, ConsensusStatus, Logger, NodeId, Timer } from '@quorate/core'
+import type { Clock, ConsensusStatus, HostStorage, Logger, NodeId, Timer } from '@quorate/core'
 import type { HostProgress } from '../api/host.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { Calls } from '../rpc/calls.ts'
@@ -37,6 +37,7 @@ export interface MonitorContext {
   /** The connected hosts. */
   readonly peers: ReadonlySet<NodeId>
   readonly replicas: ReadonlyMap<unknown, MonitoredReplica>
+  readonly storage: Pick<HostStorage, 'awaitsResources'>
   readonly diskTimeoutMs: number
   /** Has a record that it can write again without a change. */
   readonly records: { readonly canProbe: boolean; probe(): Promise<void> }
@@ -77,14 +78,15 @@ export class ProgressMonitor {
   }
 
   #round(loopDelayMs: number): void {
-    const { records, peers, diskTimeoutMs } = this.#context
+    const { records, peers, storage, diskTimeoutMs } = this.#context
     this.#timer = undefined
+    if (storage.awaitsResources === true) this.disk.pendingRounds = 0
     const latencyMs = this.disk.endRound()
     this.#idleRounds = latencyMs === undefined ? this.#idleRounds + 1 : 0
     const pendingMs = (this.disk.pendingRounds - 1) * ROUND_MS
     this.#slowDisk.judge(latencyMs, loopDelayMs).catch(ignore)
     this.#conclude(pendingMs)
-    if (pendingMs >= diskTimeoutMs) return this.#fail(hungWrite(pendingMs))
+    if (pendingMs >= diskTimeoutMs) this.#fail(hungWrite(pendingMs))
     const needsProbe = this.#slowDisk.isInDoubt || this.#idleRounds >= PROBE_ROUNDS
     if (needsProbe && this.disk.pendingRounds === 0 && peers.size > 0) this.#probe()
     if (records.canProbe || this.progress !== undefined || this.#idleRounds < IDLE_ROUNDS_MAX)
@@ -124,6 +126,8 @@ export class ProgressMonitor {
   }
 
   #fail(error: QuorateError): void {
+    // Without a replica, nothing depends on the write, and nothing would report the failure.
+    if (this.#context.replicas.size === 0) return
     this.failure = error
     this.close()
     for (const replica of this.#context.replicas.values()) replica.fail(error)

@@ -203,6 +203,7 @@ class RunningHost implements Host {
       clock,
       logger,
       records,
+      storage,
       meters: this.#meters,
       calls: this.#calls,
       peers: this.#reachable,

@@ -43,6 +43,11 @@ export class StallWatch {
     return waitedMs >= (this.#replica.leads ? LEADER_STALLED_MS : STALLED_MS)
   }
 
+  /** Whether applies are late, but complete. */
+  get isBacklog(): boolean {
+    return this.#apply.dueForMs >= STALLED_MS && this.#apply.runningMs < STALLED_MS
+  }
+
   /** Whether it follows, and an apply has just taken long: the same commands may take longer still at its leader. */
   get wasSlow(): boolean {
     const until = this.#slowUntil

@@ -33,7 +33,7 @@ import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-repli
 import { readBack } from '../lanes/read-back.ts'
 import type { SnapshotFetcher } from '../snapshot/snapshot-exchange.ts'
 import { createSnapshotFetcher } from '../snapshot/snapshot-exchange.ts'
-import { beingRestored, SnapshotTaker } from '../snapshot/snapshot-taker.ts'
+import { beingRestored, HUNG_MS, SnapshotTaker } from '../snapshot/snapshot-taker.ts'
 import type { GroupSpaceOwner } from '../space/group-space.ts'
 import { GroupSpace } from '../space/group-space.ts'
 import { StallWatch } from '../lanes/stall-watch.ts'
@@ -107,6 +107,8 @@ export class CoreDriver
   #contained: ReplicaStart['contained']
   /** Until then no snapshot is taken for a peer. */
   #pausedUntil: number | undefined
+  /** When the current restore has begun, or has last read a chunk. */
+  #chunkAtMs = 0
   #inputs: Input[] = []
   #driving = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
@@ -178,6 +180,8 @@ export class CoreDriver
   }
 
   get snapshotProblem(): SnapshotTaker['problem'] {
+    if (this.#apply.isRestoring && this.#context.clock.now() - this.#chunkAtMs >= HUNG_MS)
+      return 'hangs'
     return this.#taker.problem
   }
 
@@ -359,7 +363,17 @@ export class CoreDriver
 
   #install(snapshot: SnapshotMeta): void {
     this.observer?.installed(snapshot)
-    this.#apply.install(snapshot, this.#storage.lastSeq, () => this.log.readSnapshot(snapshot.id))
+    this.#apply.install(snapshot, this.#storage.lastSeq, () => {
+      this.#chunkAtMs = this.#context.clock.now()
+      return this.#timed(this.log.readSnapshot(snapshot.id))
+    })
+  }
+
+  async *#timed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      this.#chunkAtMs = this.#context.clock.now()
+      yield chunk
+    }
   }
 
   #readEntries({ id, ...range }: Effects['readEntries'][number]): void {

@@ -383,14 +383,17 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   get progress(): HostProgress | undefined {
-    const { running, isOverdue, snapshotProblem } = this.#driver
+    const { running, isOverdue, stalls, snapshotProblem, group } = this.#driver
     if (!running) return undefined
-    if (isOverdue)
-      return { verdict: 'stalled', reason: `applies or reads of group ${this.group} are overdue` }
+    if (isOverdue) {
+      const verdict = stalls.isBacklog ? 'slow' : 'stalled'
+      return { verdict, group, reason: `applies or reads of group ${group} are overdue` }
+    }
     return (
       snapshotProblem && {
         verdict: 'slow',
-        reason: `a snapshot of group ${this.group} ${snapshotProblem}`,
+        group,
+        reason: `a snapshot of group ${group} ${snapshotProblem}`,
       }
     )
   }

@@ -18,8 +18,8 @@ import { ignore } from '../time/waiting.ts'
 
 /** The pause after a first snapshot that failed. */
 const RETRY_MS = 5_000
-/** A snapshot that writes nothing for so long hangs. */
-const HUNG_MS = 30_000
+/** A snapshot that is not written or restored any further for so long hangs. */
+export const HUNG_MS = 30_000
 /** How long a failed snapshot counts, unless a later one succeeds. */
 const FAILURE_MS = 60_000
 /** Errors that say nothing about the state machine or the health of the disk. */

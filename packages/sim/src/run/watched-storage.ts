@@ -66,6 +66,10 @@ export class WatchedStorage implements MachineStorage {
     return this.#inner.mayLackGroups
   }
 
+  get awaitsResources(): boolean | undefined {
+    return this.#inner.awaitsResources
+  }
+
   get spaceLow(): boolean {
     return this.#inner.spaceLow
   }

@@ -10,16 +10,23 @@ export class RoomTimer {
   readonly #clock: Clock
   readonly #waiting = new Map<Timer, (error: Error) => void>()
   readonly #watching = new Set<() => void>()
+  #waitedAtMs = -Infinity
   #closed = false
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
+  /** Whether a wait has begun lately. It also covers the attempt between two waits. */
+  get isRetrying(): boolean {
+    return this.#clock.now() - this.#waitedAtMs < 2 * RETRY_MS
+  }
+
   /** Resolves when it is worth another try; rejects with `NO_SPACE` once it is closed. */
   wait(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#closed) return reject(noRoom())
+      this.#waitedAtMs = this.#clock.now()
       const timer = this.#clock.setTimer(RETRY_MS, () => {
         this.#waiting.delete(timer)
         resolve()

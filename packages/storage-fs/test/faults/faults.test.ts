@@ -261,6 +261,7 @@ describe('a process without a free file descriptor', () => {
     const written = host.append(2, 40).catch((error: unknown) => error)
     await settled()
     await host.clock.pass(3000)
+    expect(host.storage.awaitsResources).toBe(true)
     host.fs.hook = undefined
     await host.clock.pass(1000)
     expect(await written).toBe(host)

@@ -96,6 +96,24 @@ test('a hung write stalls the host, and then stops all of its replicas', async (
   await expect(a.open({ group: 'new' })).rejects.toThrow('has not completed in 20 s')
 })
 
+test('a write that waits for space or descriptors is not taken for a hung disk', async () => {
+  const a = await world().member('a')
+  Object.assign(a.storage, { auto: false, awaitsResources: true })
+  a.emit({ persist: a.batch() })
+  await a.clock.advance(60_000)
+  expect(a.host.health()).toEqual({ status: 'ok', reasons: [] })
+})
+
+test('a restore that does not advance is reported', async () => {
+  const a = await world().member('a')
+  a.machine.restore = never
+  a.emit({ persist: a.batch(), install: { id: 's', index: 9 } as never })
+  await a.clock.advance(25_000)
+  expect(a.host.health().progress).toBeUndefined()
+  await a.clock.advance(7_000)
+  expect(a.host.health().progress?.reason).toBe('a snapshot of group g hangs')
+})
+
 test('a pause of the process is not taken for a hung disk', async () => {
   const { clock, member } = world()
   let pausedMs = 0
@@ -122,6 +140,12 @@ test('an idle host finds a hung disk by writing its host record again', async ()
   await clock.advance(17_000)
   expect(a.storage.written).toMatchObject([{ hardState }])
   expect(a.host.health().progress?.verdict).toBe('stalled')
+  // It has no replica to stop, and recovers with its disk.
+  await clock.advance(30_000)
+  a.storage.auto = true
+  a.storage.writes[0]!.resolve()
+  await clock.advance(1_000)
+  expect(a.host.health().status).toBe('ok')
 })
 
 test('an apply that does not return stalls the host', async () => {
@@ -132,6 +156,7 @@ test('an apply that does not return stalls the host', async () => {
   await a.clock.advance(16_000)
   expect(a.host.health().progress).toEqual({
     verdict: 'stalled',
+    group: 'g',
     reason: 'applies or reads of group g are overdue',
   })
 })
@@ -149,6 +174,7 @@ test.for([
   await a.clock.advance(32_000)
   expect(a.host.health().progress).toEqual({
     verdict: 'slow',
+    group: 'g',
     reason: `a snapshot of group g ${problem}`,
   })
   expect(a.inputs('transferLeadership')[0]).toMatchObject({ to: 'b' })

@@ -54,6 +54,12 @@ export function withCluster(command: Command): Command {
       10_000,
     )
     .option(
+      '--disk-timeout <ms>',
+      'stop the host if a disk write is pending for this long',
+      integer(5_000, 2 ** 31 - 1),
+      20_000,
+    )
+    .option(
       '--suspect-after <ms>',
       'mark a host suspect after this long without contact; it gets no new replicas',
       integer(0, 2 ** 31 - 1),

@@ -79,7 +79,12 @@ export async function runHost(
     logger.info({ cluster: host.cluster, clientAddress, peerPort }, 'this host accepts clients')
     return { ...ports, reload: () => followed.reload() }
   }
-  const host = { ...options.host, logger, metrics: measured.metrics }
+  const host = {
+    ...options.host,
+    logger,
+    metrics: measured.metrics,
+    diskTimeoutMs: flags.diskTimeout,
+  }
   return startHost({ ...options, parts, host }, serve, { signal })
 }
 

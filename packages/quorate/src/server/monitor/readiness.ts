@@ -47,7 +47,7 @@ export function readinessOf(
   const { reasons: problems, progress } = host.health()
   reasons.push(...problems.filter(matters))
   if (progress?.verdict === 'stalled')
-    reasons.unshift({ code: 'STALLED', message: progress.reason })
+    reasons.unshift({ code: 'STALLED', group: progress.group, message: progress.reason })
   // A host with a new disk can forward requests, but a rolling restart must wait until it votes again.
   if (kv.identity?.status().state === 'joining')
     reasons.push({
