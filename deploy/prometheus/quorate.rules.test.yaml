@@ -115,7 +115,7 @@ tests:
       - { series: 'kv_quota_bytes{instance="a"}', values: 100x15 }
       - { series: 'kv_quota_used_bytes{instance="unlimited"}', values: 500x15 }
       - { series: 'kv_quota_bytes{instance="unlimited"}', values: 0x15 }
-      - { series: 'process_resident_memory_bytes{instance="a"}', values: 50x5 95x10 }
+      - { series: 'quorate_memory_used_bytes{instance="a"}', values: 50x5 95x10 }
       - { series: 'quorate_memory_limit_bytes{instance="a"}', values: 100x15 }
     alert_rule_test:
       - eval_time: 6m

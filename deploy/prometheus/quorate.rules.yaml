@@ -180,7 +180,7 @@ groups:
 
       - alert: QuorateMemoryHigh
         expr: |
-          process_resident_memory_bytes / quorate_memory_limit_bytes > 0.9
+          quorate_memory_used_bytes / quorate_memory_limit_bytes > 0.9
             or quorate_heap_used_bytes / quorate_heap_limit_bytes > 0.8
         for: 5m
         labels: { severity: warning }

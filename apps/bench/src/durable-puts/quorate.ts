@@ -18,6 +18,8 @@ export interface QuorateSetup {
   readonly consensus: string
   /** How many shards. */
   readonly shards: number | 'auto'
+  /** Where keys are kept. Default `memory`. */
+  readonly state?: string
   /** How many independent clients share the puts. Default 1. */
   readonly connections?: number
   /** Options for Node in each host. */
@@ -37,7 +39,7 @@ export function forkQuorate(
   directory: string,
   port: number,
   at: number,
-  { consensus, shards, execArgv = [] }: QuorateSetup,
+  { consensus, shards, state = 'memory', execArgv = [] }: QuorateSetup,
 ): ChildProcess {
   const cli = fileURLToPath(new URL('bin/quorate.mjs', import.meta.resolve('quorate/package.json')))
   const peers = HOSTS.map((host, of) => `${host}=ws://127.0.0.1:${port + 10 + of}`)
@@ -49,6 +51,7 @@ export function forkQuorate(
     data: directory,
     consensus,
     shards: String(shards),
+    state,
     cluster: 'bench',
   }
   const set = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value])

@@ -23,6 +23,9 @@ import {
   forgetGiven,
 } from '../../src/placement/ranges/range-transfer.ts'
 import type { RangeTransferContext } from '../../src/placement/ranges/range-transfer.ts'
+import { decodeFeedPage } from '../../src/protocol/range-feed.ts'
+import { RangeFeed } from '../../src/replica/shard/range-feed.ts'
+import { ManualClock } from '../support/manual-clock.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { EVERYTHING, Log, bytes, inChunks, put, remove, snapshotBytes } from '../support/machine.ts'
 
@@ -40,6 +43,7 @@ class World {
   readonly sessions: number[] = []
   readonly seqs: number[] = [0, 0]
   readonly random: Random
+  readonly #feeds = new Map<ShardMachine, RangeFeed>()
   /** Steps until a failure; negative: none. */
   failAt = -1
   /** Whether the step that fails is done all the same. */
@@ -121,6 +125,27 @@ class World {
           return decodeAnswer(answer)
         }),
     } as unknown as Router
+  }
+
+  /** Reads a feed in small pages. Responses are lost, requests are repeated or arrive late, and leaders change. */
+  readonly readFeed: NonNullable<RangeTransferContext['readFeed']> = async (request) => {
+    const machine = this.machines[request.shard] as ShardMachine
+    if (!this.#feeds.has(machine) || this.random.below(20) === 0)
+      this.#feeds.set(machine, new RangeFeed(machine, new ManualClock(), `host-${this.calls}`))
+    const ask = (): Uint8Array => (this.#feeds.get(machine) as RangeFeed).answer(request, 400)
+    if (this.random.below(8) === 0)
+      this.late.push(
+        () =>
+          void Promise.resolve()
+            .then(ask)
+            .catch(() => {}),
+      )
+    if (this.random.below(4) === 0) ask()
+    this.write()
+    await Promise.resolve()
+    const page = decodeFeedPage(ask())
+    if (this.random.below(20) === 0) throw new Error('the response is lost')
+    return page
   }
 
   /** What both shards serve, together. */
@@ -215,6 +240,8 @@ async function toTheEnd(
 ): Promise<number> {
   const context: RangeTransferContext = {
     router: world.router(),
+    // Earlier releases have no feed.
+    ...(world.random.below(4) > 0 && { readFeed: world.readFeed }),
     timeMs: () => world.timeMs,
     isTimeAgreed: () => true,
     aheadMs: () => Promise.resolve(0),

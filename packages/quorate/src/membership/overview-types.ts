@@ -30,8 +30,17 @@ export interface MoveOverview {
   readonly reason: string
 }
 
+/** A running split or merge. */
+export interface RangeChangeOverview {
+  readonly shard: number
+  /** What happens to the shard, in words. */
+  readonly step: string
+}
+
 /** The whole cluster. */
 export interface ClusterOverview {
+  /** Absent if there are none. */
+  readonly rangeChanges?: readonly RangeChangeOverview[] | undefined
   /** The hosts, in order. */
   readonly hosts: readonly MemberOverview[]
   /** The shards with fewer replicas that answer than they should have. */

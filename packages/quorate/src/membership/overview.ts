@@ -39,11 +39,22 @@ export function overviewOf(
     underReplicated: shards.filter((one) => one.underReplicated).map(({ shard }) => shard),
     leaderless: shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard),
     moves,
+    rangeChanges: placement && rangeChangesOf(placement),
     paused: placement?.paused ?? false,
     mapHosts: placement?.map?.hosts ?? status.map?.voters,
     mapMove: placement?.map?.move,
     mapError,
   }
+}
+
+function rangeChangesOf({ shards }: ShardMap): ClusterOverview['rangeChanges'] {
+  const found = shards.flatMap(({ handover, forgetting }, shard) => {
+    if (forgetting !== undefined) return { shard, step: 'deleting the keys that have moved' }
+    if (handover === undefined) return []
+    const kind = shards[handover.to]?.range === undefined ? 'split' : 'merge'
+    return { shard, step: `${kind}: copying keys to shard ${handover.to}` }
+  })
+  return found.length === 0 ? undefined : found
 }
 
 /** The host that returned the status can be behind the map, which has the list of hosts. */

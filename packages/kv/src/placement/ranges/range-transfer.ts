@@ -21,9 +21,11 @@ const CALL: CallOptions = { timeoutMs: CALL_MS }
 /** An attempt gets no more time from a longer call. */
 const COPY_MAX_MS = 60_000
 const KEYS_PER_PAGE = 2_048
-const PAGE_BYTES = 262_144
+/** With the overhead of its entries, a page usually fits into one piece. */
+const PAGE_BYTES = 245_760
 /** Most entries that one command deletes. */
 export const FORGET_MAX = 1_024
+const FORGETS_AT_ONCE = 3
 /** Most entries of one piece, and most bytes of it: no more than half of what a command may have. */
 const PIECE_ENTRIES = 1_024
 const PIECE_BYTES = 262_144
@@ -99,10 +101,12 @@ export async function forgetGiven(
 ): Promise<void> {
   const route = router.routes.route(shard)
   const command = { type: 'forget', handover, max: FORGET_MAX } as const
-  for (;;) {
+  for (let count = 1; ; count = FORGETS_AT_ONCE) {
     if (isStopped()) throw stopped()
-    const { succeeded } = await router.propose(command, route, CALL)
-    if (succeeded) break
+    const results = await Promise.all(
+      Array.from({ length: count }, () => router.propose(command, route, CALL)),
+    )
+    if (results.some(({ succeeded }) => succeeded)) break
   }
   await change({ type: 'forgotten', shard, handover })
 }
@@ -116,6 +120,8 @@ class RangeTransfer {
   readonly #copying: CallOptions
   #token = 0
   #piece = 0
+  /** The last piece, which is installed while the next page is read. */
+  #installing: Promise<unknown> | undefined
   /** The position in the feed; `undefined` if there is none, or it was lost. */
   #feedAt: string | undefined
   /** Whether the giver serves the keys no more. */
@@ -168,6 +174,7 @@ class RangeTransfer {
     if (!this.#isGiven) {
       if (!isAsMapped(source, giver)) throw notAsMapped(this.#from)
       await this.#copyWhileServed()
+      await this.#installing
       const given = { type: 'yield', handover: id, to, next: giverEpoch, ...this.#range } as const
       // Replicas of the first release apply it with any version, and all replicas must do the same.
       const epoch = (await this.#context.refusesOutdated()) ? giverEpoch : undefined
@@ -177,6 +184,7 @@ class RangeTransfer {
     await this.#copyChanged(this.#range.end, Infinity)
     if (this.#feedAt === undefined) await this.#copy()
     const { outgoing } = (await this.#info(this.#from)).ownership
+    await this.#installing
     if (outgoing?.handover !== id) throw new QuorateError('CONFLICT', 'the source kept the keys')
     const { revision } = outgoing
     const own = { type: 'own', handover: id, token, next: receiverEpoch, revision } as const
@@ -337,7 +345,14 @@ class RangeTransfer {
       await limitRate(bytes, this.#isGiven)
       const piece = ++this.#piece
       const install = { type: 'install', handover: id, token: this.#token, piece } as const
-      await router.propose({ ...install, entries: some }, router.routes.route(to), this.#copying)
+      await this.#installing
+      this.#installing = router.propose(
+        { ...install, entries: some },
+        router.routes.route(to),
+        this.#copying,
+      )
+      // The next step reports a failure.
+      this.#installing.catch(() => {})
     }
   }
 
@@ -360,6 +375,7 @@ class RangeTransfer {
     end: Uint8Array,
     keysOnly: boolean,
   ): Promise<{ readonly entries: readonly SentEntry[]; readonly more: boolean }> {
+    if (shard !== this.#from) await this.#installing
     const bounds = { start, end, reverse: false, keysOnly }
     const limits = { limit: KEYS_PER_PAGE, bytesMax: PAGE_BYTES }
     const query = { type: 'sent', ...bounds, ...limits } as const

@@ -126,14 +126,14 @@ async function show(options: ClientOptions): Promise<void> {
       client.admin.placement({ timeoutMs: options.timeout }),
     ]),
   )
-  const { moves, mapMove, paused, hosts } = overview
+  const { moves, mapMove, rangeChanges, paused, hosts } = overview
   const silent = hosts.filter(({ reachable }) => !reachable).map(({ id }) => id)
   const setMoves = setShards(placement).flatMap(([shard, { move: current }]) =>
     current ? { shard: shardName(placement, shard), to: current.to, reason: current.reason } : [],
   )
   printResult(
     options,
-    { paused, moves, mapMove, planned, silent, setMoves: placement.sets && setMoves },
+    { paused, moves, mapMove, rangeChanges, planned, silent, setMoves: placement.sets && setMoves },
     () => {
       const lines: string[] = []
       if (moves.length > 0) {
@@ -149,8 +149,9 @@ async function show(options: ClientOptions): Promise<void> {
       }
       for (const { shard, to, reason } of setMoves)
         lines.push(`${shard} to ${to.join(' ')}: ${reason}`)
+      for (const { shard, step } of rangeChanges ?? []) lines.push(`shard ${shard}: ${step}`)
       if (mapMove) lines.push(`shard map to ${mapMove.to.join(' ')}: ${mapMove.reason}`)
-      else if (moves.length + planned.length + setMoves.length === 0) lines.push('no moves')
+      if (lines.length === 0) lines.push('no moves')
       if (silent.length > 0) {
         lines.push(
           `${silent.join(', ')} cannot be reached: replaced once --replace-after has passed`,

@@ -1,4 +1,5 @@
 // The metrics of a host process, in the format of Prometheus.
+import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import type { Metrics } from '@quorate/core'
@@ -53,6 +54,10 @@ export function hostMetrics(): HostMetrics {
   )
   const ready = all.gauge('quorate_ready', '1 while /readyz returns 200')
   const memory = all.gauge('process_resident_memory_bytes', 'resident memory of the process')
+  const allocated = all.gauge(
+    'quorate_memory_used_bytes',
+    'resident memory without mapped files, which the system can reclaim',
+  )
   const heap = all.gauge('quorate_heap_used_bytes', 'used part of the JavaScript heap')
   all
     .gauge('quorate_heap_limit_bytes', 'limit of the JavaScript heap')
@@ -80,6 +85,7 @@ export function hostMetrics(): HostMetrics {
       ready.set(readinessOf(host, kv, directory).ready ? 1 : 0)
       heap.set(getHeapStatistics().used_heap_size)
       memory.set(process.memoryUsage.rss())
+      allocated.set(process.memoryUsage.rss() - mappedBytes())
       const { user, system } = process.cpuUsage()
       cpu.add((user + system) / 1e6 - cpuSeconds)
       cpuSeconds = (user + system) / 1e6
@@ -103,5 +109,16 @@ export function fanOutMetrics(...all: readonly Metrics[]): Metrics {
       const histograms = all.map((metrics) => metrics.histogram(...args))
       return { record: (value) => histograms.forEach((histogram) => histogram.record(value)) }
     },
+  }
+}
+
+/** The resident pages of mapped files, such as those of on-disk state. Only Linux reports them. */
+function mappedBytes(): number {
+  try {
+    return (
+      1_024 * Number(/RssFile:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? 0)
+    )
+  } catch {
+    return 0
   }
 }
