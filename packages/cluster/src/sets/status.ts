@@ -51,7 +51,7 @@ export function setReport(
   const stores = [...sets.stores].map((store) => store.report())
   return {
     kinds,
-    votesInMap: votesInMap && !hasStalled(),
+    votesInMap: votesInMap && progress?.verdict !== 'stalled',
     voters,
     leads,
     stores,

@@ -10,8 +10,10 @@ import type { SentEntry } from '../machine/range-transfer-command.ts'
 export interface FeedRequest {
   readonly op: 'range-feed'
   readonly shard: ShardId
-  /** The keys to track. With `after`: those that the copy has passed, since it will read the others itself. */
+  /** The keys to track. */
   readonly range: RangeJson
+  /** The keys strictly between these bounds are dropped, since the copy has yet to read them. */
+  readonly unread?: RangeJson | undefined
   /** The `position` of the previous page. Without it, a new feed begins. */
   readonly after?: string | undefined
 }
@@ -24,11 +26,12 @@ export interface FeedPage {
 }
 
 export function isFeedRequest(value: object): boolean {
-  const { op, shard, range, after = '' } = value as Partial<Record<string, unknown>>
+  const { op, shard, range, unread = range, after = '' } = value as Partial<Record<string, unknown>>
   return (
     op === 'range-feed' &&
     Number.isSafeInteger(shard) &&
     isRangeJson(range) &&
+    isRangeJson(unread) &&
     typeof after === 'string'
   )
 }

@@ -118,7 +118,7 @@ export class ShardReplica {
     this.#stats.count('command', payload)
     const call = { epoch, timeoutMs, respond, isBatched }
     if (this.feed.isBehind && !isTransferStep(payload))
-      this.feed.delay(() => this.#commands.submit(payload, call))
+      this.feed.delay(() => this.#commands.submitDelayed(payload, call))
     else this.#commands.submit(payload, call, nowMs)
   }
 

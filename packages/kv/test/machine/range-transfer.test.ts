@@ -51,6 +51,8 @@ class World {
   calls = 0
   late: (() => void)[] = []
   timeMs = 1_000
+  /** If set, writes append new keys from this number on. */
+  nextKey: number | undefined
   /** Most entries of a page. */
   pageMax = 5
   /** Called with each step that a range transfer takes, before it is taken. */
@@ -69,7 +71,9 @@ class World {
 
   /** One write of a client, to the shard that serves the key, if one does. */
   write(): void {
-    const key = `k${String(this.random.below(60)).padStart(2, '0')}`
+    const key = this.nextKey
+      ? `z${this.nextKey++}`
+      : `k${String(this.random.below(60)).padStart(2, '0')}`
     const serving = this.machines.filter(({ range }) => inside(range, key))
     if (serving.length > 1) throw new Error('two shards serve one key')
     const machine = serving[0]
@@ -299,6 +303,20 @@ describe('keys on their way from one shard to another', () => {
         await check(world, 'k30')
       }
     }
+  })
+
+  test('arrive although keys are appended faster than pages are read', async () => {
+    const world = fresh(0)
+    world.nextKey = 100_000
+    world.onStep = () => {
+      if (world.calls > 200) throw new Error('the copy does not end')
+      for (let left = 20; left > 0; left--) world.write()
+    }
+    const feed = new RangeFeed(world.machines[GIVER] as ShardMachine, new ManualClock(), 'a')
+    await toTheEnd(world, held('k30'), {
+      readFeed: async (request) => decodeFeedPage(feed.answer(request, Infinity)),
+    })
+    expect(world.served()).toEqual(world.model)
   })
 
   test(`all go where a shard is merged into the one before it, seed ${seed}`, async () => {

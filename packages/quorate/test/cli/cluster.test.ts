@@ -262,6 +262,22 @@ describe('an overview', () => {
     expect(stateOf(['a'])).toBe('drained')
   })
 
+  it('lists running splits and merges', () => {
+    const range = { start: '' }
+    const held = [
+      { range, handover: { to: 1 } },
+      {},
+      { range, handover: { to: 3 } },
+      { range, forgetting: 1 },
+    ]
+    const placement = { shards: held.map((one) => ({ ...one, voters: [] })), hosts: {} }
+    expect(overviewOf(status, placement as unknown as Placement).rangeChanges).toEqual([
+      { shard: 0, step: 'split: copying keys to shard 1' },
+      { shard: 2, step: 'merge: copying keys to shard 3' },
+      { shard: 3, step: 'deleting the keys that have moved' },
+    ])
+  })
+
   it('has the hosts of the map, also where the status is older than that', () => {
     const placement = { version: 3, shards: [], hosts: { a: 'active', c: 'active' } }
     const { hosts } = overviewOf(status, placement as unknown as Placement)

@@ -108,6 +108,8 @@ export class ProgressMonitor {
       const { progress } = replica
       if (worst === undefined || (worst.verdict === 'slow' && progress?.verdict === 'stalled'))
         worst = progress
+      // Several stalled groups have a common cause, such as their database.
+      else if (progress?.verdict === 'stalled') worst = { ...worst, group: undefined }
       if (this.ofDisk !== undefined || progress !== undefined) replica.reconsiderLeading()
     }
     const hasChanged = worst?.verdict !== this.progress?.verdict

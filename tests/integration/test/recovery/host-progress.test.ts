@@ -159,6 +159,11 @@ test('an apply that does not return stalls the host', async () => {
     group: 'g',
     reason: 'applies or reads of group g are overdue',
   })
+  const other = await a.open({ group: 'h' })
+  other.machine.apply = never
+  other.commit('x')
+  await a.clock.advance(16_000)
+  expect(a.host.health().progress).toMatchObject({ verdict: 'stalled', group: undefined })
 })
 
 test.for([

@@ -91,9 +91,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-handover-no-last-copy',
     file: 'packages/kv/src/placement/ranges/range-transfer.ts',
-    find: `    await this.#copy()
-    const { outgoing }`,
-    replace: '    const { outgoing }',
+    find: 'await this.#copyChanged(Infinity)',
+    replace: '',
     breaks: 'What was written while keys were copied is there once the other shard serves them.',
     killedBy: [rangeTransfer],
   },

@@ -42,8 +42,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-machines-bursts-keep-leader',
     file: `${src}/lanes/stall-watch.ts`,
-    find: 'this.#apply.runningMs',
-    replace: 'this.#apply.dueForMs',
+    find: 'this.#apply.runningMs >=',
+    replace: 'this.#apply.dueForMs >=',
     breaks: 'A follower that has worked off a burst takes over from a stalled leader.',
     killedBy: tests('although bursts'),
   },

@@ -2,7 +2,7 @@
 // them, stops the source for the remaining changes, and lets the target serve them. Each step
 // depends only on the state of both shards, so another leader can continue from any point.
 import type { ShardHandover, ShardPlacement } from '@quorate/cluster'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, compareBytes } from '@quorate/core'
 import type { CallOptions, Clock, ShardId } from '@quorate/core'
 import { rawKey, rawKeyBytes } from '../../key.ts'
 import type { RawKey } from '../../key.ts'
@@ -181,7 +181,7 @@ class RangeTransfer {
       await router.propose({ ...given, epoch }, router.routes.route(this.#from), CALL)
       this.#isGiven = true
     }
-    await this.#copyChanged(this.#range.end, Infinity)
+    await this.#copyChanged(Infinity)
     if (this.#feedAt === undefined) await this.#copy()
     const { outgoing } = (await this.#info(this.#from)).ownership
     await this.#installing
@@ -220,48 +220,59 @@ class RangeTransfer {
   async #copyWhileServed(): Promise<void> {
     const { start, end } = this.#range
     for (let pass = 0; pass < PASSES_MAX; pass++) {
-      await this.#readFeed(end)
+      await this.#readFeed()
       const isEmpty = (await this.#page(this.#transfer.to, start, end, true)).entries.length === 0
       const changes = await (isEmpty ? this.#fill() : this.#copy())
+      await this.#copyChanged(FEED.pagesMax)
       if (this.#feedAt !== undefined || changes <= CHANGES_LEFT_MAX) return
     }
   }
 
-  /** Copies the range to a receiver that has none of it; resolves with the number of keys. */
+  /** Copies the range to an empty receiver, up to its present last key, and resolves with the number of keys. */
   async #fill(): Promise<number> {
+    const { router, isStopped } = this.#context
+    const query = {
+      type: 'sent',
+      ...this.#range,
+      reverse: true,
+      keysOnly: true,
+      limit: 1,
+      bytesMax: PAGE_BYTES,
+    } as const
+    const [final] = (await router.query(this.#from, query, this.#copying, 'copying keys')).entries
     let count = 0
-    for (
-      let start: Uint8Array | undefined = this.#range.start, pages = 1;
-      start !== undefined;
-      pages++
-    ) {
-      if (this.#context.isStopped()) throw stopped()
+    for (let { start } = this.#range, pages = 1; ; pages++) {
+      if (isStopped()) throw stopped()
       const { entries, more } = await this.#page(this.#from, start, this.#range.end, false)
       await this.#send(await this.#inTargetTime(entries))
       count += entries.length
       const last: SentEntry | undefined = entries.at(-1)
-      start = more && last !== undefined ? afterKey(last.key) : undefined
-      if (start === undefined || pages % FEED.everyPages === 0) await this.#copyChanged(start)
+      if (!more || !last || !final || compareBytes(last.key, final.key) >= 0) return count
+      start = afterKey(last.key)
+      if (pages % FEED.everyPages === 0)
+        await this.#copyChanged(FEED.pagesMax, { start: last.key, end: final.key })
     }
-    return count
   }
 
-  /** Copies the keys before `end` that the feed has. It must not overlap a page, which could then install an older value. */
-  async #copyChanged(
-    end: Uint8Array = this.#range.end,
-    pagesMax: number = FEED.pagesMax,
-  ): Promise<void> {
+  /** Copies the keys that the feed has. It must not overlap the read of a page, which could then install an older value. */
+  async #copyChanged(pagesMax: number, unread?: ByteRange): Promise<void> {
     for (let pages = 0; pages < pagesMax && this.#feedAt !== undefined; pages++) {
-      const page = await this.#readFeed(end)
-      await this.#send(await this.#inTargetTime(page?.entries ?? []))
+      const page = await this.#readFeed(unread)
+      await this.#send(await this.#inTargetTime(page?.entries ?? []), false)
       if (page?.more === false) return
     }
   }
 
   /** Reads the next page, or begins a feed. Any failure loses the feed, since the page may have been taken. */
-  async #readFeed(end: Uint8Array): Promise<FeedPage | undefined> {
-    const range = rangeJson(rangeOfBytes({ start: this.#range.start, end }))
-    const request = { op: 'range-feed', shard: this.#from, range, after: this.#feedAt } as const
+  async #readFeed(unread?: ByteRange): Promise<FeedPage | undefined> {
+    const { start, end } = this.#transfer
+    const request: FeedRequest = {
+      op: 'range-feed',
+      shard: this.#from,
+      range: { start, ...(end && { end }) },
+      after: this.#feedAt,
+      unread: unread && rangeJson(rangeOfBytes(unread)),
+    }
     const page = await this.#context.readFeed?.(request, this.#copying).catch(() => undefined)
     this.#feedAt = page?.position
     return page
@@ -279,7 +290,7 @@ class RangeTransfer {
         page.more && last !== undefined ? afterKey(last.key) : undefined
       const there = await this.#versions(start, next ?? this.#range.end)
       changes += await this.#install(page.entries, there)
-      await this.#copyChanged(next)
+      await this.#copyChanged(FEED.pagesMax)
       start = next
     }
     return changes
@@ -337,12 +348,13 @@ class RangeTransfer {
     return entries.map((entry) => shifted(entry, shiftMs))
   }
 
-  async #send(entries: readonly SentEntry[]): Promise<void> {
+  /** @param isLimited - new writes are exempt from the move rate, as in a move, or the copy might never catch up */
+  async #send(entries: readonly SentEntry[], isLimited: boolean = true): Promise<void> {
     const { router, limitRate, commandBytesMax } = this.#context
     const { id, to } = this.#transfer
     const bytesMax = Math.min(PIECE_BYTES, commandBytesMax / 2)
     for (const { bytes, entries: some } of pieces(entries, bytesMax)) {
-      await limitRate(bytes, this.#isGiven)
+      if (isLimited) await limitRate(bytes, this.#isGiven)
       const piece = ++this.#piece
       const install = { type: 'install', handover: id, token: this.#token, piece } as const
       await this.#installing

@@ -64,6 +64,15 @@ export class ShardCommands {
     )
   }
 
+  /** Like {@link ShardCommands.submit}, when no caller is left to catch the refusal of a command. */
+  submitDelayed(payload: Uint8Array, call: CommandCall): void {
+    try {
+      this.submit(payload, call)
+    } catch (error) {
+      this.#replies.refuse(call.respond, error)
+    }
+  }
+
   leadershipChanged(): void {
     this.#isCurrent = false
   }

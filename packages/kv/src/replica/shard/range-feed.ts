@@ -16,8 +16,8 @@ const BACKLOG_BYTES_MAX = 524_288
 /** What a key costs besides its bytes, so that a backlog of small keys is quick to copy too. */
 const KEY_COST_BYTES = 128
 const PAGE_BYTES = 262_144
-/** The longest delay of one write. */
-const DELAY_MS_MAX = 250
+/** Delayed writes proceed after this long, unless the backlog has grown to these bytes. */
+const DELAY = { ms: 250, backlogBytesMax: 4_194_304 }
 /** A feed that has not been read for so long delays nothing, and later ends. Its reader may have failed. */
 const UNREAD_MS = { delays: 2_000, ends: 60_000 }
 const KEYS_MAX = 262_144
@@ -54,20 +54,17 @@ export class RangeFeed {
 
   /** Whether a write must go through {@link RangeFeed.delay}. */
   get isBehind(): boolean {
-    const feed = this.#feed
-    if (feed === undefined) return false
-    if (this.#delayed.length > 0) return true
-    return feed.bytes > BACKLOG_BYTES_MAX && this.#clock.now() - feed.readAtMs < UNREAD_MS.delays
+    return this.#delayed.length > 0 || this.#exceeds(BACKLOG_BYTES_MAX)
   }
 
-  /** Calls `write` once the copy has caught up, in order of arrival. */
+  /** Calls `write`, which must not throw, once the copy has caught up, in order of arrival. */
   delay(write: () => void): void {
     this.#delayed.push(write)
-    this.#timer ??= this.#clock.setTimer(DELAY_MS_MAX, () => this.#release())
+    this.#timer ??= this.#clock.setTimer(DELAY.ms, () => this.#onDelayOver())
   }
 
   /** @throws QuorateError `COMPACTED` if the feed may have missed a change */
-  answer({ range, after }: FeedRequest, pageBytesMax: number): Uint8Array {
+  answer({ range, unread, after }: FeedRequest, pageBytesMax: number): Uint8Array {
     if (after === undefined) return this.#open(rangeFromJson(range))
     const feed = this.#feed
     if (feed?.last?.after === after) return feed.last.page
@@ -76,7 +73,7 @@ export class RangeFeed {
     // First, so that a retry after a failed read finds the feed lost.
     feed.pages++
     feed.readAtMs = this.#clock.now()
-    const entries = take(feed, rangeFromJson(range), Math.min(PAGE_BYTES, pageBytesMax))
+    const entries = take(feed, unread && rangeFromJson(unread), Math.min(PAGE_BYTES, pageBytesMax))
     const page = encodeFeedPage({ position: positionOf(feed), entries, more: feed.keys.size > 0 })
     feed.last = { after, page }
     if (feed.bytes <= BACKLOG_BYTES_MAX) this.#release()
@@ -119,6 +116,20 @@ export class RangeFeed {
     }
   }
 
+  #exceeds(bytes: number): boolean {
+    const feed = this.#feed
+    return (
+      feed !== undefined &&
+      feed.bytes > bytes &&
+      this.#clock.now() - feed.readAtMs < UNREAD_MS.delays
+    )
+  }
+
+  #onDelayOver(): void {
+    if (!this.#exceeds(DELAY.backlogBytesMax)) return this.#release()
+    this.#timer = this.#clock.setTimer(DELAY.ms, () => this.#onDelayOver())
+  }
+
   #release(): void {
     this.#timer?.cancel()
     this.#timer = undefined
@@ -130,12 +141,12 @@ function positionOf({ id, pages }: Feed): string {
   return `${id}/${pages}`
 }
 
-/** Removes a page of keys from the backlog, and returns the entries of those in `copied`. */
-function take(feed: Feed, copied: KeyRange, bytesMax: number): SentEntry[] {
+/** Removes a page of keys from the backlog, and returns the entries of those that the copy will not read. */
+function take(feed: Feed, unread: KeyRange | undefined, bytesMax: number): SentEntry[] {
   const entries: SentEntry[] = []
   let bytes = 0
   for (const [key, cost] of feed.keys) {
-    if (holds(copied, key)) {
+    if (key === unread?.start || !holds(unread, key)) {
       bytes += cost
       if (entries.length > 0 && bytes > bytesMax) break
       entries.push({ key: rawKeyBytes(key), stored: feed.tracker.get(key) })
