@@ -214,7 +214,7 @@ export class HistoryWatch {
     const { writer, exchange } = this.#context
     const halted = `${cause}. ${RUNBOOK}`
     this.halted = halted
-    writer.latest = { ...writer.latest, halted }
+    writer.latest = { ...writer.latest, halted, conflictsWith: this.#conflict?.hosts[1] }
     const told = [...exchange.contacts.keys()].map((peer) => exchange.greet(peer))
     const stop = (): void => this.#context.onHalted(halted)
     this.#briefly(Promise.allSettled([writer.flush(), ...told])).then(stop, stop)

@@ -18,12 +18,14 @@ export interface KvRecoveryState {
   readonly isRejected: boolean
   /** Set if the host has stopped because of a history conflict or a rollback, which only a recovery clears. */
   readonly isHalted?: true | undefined
+  /** A host on the other side of its history conflict. */
+  readonly conflictsWith?: string | undefined
   /** Whether clients had to sign in. */
   readonly hasUsers: boolean
 }
 
 export async function recoveryState(storage: HostStorage, name: string): Promise<KvRecoveryState> {
-  const { cluster, recoveries = [], state, halted } = await read(storage, name)
+  const { cluster, recoveries = [], state, halted, conflictsWith } = await read(storage, name)
   const hasUsers = storage.groups().some(({ id }) => id.startsWith(`${name}-users-`))
   return {
     cluster,
@@ -31,6 +33,7 @@ export async function recoveryState(storage: HostStorage, name: string): Promise
     isRecovering: state === 'recovering',
     isRejected: state === 'foreign',
     ...(halted !== undefined && { isHalted: true }),
+    ...(conflictsWith !== undefined && { conflictsWith }),
     hasUsers,
   }
 }
@@ -46,7 +49,13 @@ export async function beginRecovery(
   const disks = record.disks.map((known) =>
     known.disk === record.disk ? { ...known, disk: SOME_DISK } : known,
   )
-  const cleared = { disks, generation: undefined, reason: undefined, halted: undefined }
+  const cleared = {
+    disks,
+    generation: undefined,
+    reason: undefined,
+    halted: undefined,
+    conflictsWith: undefined,
+  }
   await writeHostRecord(
     storage,
     name,

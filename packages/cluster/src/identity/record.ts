@@ -51,6 +51,8 @@ export interface HostRecord {
   readonly reason?: string | undefined
   /** Why the host must not start before a recovery: a history conflict or a rollback. Its data stays usable for that recovery. */
   readonly halted?: string | undefined
+  /** A host whose committed history contradicts this one's. */
+  readonly conflictsWith?: NodeId | undefined
   /** Written when the disk allows, and not sent to peers. */
   readonly history?: StoredHistory | undefined
 }

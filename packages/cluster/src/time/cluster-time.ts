@@ -25,6 +25,8 @@ const STEP_MS = 500
 const DEVIATION_MS = 1_000
 /** How much less certain a reading becomes with time: far more than clocks drift. */
 const AGEING = 0.001
+/** While the clocks leave the time open, it may fall behind at the first rate. It then catches up at the second. */
+const LAG_RATE = { falling: 1 / 10, catchingUp: 1 / 200 }
 /** Most hosts whose clocks are read. */
 const HOSTS_MAX = 25
 const READING_VERSION = 1
@@ -45,6 +47,8 @@ interface Reading {
   readonly wall: number
   /** The same for the host's agreed time; `undefined` until it is known. */
   readonly agreed: number | undefined
+  /** How far that time may be behind. */
+  readonly lagMs: number
   /** The possible error of both at the time of the reading. */
   readonly errorMs: number
   readonly atMs: number
@@ -67,6 +71,10 @@ export class ClusterTime {
   readonly #cleanup: Unsubscribe[] = []
   /** How far the time is ahead of the monotonic clock; kept while it is determined again. */
   #offset: number | undefined
+  /** How far the time may stay behind the clocks. Catching up at once would end TTLs and locks early. */
+  #lag = { ms: 0, atMs: Infinity }
+  /** How far it is behind them, which is no fault of this host's clock. */
+  #behindMs = 0
   #isKnown = false
   /** Whether the time is unknown only until a newly reachable host has returned its own, or refused to. */
   #awaitsNew = false
@@ -138,7 +146,9 @@ export class ClusterTime {
 
   /** How far this host's clock is ahead, in milliseconds; `undefined` until that is known. */
   get deviationMs(): number | undefined {
-    return this.#isKnown ? Math.round(this.#readWall() - (this.#offset as number)) : undefined
+    return this.#isKnown
+      ? Math.round(this.#readWall() - (this.#offset as number) - this.#behindMs)
+      : undefined
   }
 
   close(): void {
@@ -269,10 +279,11 @@ export class ClusterTime {
     const reader = new ByteReader(bytes)
     reader.uint8()
     const [wall, agreed] = [reader.uint53(), reader.uint53()]
+    const lagMs = reader.remaining > 0 ? reader.uint53() : 0
     const errorMs = (clock.now() - beganMs) / 2
     const atMs = beganMs + errorMs
     const told = agreed === 0 ? undefined : agreed - atMs
-    this.#take(id, { wall: wall - atMs, agreed: told, errorMs, atMs })
+    this.#take(id, { wall: wall - atMs, agreed: told, lagMs, errorMs, atMs })
     this.#settle(false)
     return true
   }
@@ -288,7 +299,7 @@ export class ClusterTime {
           ? before.agreed === reading.agreed
           : Math.abs(before.agreed - reading.agreed) <= errorMs + reading.errorMs
       if (isSame && isAgreed && errorMs < reading.errorMs) {
-        this.#readings.set(id, { ...before, errorMs, atMs: reading.atMs })
+        this.#readings.set(id, { ...before, lagMs: reading.lagMs, errorMs, atMs: reading.atMs })
         return
       }
     }
@@ -325,7 +336,10 @@ export class ClusterTime {
     const last = isNew ? Number.NEGATIVE_INFINITY : (this.#offset as number)
     // Within the bounds no clock is outvoted, and this host's may run fast: the earliest agreed time counts.
     const limitMs = isMost ? Math.min(...fresh.map(latestAgreed)) : Infinity
-    this.#offset = Math.min(high, Math.max(low, Math.min(before ?? low, limitMs)))
+    const kept = Math.min(before ?? low, limitMs)
+    this.#updateLag(fresh, isMost && high - low > STEP_MS, high - kept)
+    this.#offset = Math.min(high, Math.max(low - this.#lag.ms, kept))
+    this.#behindMs = Math.max(0, low - this.#offset)
     this.#isKnown = true
     this.#awaitsNew = false
     this.#isAgreed = isAgreed
@@ -336,6 +350,17 @@ export class ClusterTime {
     // Listeners first: they correct what the waiting commands are stamped with.
     if (Math.abs(laterMs) > CHANGE_MS) for (const listener of this.#listeners) listener(laterMs)
     this.#proceed()
+  }
+
+  /** A host that returns takes over the lag that all others have. */
+  #updateLag(fresh: readonly Reading[], isOpen: boolean, maxMs: number): void {
+    const nowMs = this.#context.host.clock.now()
+    const own =
+      this.#lag.ms +
+      Math.max(0, nowMs - this.#lag.atMs) * (isOpen ? LAG_RATE.falling : -LAG_RATE.catchingUp)
+    const told = fresh.map(({ lagMs, atMs }) => lagMs - (nowMs - atMs) * LAG_RATE.catchingUp)
+    const ms = Math.max(own, told.length === 0 ? 0 : Math.min(...told))
+    this.#lag = { ms: Math.max(0, Math.min(ms, maxMs)), atMs: nowMs }
   }
 
   #report(): void {
@@ -358,11 +383,14 @@ export class ClusterTime {
   }
 
   #tell(): Uint8Array {
-    const writer = new ByteWriter(17)
+    const writer = new ByteWriter(25)
     writer.uint8(READING_VERSION)
     writer.uint53(Math.max(0, Math.floor(this.#context.host.clock.wallNow())))
     const timeMs = this.now() ?? 0
     writer.uint53(this.#isAgreed ? timeMs : 0)
+    const ageMs = Math.max(0, this.#context.host.clock.now() - this.#lag.atMs)
+    const lagMs = Math.floor(this.#lag.ms - ageMs * LAG_RATE.catchingUp)
+    if (lagMs > 0) writer.uint53(lagMs)
     return writer.finish()
   }
 }

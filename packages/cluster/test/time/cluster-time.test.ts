@@ -189,6 +189,21 @@ describe('cluster time', () => {
     }
   })
 
+  test('catches up slowly after it has followed a slow clock', async () => {
+    const world = new World(createRandom(1), ['a', 'b', 'c'])
+    const [, b, c] = world.machines as [Machine, Machine, Machine]
+    b.drift = -1 / 12
+    for (const machine of world.machines) machine.start()
+    await world.pass(12_000)
+    c.stop()
+    await world.pass(36_000)
+    c.start()
+    await world.pass(12_000)
+    for (const errorMs of world.errors()) expect(errorMs).toBeLessThan(-2_000)
+    await world.pass(800_000)
+    for (const errorMs of world.errors()) expect(errorMs).toBeGreaterThan(-BOUND_MS)
+  })
+
   test.each([0, YEAR, -YEAR])(
     'does not follow a fast clock with offset %d while one host of three is down',
     async (offsetMs) => {

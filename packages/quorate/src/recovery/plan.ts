@@ -58,6 +58,7 @@ export function planRecovery(
   const hosts = reports.map(({ host }) => host)
   const latest = reports.reduce((a, b) => (b.recoveries.length > a.recoveries.length ? b : a))
   checkSameCluster(reports, latest)
+  checkOneHistory(reports)
   const map = choose(reports, 'shard map', (report) => report.map, latest.host)
   checkHosts(reports, lost, map.replica?.hosts ?? [])
   const behind = reports.filter(({ recoveries }) => recoveries.length < latest.recoveries.length)
@@ -264,10 +265,21 @@ function choose<Replica extends SurvivingReplica>(
     )
   }
   const { host, lastIndex } = choice.replica
+  // After a rollback, a majority no longer has every committed entry.
+  const isComplete = choice.isComplete && !reports.some(({ isHalted }) => isHalted)
   return {
-    group: { name, host, lastIndex, loss: choice.isComplete ? 'none' : 'possible' },
+    group: { name, host, lastIndex, loss: isComplete ? 'none' : 'possible' },
     replica: replicas.find((replica) => replica.host === host),
     hasQuorum: choice.hasQuorum,
+  }
+}
+
+/** Each group would keep its later side, and delete what may be the only copy of the other. */
+function checkOneHistory(reports: readonly SurvivorReport[]): void {
+  for (const { host, conflictsWith } of reports) {
+    if (!reports.some((other) => other.host === conflictsWith)) continue
+    const message = `hosts ${host} and ${conflictsWith} have conflicting histories; keep one side and name the other as lost, as in docs/troubleshoot/history-conflict.md`
+    throw new QuorateError('CLUSTER_MISMATCH', message)
   }
 }
 

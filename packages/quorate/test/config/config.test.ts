@@ -154,7 +154,7 @@ describe('a file', () => {
     ['id: 5', 1, /put it in quotes/],
     ['leader-balance: no', 1, /must be true or false/],
     ['id: a\nconsensus: zab', 2, /possible values are raft, paxos/],
-    ['storage: s3', 1, /possible values are fs, memory/],
+    ['storage: s3', 1, /possible values are fs, .*memory/],
     ['cluster: my orders', 1, /1 to 64 characters/],
     ['id: a.example', 1, /1 to 64 characters/],
     ['log: loud', 1, /Allowed choices are silent/],

@@ -71,6 +71,15 @@ test.each([
   expect(planRecovery(reports, lost).maySplitTransactions).toBe(expected)
 })
 
+test('plan keeps only one side of a history conflict, and states that writes may be lost', () => {
+  const against = (conflictsWith: string) => [
+    report('a', {}, { isHalted: true, conflictsWith }),
+    report('b'),
+  ]
+  expect(() => planRecovery(against('b'), LOST)).toThrow('conflicting histories')
+  expect(planRecovery(against('c'), LOST).groups[1]?.loss).toBe('possible')
+})
+
 test('plan does not count a rejected disk as a voter', () => {
   const { groups } = planRecovery([report('a'), report('b', {}, { isRejected: true })], LOST)
   expect(groups.map(({ loss }) => loss)).toEqual(['possible', 'possible'])
