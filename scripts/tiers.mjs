@@ -110,6 +110,7 @@ export const longTests = [
   'packages/paxos/test/synod.test.ts',
   'packages/quorate/test/server/stores.test.ts',
   'packages/quorate/test/cli/host/lifecycle.test.ts',
+  'packages/quorate/test/host/zones.test.ts',
   'packages/quorate/test/dev/chaos/hosts.test.ts',
   'packages/quorate/test/host/store-heap.test.ts',
   'packages/quorate/test/host/close.test.ts',

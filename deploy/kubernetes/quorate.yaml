@@ -16,6 +16,8 @@ data:
     join: ws://quorate:7401
     bind: 0.0.0.0
     data: /data
+    # A stopping pod serves until the Service has stopped sending it requests.
+    shutdown-delay: 10000
 ---
 # Where clients connect.
 apiVersion: v1
@@ -60,7 +62,18 @@ spec:
       # The variables of a service called quorate look like settings.
       enableServiceLinks: false
       terminationGracePeriodSeconds: 30
-      securityContext: { runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532 }
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        seccompProfile: { type: RuntimeDefault }
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app: quorate } }
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -77,6 +90,10 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: QUORATE_ADVERTISE
               value: $(QUORATE_ID).quorate-hosts
+            # Empty, and so ignored, unless the cluster copies this label from nodes to pods.
+            - name: QUORATE_ZONE
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
             - name: NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
             # Add the name of an Ingress here.
@@ -90,11 +107,15 @@ spec:
           livenessProbe:
             httpGet: { path: /livez, port: clients }
             timeoutSeconds: 5
+          # A pod that rebuilds its data is not ready, so the disruption budget protects the others.
           readinessProbe:
-            httpGet: { path: /readyz, port: clients }
+            httpGet: { path: '/readyz?joined', port: clients }
             periodSeconds: 5
           resources: { requests: { cpu: 250m, memory: 512Mi }, limits: { memory: 2Gi } }
-          securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: config, mountPath: /etc/quorate }

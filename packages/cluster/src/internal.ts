@@ -95,7 +95,8 @@ export { isRangeJson } from './protocol/shard-map.ts'
 
 // Placement: the planner, and a store's hooks into the rebalancer and the reconciler.
 export { planMoves } from './plan/planner.ts'
-export { hostZones } from './plan/zones.ts'
+export { zoneStatus } from './plan/zone-status.ts'
+export { checkZone, hostZones } from './plan/zones.ts'
 export type { HostZones } from './plan/zones.ts'
 export { REPLACE_AFTER_MS } from './rebalance/rebalancer.ts'
 export type { RebalancerHooks, RebalancerTools } from './rebalance/rebalancer.ts'

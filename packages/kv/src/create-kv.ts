@@ -5,6 +5,7 @@ import {
   HostIdentity,
   LocalSets,
   StartingAdministration,
+  checkZone,
   hostZones,
   initialMapHosts,
   isRanged,
@@ -261,6 +262,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
   const version = options.managed && Math.min(1, partitioner.version)
   let managed: ManagedPlacement | undefined
   const mapHosts = options.managed ? initialMapHosts(options.managed, hostsOf(partitioner)) : []
+  checkZone(options.managed?.zone)
   const zones = options.managed && hostZones(partitioner, options.managed.zones)
   const layout = layoutOf(options.consensus.name, partitioner, mapHosts)
   const store: Store = new Store({
@@ -298,6 +300,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     identity,
     mapHosts,
     zones,
+    zone: options.managed?.zone,
     sets,
     options: options.managed,
     managed: () => managed,
@@ -423,6 +426,7 @@ interface EmbeddedParts {
   /** The initial voters of the shard map; none if the store is not managed. */
   readonly mapHosts: readonly NodeId[]
   readonly zones: HostZones | undefined
+  readonly zone: string | undefined
   readonly sets: LocalSets
   readonly options: ManagedOptions | undefined
   /** Absent until the host has decided how to start. */
@@ -460,6 +464,7 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
       ),
       replicas: () => store.partitioner.replicas,
       zones: parts.zones,
+      self: { id: store.host.id, zone: parts.zone },
       get readMap() {
         return managed()?.readMap
       },

@@ -56,7 +56,7 @@ export class Registry {
     return JSON.stringify([
       replicas,
       members,
-      hosts.map(({ id, zone, weight }) => [id, zone, weight, host.reachable(id)]),
+      hosts.map(({ id, zone, zones, weight }) => [id, zone ?? zones, weight, host.reachable(id)]),
     ])
   }
 

@@ -101,6 +101,8 @@ export interface ServiceStatus {
 
 /** The status of all sets and services. */
 export interface ClusterStatus {
+  /** The zones that hosts have recorded with the option `zone`, in order of name; absent if there are none. */
+  readonly zones?: readonly ZoneStatus[] | undefined
   /** The sets, in order of creation. */
   readonly sets: readonly SetStatus[]
   /** The services that place their data themselves, such as blobs. */
@@ -141,4 +143,18 @@ export interface VerifyResult {
 export interface Verification extends VerifyResult {
   /** The name of the kind or service. */
   readonly name: string
+}
+
+/** A zone, and the groups that would lose their quorum with it even if all other hosts run. */
+export interface ZoneStatus {
+  /** The option `zone` of its hosts. */
+  readonly name: string
+  /** Its hosts, whether or not they respond. */
+  readonly hosts: readonly NodeId[]
+  /** The key shards with at least half of their voters in this zone. */
+  readonly shardsAtRisk: readonly number[]
+  /** The sets, such as topics, that have such a shard. */
+  readonly setsAtRisk: readonly Pick<SetStatus, 'kind' | 'name'>[]
+  /** Whether at least half of the shard map's voters are in this zone. */
+  readonly isMapAtRisk: boolean
 }

@@ -20,6 +20,8 @@ export interface PlacementAdminContext {
   mapRoute(options: CallOptions): Promise<GroupRoute>
   /** Reads the map on a host, where an answer after the end of its attempt is lost. A client uses late answers. */
   readonly readMap?: ((ask: AskLeader, options: CallOptions) => Promise<ShardMap>) | undefined
+  /** The host that sends the commands. It joins with its zone, so that no move is planned without that. */
+  readonly self?: { readonly id: NodeId; readonly zone: string | undefined } | undefined
   /** A new idempotency key. */
   operation(): string
 }
@@ -48,7 +50,9 @@ export class PlacementAdmin implements ClusterAdmin {
   }
 
   join(id: NodeId, options?: OrderOptions): Promise<void> {
-    return this.#sender.change({ type: 'host', id, state: 'active' }, options)
+    const { self } = this.#context
+    const zone = self?.id === id ? self.zone : undefined
+    return this.#sender.change({ type: 'host', id, state: 'active', zone }, options)
   }
 
   cordon(id: NodeId, options?: OrderOptions): Promise<void> {

@@ -11,7 +11,7 @@ import { HostIdentity } from '../identity/host-identity.ts'
 import type { KvIdentity } from '../identity/host-identity.ts'
 import { MapMachine, hostTable } from '../map/map-machine.ts'
 import { areVoterLists } from '../map/set-changes.ts'
-import { hostZones } from '../plan/zones.ts'
+import { checkZone, hostZones } from '../plan/zones.ts'
 import { LocalSets } from '../sets/local-sets.ts'
 import { BareStore, noShard } from './bare-store.ts'
 import { HostCluster } from './host-cluster.ts'
@@ -108,6 +108,7 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
   } = options
   const members = [...new Set(options.members)].sort(compareIds)
   const mapHosts = initialMapHosts(options, members).toSorted(compareIds)
+  checkZone(options.zone)
   const zones = hostZones({}, options.zones)
   const administration = new StartingAdministration(host.id)
   const rejects = (peer: NodeId): boolean => identity.rejects(peer)

@@ -20,6 +20,7 @@ import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { setOf, shardName } from '../map/shards.ts'
+import { zonesOf } from '../plan/zones.ts'
 import type { HostZones } from '../plan/zones.ts'
 import { REPLACE_AFTER_MS } from '../rebalance/rebalancer.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
@@ -83,7 +84,8 @@ export class HostCluster implements Cluster {
   }
 
   view(): ClusterView {
-    const { store, sets, zones, members } = this.#parts
+    const { store, sets, members } = this.#parts
+    const zones = zonesOf(sets.placement, this.#parts.zones)
     const { version, hosts, paused, replicationFactor } = sets.placement
     const [suspects, dead] = [store.suspects(), this.#dead()]
     const listed = Object.entries(hosts)

@@ -51,12 +51,18 @@ export interface PlacementOptions extends RebalanceOptions {
    * hosts the same. Default: the zones of the partitioner's members; a host that neither names is a zone of its own.
    */
   readonly zones?: Readonly<Record<NodeId, string | readonly string[]>> | undefined
+  /**
+   * This host's failure domain, such as `eu-west-1a`. It is stored in the shard map, where it overrides `zones`, and replicas
+   * move until no zone has a majority of a group, if there are enough zones. Default: the stored zone, initially none.
+   */
+  readonly zone?: string | undefined
 }
 
 /** The names of {@link PlacementOptions}. */
 export const PLACEMENT_OPTIONS: OptionNames<PlacementOptions> = {
   mapHosts: true,
   zones: true,
+  zone: true,
   intervalMs: true,
   suspectAfterMs: true,
   replaceAfterMs: true,
@@ -148,6 +154,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
       sets,
       consensus,
       disk: votingDisk(host, record.disk),
+      zone: options.zone,
       isFresh,
       // A repair may have dropped this host's map, or have set it back to before a shard moved away. Other hosts know better.
       waitsForMap: isRepaired && (state?.lastIndex === 0 || isShared),
@@ -202,7 +209,8 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
   ): Promise<HeldMap> {
     const machine = parts.mapMachine(initial)
     machine.onChange(() => {
-      if (isResizing(machine.placement) || machine.placement.kinds) identity.excludeLegacyHosts()
+      const { placement } = machine
+      if (isResizing(placement) || placement.kinds || placement.zones) identity.excludeLegacyHosts()
     })
     const replica = await createStoreReplica(host, {
       group,

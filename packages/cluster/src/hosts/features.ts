@@ -13,8 +13,8 @@ import { VERSION_IS, versionIn } from './feature-level.ts'
 import type { FeatureLevel } from './feature-level.ts'
 import type { Suspicion } from './suspicion.ts'
 
-/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. */
-const CLUSTER_FEATURES: readonly string[] = ['resizing', 'sets']
+/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. */
+const CLUSTER_FEATURES: readonly string[] = ['resizing', 'sets', 'zones']
 
 const TIMEOUT_MAX_MS = 1_000
 /** No call waits for an early request, so a distant host has time to answer it. */

@@ -12,7 +12,7 @@ import {
 import type { Command, NodeId, ShardId, StateMachine } from '@quorate/core'
 import { memoized } from '../memoized.ts'
 import type { PlacementChange, ShardMapResult } from '../protocol/map-changes.ts'
-import { isRangeJson } from '../protocol/shard-map.ts'
+import { isRangeJson, isZone } from '../protocol/shard-map.ts'
 import type { HostState, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import { canonicalMap } from './canonical-map.ts'
 import { inNextEpoch } from './first-voters.ts'
@@ -53,6 +53,10 @@ export function placementChanged(
   const version = placement.version + 1
   if (command.type === 'pause') return { ...placement, version, paused: command.paused }
   if (command.type === 'host') return withHost({ ...placement, version }, command)
+  if (command.type === 'zone') {
+    if (placement.hosts[command.id] === undefined) return `there is no host ${command.id}`
+    return withZones({ ...placement, version }, { [command.id]: command.zone })
+  }
   if (command.type === 'replicas') return withReplicas({ ...placement, version }, command.replicas)
   if (isMapChange(command)) return mapChanged(placement, command, index)
   if (isSetChange(command)) return setChanged(placement, command, index)
@@ -89,7 +93,7 @@ function withReplicas(placement: ShardMap, replicas: number): ShardMap | string 
 
 function withHost(
   placement: ShardMap,
-  { id, state }: PlacementChange & { readonly type: 'host' },
+  { id, state, zone }: PlacementChange & { readonly type: 'host' },
 ): ShardMap | string {
   if (state === 'gone') {
     const used = allShards(placement).find(([, held]) => isHolder(held, id))
@@ -102,7 +106,15 @@ function withHost(
   const entries = Object.entries(placement.hosts).filter(([host]) => host !== id)
   if (state !== 'gone') entries.push([id, state])
   entries.sort(([a], [b]) => compareIds(a, b))
-  return pruned({ ...placement, hosts: hostTable(entries) })
+  const next = pruned({ ...placement, hosts: hostTable(entries) })
+  return next.zones === undefined ? next : withZones(next, isZone(zone) ? { [id]: zone } : {})
+}
+
+/** Records zones, and forgets those of hosts that have left. */
+function withZones(placement: ShardMap, added: ShardMap['zones']): ShardMap {
+  const entries = Object.entries({ ...placement.zones, ...added })
+  const listed = entries.filter(([id]) => placement.hosts[id] !== undefined)
+  return { ...placement, zones: Object.fromEntries(listed) }
 }
 
 /** The states of hosts by name, without a prototype, so that no name means something else. */
@@ -156,7 +168,8 @@ export class MapMachine implements StateMachine {
     const bytes = encodeUtf8(
       JSON.stringify({ ...canonicalMap(this.#placement), operations, ...kept }),
     )
-    const format = this.#placement.kinds ? 'sets' : kept ? 'users' : 'first'
+    const { zones, kinds } = this.#placement
+    const format = zones ? 'zones' : kinds ? 'sets' : kept ? 'users' : 'first'
     // Not a generator, which would read the state only when its first chunk is asked for.
     return [encodeUtf8(`${checksumOf(bytes, MASKS[format])}\n`), bytes]
   }
@@ -220,8 +233,8 @@ export class MapMachine implements StateMachine {
   }
 }
 
-/** Earlier releases would ignore users and sets. The mask of the checksum makes them refuse such a snapshot. */
-const MASKS = { first: 0, users: 0xffff_ffff, sets: 0x5e75_5e75 }
+/** Earlier releases would ignore users, sets and zones. The mask of the checksum makes them refuse such a snapshot. */
+const MASKS = { first: 0, users: 0xffff_ffff, sets: 0x5e75_5e75, zones: 0x20e5_20e5 }
 
 function checksumOf(bytes: Uint8Array, mask: number): string {
   return ((crc32c(bytes) ^ mask) >>> 0).toString(16).padStart(8, '0')
@@ -271,6 +284,8 @@ function isChange(value: PlacementChange): boolean {
       return typeof value.paused === 'boolean'
     case 'host':
       return isId(value.id) && HOST_STATES.includes(value.state)
+    case 'zone':
+      return isId(value.id) && isZone(value.zone)
     case 'plan':
       return isShard(value.shard) && Number.isSafeInteger(value.epoch) && ids(value.to)
     case 'complete':

@@ -4,7 +4,7 @@ import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { isBusy } from '../map/shards.ts'
 import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
-import { overlap, spread, spreadByRank } from './zones.ts'
+import { overlap, spread, spreadByRank, zonesOf } from './zones.ts'
 import type { HostZones } from './zones.ts'
 
 /** A move that should be made. */
@@ -39,7 +39,7 @@ export interface PlanOptions {
   readonly suspects?: ReadonlySet<NodeId> | undefined
   /** Whether the leader of a shard does not reach a host: the shard is not moved to it. Default: never. */
   readonly isUnreached?: ((id: NodeId, shard: ShardId) => boolean) | undefined
-  /** The zones that the replicas of a shard are spread over. Default none. */
+  /** The zones of hosts that have none in the map. Default none. */
   readonly zones?: HostZones | undefined
   /** How many replicas each shard should have, unless the map has a `replicationFactor`. */
   readonly replicas: number
@@ -94,7 +94,8 @@ export function slowLast(
 /** The next moves, the most urgent first; current moves count as done. */
 export function planMoves(placement: ShardMap, options: PlanOptions): readonly PlannedMove[] {
   const replicas = placement.replicationFactor ?? options.replicas
-  const plan = new Plan(placement, { ...options, replicas })
+  const zones = zonesOf(placement, options.zones)
+  const plan = new Plan(placement, { ...options, replicas, zones })
   const { dead, failed = new Map<ShardId, ReadonlySet<NodeId>>() } = options
   // First, since it copies nothing and removes lost and draining hosts too. Options alone never remove a replica.
   if (placement.replicationFactor !== undefined) plan.shrink()

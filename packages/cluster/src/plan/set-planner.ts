@@ -5,7 +5,7 @@ import { liveSets, registrationOf, setOf, shardsOfSet } from '../map/shards.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { nextMoves } from './planner.ts'
 import type { PlanOptions, PlannedMove } from './planner.ts'
-import { spreadByRank } from './zones.ts'
+import { spreadByRank, zonesOf } from './zones.ts'
 import type { HostZones } from './zones.ts'
 
 /** Some shards of a map, as a map of their own for the planner. */
@@ -68,9 +68,10 @@ export function placeSet(
     shards,
     replicas,
   }: { readonly kind: string; readonly shards: number; readonly replicas: number },
-  zones: HostZones | undefined,
+  configured: HostZones | undefined,
   isReachable: (id: NodeId) => boolean,
 ): readonly (readonly NodeId[])[] {
+  const zones = zonesOf(map, configured)
   const hosts = Object.keys(map.hosts)
   const lacking = hosts.filter((id) => registrationOf(map, kind, id) === undefined)
   const size = Math.min(replicas, hosts.length)

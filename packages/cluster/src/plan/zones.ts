@@ -1,6 +1,8 @@
-// The zones of hosts, as moves are planned with them. They come from the options of the map's leader, not from the map.
+// The zones of hosts, as moves are planned with them. They come from the shard map and from the options of its leader.
 import { QuorateError, isId } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { isZone } from '../protocol/shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** As many as a partitioner has at most. */
 const LEVELS_MAX = 4
@@ -30,6 +32,36 @@ export function hostZones(partitioner: object, given: unknown = {}): HostZones {
     zones.set(id, path)
   }
   return zones
+}
+
+/**
+ * Checks the option `zone` of a host.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`
+ */
+export function checkZone(zone: unknown): void {
+  if (zone === undefined || isZone(zone)) return
+  const got = typeof zone === 'string' ? JSON.stringify(zone.slice(0, 80)) : typeof zone
+  const message = `zone must be 1 to 64 of A-Z, a-z, 0-9, ".", "_" and "-", got ${got}`
+  throw new QuorateError('INVALID_OPTIONS', message)
+}
+
+/** The zones in effect: a host's zone in the map overrides the configured one. */
+export function zonesOf({ zones }: ShardMap, configured?: HostZones): HostZones | undefined {
+  if (zones === undefined) return configured
+  const recorded = Object.entries(zones).map(([id, zone]) => [id, [zone]] as const)
+  return new Map([...(configured ?? []), ...recorded])
+}
+
+/** The outermost zones whose loss would leave a group without a majority. */
+export function criticalZones(
+  zones: HostZones | undefined,
+  voters: readonly NodeId[],
+): readonly string[] {
+  const used = voters.flatMap((id) => zones?.get(id)?.[0] ?? [])
+  return [...new Set(used)].filter(
+    (zone) => 2 * used.filter((other) => other === zone).length >= voters.length,
+  )
 }
 
 /**

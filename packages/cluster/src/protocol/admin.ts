@@ -2,6 +2,7 @@
 import { QuorateError, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
 import type { LogIndex, Membership, NodeId, ShardId } from '@quorate/core'
 import type { PlacementChange, SetChange } from './map-changes.ts'
+import { isZone } from './shard-map.ts'
 
 /** A request about placement, for the host that can carry it out. */
 export type PlacementRequest<Change = PlacementChange> =
@@ -22,6 +23,7 @@ export type PlacementRequest<Change = PlacementChange> =
     }
   /** Not a `change`: a leader of release 0.1.0 would propose that unread, and only newer followers would apply it. */
   | { readonly op: 'set-replicas'; readonly replicas: number; readonly operation: string }
+  | { readonly op: 'set-zone'; readonly host: NodeId; readonly zone: string }
   | { readonly op: 'outcome'; readonly operation: string }
   /** To a shard's leader. */
   | { readonly op: 'group'; readonly shard: ShardId }
@@ -171,6 +173,7 @@ export function decodeRequest(
       command !== null &&
       (operation === undefined || isId(operation))) ||
     (op === 'set-replicas' && whole(value['replicas']) && isId(operation)) ||
+    (op === 'set-zone' && isId(value['host']) && isZone(value['zone'])) ||
     (op === 'leave-objections' && isId(value['host'])) ||
     (op === 'outcome' && isId(operation)) ||
     ((op === 'group' || op === 'prepare') && whole(shard)) ||

@@ -5,7 +5,15 @@ import type { HostState, PlacedSet } from './shard-map.ts'
 
 /** A command that the map of every cluster knows. */
 export type PlacementChange =
-  | { readonly type: 'host'; readonly id: NodeId; readonly state: HostState | 'gone' }
+  | {
+      readonly type: 'host'
+      readonly id: NodeId
+      readonly state: HostState | 'gone'
+      /** The zone of a joining host. Ignored until the map has zones, because earlier releases ignore it. */
+      readonly zone?: string | undefined
+    }
+  /** Records the zone of a host. Needs the feature `zones`. */
+  | { readonly type: 'zone'; readonly id: NodeId; readonly zone: string }
   | {
       readonly type: 'plan'
       readonly shard: ShardId

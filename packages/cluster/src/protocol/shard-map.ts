@@ -60,6 +60,8 @@ export interface ShardMap {
   readonly shards: readonly ShardPlacement[]
   /** The hosts, in order of name. */
   readonly hosts: Readonly<Record<NodeId, HostState>>
+  /** The zones that hosts have recorded. Present once any host has, which needs the feature `zones`. */
+  readonly zones?: Readonly<Record<NodeId, string>> | undefined
   /** Whether no moves are planned by themselves. */
   readonly paused: boolean
   /** Where the map itself is. */
@@ -153,4 +155,9 @@ export function isRangeJson(value: unknown): value is RangeJson {
   const isHex = (digits: unknown): digits is string =>
     typeof digits === 'string' && digits.length <= 8_192 && /^([0-9a-f]{2})*$/.test(digits)
   return isHex(start) && (end === undefined || (isHex(end) && end > start))
+}
+
+/** Whether a value can name a zone. Every non-empty Kubernetes label value can. */
+export function isZone(value: unknown): value is string {
+  return typeof value === 'string' && /^[\w.-]{1,64}$/.test(value)
 }

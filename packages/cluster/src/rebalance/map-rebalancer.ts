@@ -57,9 +57,9 @@ export async function rebalanceMap(
 ): Promise<Obstacle | void> {
   const { map, paused } = placement
   if (map?.move !== undefined) return step(context, map.hosts, map.move, dead)
-  const { asked, plan } = context
+  const { asked, replicas, plan } = context
   if (!paused && (await cordonUnlisted(context, placement, dead))) return
-  const planned = await plan((current, options) => planMap(current, { ...options, asked }))
+  const planned = await plan((current, options) => planMap(current, { ...options, asked, replicas }))
   if (planned === undefined) {
     await removeStrays(context)
     return shrink(context, dead)
@@ -68,7 +68,7 @@ export async function rebalanceMap(
   await context.change({ type: 'map-plan', ...planned })
 }
 
-/** Removes draining hosts that no other host can replace. */
+/** Removes hosts that are draining or in a crowded zone, if no other host can replace them. */
 async function shrink(
   { reconciler, replicas, change, plan }: MapRebalancerContext,
   dead: ReadonlySet<NodeId>,

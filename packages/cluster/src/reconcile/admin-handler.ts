@@ -26,6 +26,7 @@ import { briefAnswer } from './map-reader.ts'
 import type { MapReplica } from './map-replica.ts'
 import { hostProgress, isReady, replicaProgress } from './replica-progress.ts'
 import type { SetRequests } from './set-requests.ts'
+import { proposeZone } from './zone-record.ts'
 
 /** The parts of the reconciler that requests are answered from. */
 export interface AdminParts {
@@ -76,6 +77,8 @@ export class AdminHandler {
       }
       case 'set-replicas':
         return this.#setReplicas(request.replicas, request.operation, timeoutMs)
+      case 'set-zone':
+        return proposeZone(this.#context, mapReplica, request, timeoutMs)
       case 'leave-objections':
         return encodeAnswerJson([
           ...(await leaveObjections(store.host, request.host)),
@@ -126,7 +129,7 @@ export class AdminHandler {
   }
 
   async #checkChange(command: PlacementChange, timeoutMs: number): Promise<void> {
-    if (command.type === 'replicas' || command.type === 'map-shrink' || isSetChange(command)) {
+    if (['replicas', 'map-shrink', 'zone'].includes(command.type) || isSetChange(command)) {
       throw new QuorateError(
         'MALFORMED',
         `only the leader of the shard map proposes "${command.type}"`,

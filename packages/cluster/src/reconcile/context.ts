@@ -39,6 +39,8 @@ export interface ReconcilerContext {
   readonly consensus: ConsensusFactory
   /** Changes whenever this host may have lost votes. */
   readonly disk: string
+  /** The zone to record for this host. */
+  readonly zone?: string | undefined
   /** This host's replica of the map's group, where it has one now. */
   map(): LocalMap | undefined
   /** Starts a replica of the map's group, which joins it, or ends and drops the one that there is. */

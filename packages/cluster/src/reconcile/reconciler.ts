@@ -18,6 +18,7 @@ import { SetRecords } from './set-records.ts'
 import { SetReplicas } from './set-replicas.ts'
 import { SetRequests } from './set-requests.ts'
 import { StoreReplicas } from './store-replicas.ts'
+import { ZoneRecord } from './zone-record.ts'
 
 /** After this many checks a host of the map also asks a quorum. */
 const ASK_ANYWAY_EVERY = 8
@@ -43,6 +44,7 @@ export class Reconciler implements Administration {
   readonly #hooks: ReconcilerHooks
   readonly #replicas: StoreReplicas
   readonly #handler: AdminHandler
+  readonly #zone: ZoneRecord
   #timer: Timer | undefined
 
   constructor(context: ReconcilerContext, extend: (tools: ReconcilerTools) => ReconcilerHooks) {
@@ -72,6 +74,7 @@ export class Reconciler implements Administration {
     this.setRecords = new SetRecords(context, follower, setReplicas)
     this.#mapReplica = mapReplica
     this.#hooks = hooks
+    this.#zone = new ZoneRecord(context, follower)
     this.#replicas = replicas
   }
 
@@ -180,6 +183,7 @@ export class Reconciler implements Administration {
       this.#replicas.poll()
       this.setReplicas.poll()
       this.setRecords.update()
+      this.#zone.update()
       this.sets.measure(this.setReplicas.failed())
       this.#poll(count + 1)
     })

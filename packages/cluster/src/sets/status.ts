@@ -7,6 +7,7 @@ import { askJson } from '../hosts/placed-store.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { withMapHosts } from '../map/map-group.ts'
 import { holdersOf, liveSets, shardsOfSet } from '../map/shards.ts'
+import { zoneStatus } from '../plan/zone-status.ts'
 import type { KindRequest } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
 import type { LocalSets } from './local-sets.ts'
@@ -132,7 +133,7 @@ export async function clusterStatus(
       health?.unavailable ? -1 : (health?.failuresTolerated ?? Infinity),
     ),
   )
-  return { sets, services, failuresTolerated }
+  return { sets, services, failuresTolerated, ...zoneStatus(map) }
 }
 
 async function readReports(

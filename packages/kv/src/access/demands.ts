@@ -123,6 +123,7 @@ export const ADMINISTRATION: Readonly<
   'prepare-map': 'hosts',
   progress: 'hosts',
   failed: 'hosts',
+  'set-zone': 'hosts',
   'set-change': 'hosts',
   'set-report': 'hosts',
   'kind-verify': 'hosts',

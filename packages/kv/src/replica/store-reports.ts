@@ -1,5 +1,5 @@
 // Describes a store to clients and peers: this host's report, the cluster status, and the shard map.
-import { localOmittedGroups } from '@quorate/cluster/internal'
+import { localOmittedGroups, zoneStatus } from '@quorate/cluster/internal'
 import type { Administration, ClusterTime, PlacedStore } from '@quorate/cluster/internal'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type { KvStatus } from '../kv.ts'
@@ -85,7 +85,8 @@ export class StoreReports {
       this.keyStatus(options),
       this.#context.administration.setStatus?.(options),
     ])
-    if (others === undefined) return keys
+    if (others === undefined)
+      return { ...keys, ...zoneStatus(this.#context.administration.placement) }
     const failuresTolerated = Math.min(keys.failuresTolerated ?? Infinity, others.failuresTolerated)
     return { ...keys, ...others, failuresTolerated }
   }

@@ -36,6 +36,8 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly peerPort?: number
   readonly clientPort?: number
   readonly advertise?: string
+  readonly zone?: string
+  readonly shutdownDelay?: number
   readonly peerProxy?: string
   readonly demoGate?: string
   readonly rejoin?: true

@@ -1,5 +1,6 @@
 // The checks of options that need no file and no socket: a mistake is refused before anything is opened,
 // with the option that is meant.
+import { checkZone } from '@quorate/cluster/internal'
 import { checkId, isId, QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
 import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard, isOrigin } from '../net/address.ts'
 import type { StoreOptions } from './options.ts'
@@ -68,6 +69,7 @@ export function checkStoreOptions(options: StoreOptions): void {
     if (value !== undefined && typeof value !== 'boolean' && !isPlain(value))
       throw invalid(`${name} must be true, false or an object of options, got ${shown(value)}`)
   }
+  checkZone(options.zone)
   checkHttp(options)
   checkOrigins(options)
   checkPeers(options)

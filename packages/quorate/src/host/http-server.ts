@@ -1,4 +1,5 @@
 // Composes the HTTP server of a host, for `quorate serve` and for `openStore({ http: true })`.
+import { endKeepAlive } from '../net/close-http.ts'
 import type { ClientAuth } from '../server/auth/access.ts'
 import { accessRule, clientTls } from '../server/auth/access.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'
@@ -6,7 +7,7 @@ import { openConsole } from '../server/console/console.ts'
 import type { Recorder } from '../server/console/recorder.ts'
 import { createHttp } from '../server/http/http.ts'
 import type { HostMetrics } from '../server/monitor/metrics.ts'
-import { readinessOf } from '../server/monitor/readiness.ts'
+import { SHUTTING_DOWN, readinessOf } from '../server/monitor/readiness.ts'
 import type { Certificates } from '../tls/credentials.ts'
 import type { HostParts } from './start-host.ts'
 
@@ -25,7 +26,7 @@ interface HttpSettings {
 export function hostHttp(
   { host, kv, blobs, consensus, layout, directory, topics, stores, open }: HostParts,
   { signIn, measured, names, storage, tls, clientAuth = 'none' }: HttpSettings,
-): ReturnType<typeof createHttp> & { readonly recorder: Recorder } {
+): ReturnType<typeof createHttp> & { readonly recorder: Recorder; announceShutdown(): void } {
   const choice = { consensus: layout?.plan.consensus ?? consensus.name, storage }
   const { close, recorder, ...forConsole } = openConsole({
     host,
@@ -35,6 +36,7 @@ export function hostHttp(
     ...choice,
   })
   open.push({ close })
+  let isShuttingDown = false
   const context = {
     kv,
     blobs,
@@ -45,9 +47,14 @@ export function hostHttp(
     names: names.map((name) => name.toLowerCase()),
     ...forConsole,
     monitor: {
-      readiness: () => readinessOf(host, kv, directory, blobs),
+      readiness: () => (isShuttingDown ? SHUTTING_DOWN : readinessOf(host, kv, directory, blobs)),
       metrics: () => measured.text(host, kv, directory),
     },
   }
-  return Object.assign(createHttp(context, tls && clientTls(tls, clientAuth)), { recorder })
+  const server = createHttp(context, tls && clientTls(tls, clientAuth))
+  const announceShutdown = (): void => {
+    isShuttingDown = true
+    endKeepAlive(server)
+  }
+  return Object.assign(server, { recorder, announceShutdown })
 }

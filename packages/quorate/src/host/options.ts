@@ -97,6 +97,11 @@ export interface StoreOptions {
    * host. Not together with `partitioner`.
    */
   readonly replicas?: number | undefined
+  /**
+   * This host's failure domain, such as `eu-west-1a`. With three zones, replicas move until the store survives the loss of any
+   * one. Default: as at the last start, initially none.
+   */
+  readonly zone?: string | undefined
   /** Declares that this host has lost its data. Rarely needed: a host with an empty disk asks its peers. Default `false`. */
   readonly rejoin?: boolean | undefined
   /**
@@ -138,6 +143,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   storeOrigins: true,
   shards: true,
   replicas: true,
+  zone: true,
   rejoin: true,
   quotaBytes: true,
   consensus: true,

@@ -49,7 +49,8 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
   const { parts, rejoin, partitioner = ringOf(layout as Layout) } = options
   const { consensus = (layout && parts?.consensus(layout.plan.consensus)) ?? raft() } = options
   // `managed: undefined` is no choice: a store that has moved shards would look for them where they began.
-  const managed = options.kv?.managed ?? {}
+  const given = options.kv?.managed ?? {}
+  const managed = options.zone === undefined ? given : { ...given, zone: options.zone }
   const hasDatabase = options.kv?.database !== undefined && options.kv.leaveDatabase !== true
   return {
     host: {

@@ -18,9 +18,7 @@ export function gracefulClose(
   })
   return {
     async close() {
-      server.prependListener('request', (_, response: ServerResponse) => {
-        response.setHeader('connection', 'close')
-      })
+      endKeepAlive(server)
       const late = setTimeout(() => {
         for (const socket of sockets) socket.destroy()
       }, graceMs)
@@ -28,4 +26,11 @@ export function gracefulClose(
       clearTimeout(late)
     },
   }
+}
+
+/** Closes each connection after its next response, so that its client reconnects to another host. */
+export function endKeepAlive(server: Server): void {
+  server.prependListener('request', (_, response: ServerResponse) => {
+    response.setHeader('connection', 'close')
+  })
 }

@@ -4,6 +4,7 @@ import type { KvStatus } from '@quorate/kv'
 import { lacksQuorum, missingQuorums, votersOf } from '../../membership/availability.ts'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
 import { stateVersions, storeLimitShare, storeProblems, storesOf } from '../../membership/stores.ts'
+import { zoneLines } from '../../membership/zones.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { shownRange } from '../../output/key-range.ts'
 import { counted, printResult, table } from '../../output/report.ts'
@@ -244,6 +245,7 @@ export function statusLines(status: KvStatus): string[] {
     missing,
     ...redundancyLines(status),
     ...versionLines(status),
+    ...zoneLines(status),
     '',
     ...table([
       ['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied', ...range],

@@ -46,7 +46,7 @@ export async function openClientPorts(
   parts: HostParts,
   flags: NodeOptions,
   { clientPort, tls, redis: forRedis, measured }: PortsContext,
-): Promise<ClientAddresses & { reload(tls: Certificates): void }> {
+): Promise<ClientAddresses & { reload(tls: Certificates): void; announceShutdown(): void }> {
   const { host, kv, topics, stores, open } = parts
   const { bind, advertise = bind, clientAuth = 'certificate', data, storage } = flags
   const { signInTtl: signInTtlMs, connectionsPerAddress: connectionsPerAddressMax } = flags
@@ -87,6 +87,7 @@ export async function openClientPorts(
     clientAddress,
     dashboard: `http${secure}://${urlHost(tls === undefined ? bind : advertise)}:${port}`,
     redis: redis && `redis${secure}://${urlHost(advertise)}:${redis.port}`,
+    announceShutdown: () => http.announceShutdown(),
     reload(next) {
       if ('setSecureContext' in http) http.setSecureContext(clientTls(next, clientAuth))
       redis?.reload({ tls: redisTls(next, clientAuth) })

@@ -1,6 +1,8 @@
 // node: one host of a real cluster, in the foreground.
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { InvalidArgumentError, Option } from 'commander'
+import { checkZone } from '@quorate/cluster/internal'
 import { checkId, isQuorateError } from '@quorate/core'
 import { addToClusterFile, DEFAULT_DATA } from '../options/cluster-file.ts'
 import type { NodeOptions } from '../../config/host-options.ts'
@@ -116,6 +118,17 @@ export function withHost(command: Command): Command {
       )
         .choices(['majority', 'all'])
         .default('majority'),
+    )
+    .option(
+      '--zone <name>',
+      "this host's failure domain; replicas are spread across zones (default: the previous zone, initially none)",
+      parseZone,
+    )
+    .option(
+      '--shutdown-delay <ms>',
+      'after SIGTERM, fail /readyz but keep serving for this long, so that load balancers can react',
+      integer(0, 3_600_000),
+      0,
     )
     .option('--tls-cert <file>', "this host's TLS certificate, for peers and clients")
     .option('--tls-key <file>', 'the private key of --tls-cert')
@@ -265,12 +278,23 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
   // After the start, because a changed flag invalidates Node's cache of compiled modules.
   tuneV8()
   process.send?.({ type: 'ready', clientAddress, dashboard })
-  const failure = await Promise.race([stopped, host.failed])
+  const failure = await Promise.race([
+    stopped.then(() => delayShutdown(host, options)),
+    host.failed,
+  ])
   const closing = closeHost(host)
   if (failure === undefined) return closing
   // What fails now fails for the same reason.
   await closing.catch(() => undefined)
   throw await host.failed
+}
+
+/** Load balancers send requests until their next probe fails. */
+async function delayShutdown(host: RunningHost, { shutdownDelay = 0 }: NodeOptions): Promise<void> {
+  host.announceShutdown()
+  if (shutdownDelay === 0) return
+  host.host.logger.info({ delayMs: shutdownDelay }, 'this host stops after its shutdown delay')
+  await sleep(shutdownDelay, undefined, { ref: false })
 }
 
 /** Once the storage is closed, a socket that is still open must not keep the process. */
@@ -280,6 +304,11 @@ async function closeHost(host: RunningHost): Promise<void> {
   } finally {
     setTimeout(() => process.exit(), 1_000).unref()
   }
+}
+
+function parseZone(text: string): string {
+  checkZone(text)
+  return text
 }
 
 /** Parses a quota in bytes, or 0 for none. */

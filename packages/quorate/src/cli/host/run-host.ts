@@ -23,6 +23,8 @@ import { translateFlags } from './translate-flags.ts'
 interface Served extends ClientAddresses {
   /** Reads certificates and secrets again now; they are followed in any case. */
   reload(): Promise<void>
+  /** Makes `/readyz` fail, while requests are still served. */
+  announceShutdown(): void
 }
 
 /** A host of the command. */

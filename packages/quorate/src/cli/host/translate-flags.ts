@@ -38,6 +38,7 @@ export async function translateFlags(
     id,
     data,
     state: flags.state,
+    zone: flags.zone,
     blobs: flags.blobs,
     stores: [
       ...(await loadStores(flags.stores ?? [])),

@@ -2,6 +2,7 @@
 import type { KvStatus } from '@quorate/kv'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
 import { storeLimitShare, storesOf } from '../../membership/stores.ts'
+import { zoneRisks } from '../../membership/zones.ts'
 import type { ClusterView, Finding } from './view.ts'
 
 /** Hosts log warnings from the same thresholds on. */
@@ -74,6 +75,8 @@ function* availability(view: Facts, status: KvStatus): Found {
     ]
   for (const { name, health, error } of status.services ?? [])
     if (health === undefined) yield ['notice', `The health of ${name} is unknown`, `${error}.`]
+  for (const risk of zoneRisks(status))
+    yield ['notice', `The loss of ${risk}`, 'Run hosts in three zones, and check `quorate plan`.']
   if (view.failuresTolerated === 0 && Math.min(hosts.length, view.replicationFactor ?? 1) < 3)
     yield [
       'notice',

@@ -27,6 +27,7 @@ import type { Admission } from './hosts-http.ts'
 import { changeHosts, readObject } from './hosts-http.ts'
 import { HOSTS_PATH } from '../../membership/join.ts'
 import type { Readiness } from '../monitor/readiness.ts'
+import { hasJoined } from '../monitor/readiness.ts'
 import { KnownUsers } from '../permissions/known-users.ts'
 import { endPageSignIn, startPageSignIn } from './page-sign-in.ts'
 import type { SignIn } from '../auth/sign-in.ts'
@@ -97,6 +98,8 @@ class HttpSide {
   readonly #watches = fairPool(WATCHES_MAX, performance)
   readonly #custom: Pick<Call, 'stores' | 'users'>
   readonly #store: ServiceAccess
+  /** Never reset: a later move or election can affect all hosts at once, and must not take them out of service. */
+  #hasJoined = false
 
   constructor(context: HttpContext) {
     this.#context = context
@@ -128,8 +131,7 @@ class HttpSide {
     const reads = request.method === 'GET' || request.method === 'HEAD'
     // Probes have no certificates, and learn nothing that was stored.
     if (reads && path === '/livez') return sendJson(response, 200, { alive: true })
-    if (reads && path === '/readyz')
-      return sendReadiness(response, monitor.readiness(), query.flag('strict'))
+    if (reads && path === '/readyz') return this.#sendReadiness(response, query)
     if (access.callerOf(request) === undefined) throw refused()
     if (reads && path === '/metrics') {
       const isAllowed = !signIn.isNeeded || (await signIn.monitorOf(request)) !== undefined
@@ -180,6 +182,16 @@ class HttpSide {
     sendJson(response, 404, { error: { code: 'NOT_FOUND', message: 'there is nothing here' } })
   }
 
+  #sendReadiness(response: ServerResponse, query: Call['query']): void {
+    const readiness = this.#context.monitor.readiness()
+    const { reasons } = readiness
+    this.#hasJoined ||= hasJoined(readiness)
+    const failsStrict = query.flag('strict') && reasons.length > 0
+    const failsJoined = query.flag('joined') && !this.#hasJoined
+    const ready = readiness.ready && !failsStrict && !failsJoined
+    sendJson(response, ready ? 200 : 503, { ready, reasons })
+  }
+
   async #readKey(store: KvUserStore, key: Uint8Array, response: ServerResponse): Promise<void> {
     const { kv } = this.#context
     const entry = await store.get(key, { timeoutMs: 3_000 })
@@ -203,12 +215,6 @@ class HttpSide {
     const { version } = await store.put(key, value, { timeoutMs: 5_000 })
     sendJson(response, 200, { shard: kv.shardOf(key), value, version })
   }
-}
-
-function sendReadiness(response: ServerResponse, readiness: Readiness, isStrict: boolean): void {
-  const { reasons } = readiness
-  const ready = readiness.ready && (!isStrict || reasons.length === 0)
-  sendJson(response, ready ? 200 : 503, { ready, reasons })
 }
 
 function sendMetrics(response: ServerResponse, text: string): void {

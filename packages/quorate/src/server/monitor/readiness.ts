@@ -14,7 +14,13 @@ const REASONS_MAX = 100
 
 /** Why a host cannot serve some or all requests. */
 interface Obstacle {
-  readonly code: HealthReason['code'] | 'NO_QUORUM' | 'REMOVED' | 'JOINING' | 'STALLED'
+  readonly code:
+    | HealthReason['code']
+    | 'NO_QUORUM'
+    | 'REMOVED'
+    | 'JOINING'
+    | 'SHUTTING_DOWN'
+    | 'STALLED'
   /** The shard or the shard map; `undefined` if the whole host is affected. */
   readonly group?: string | undefined
   readonly message: string
@@ -25,6 +31,17 @@ export interface Readiness {
   readonly ready: boolean
   /** What is unavailable, also if the host is ready. The strict check passes only if this is empty. */
   readonly reasons: readonly Obstacle[]
+}
+
+/** The readiness of a host that was asked to stop. */
+export const SHUTTING_DOWN: Readiness = {
+  ready: false,
+  reasons: [{ code: 'SHUTTING_DOWN', message: 'this host is about to stop' }],
+}
+
+/** Whether a host is ready and has all of its data. A truncated list of reasons does not show that. */
+export function hasJoined({ ready, reasons }: Readiness): boolean {
+  return ready && reasons.length < REASONS_MAX && reasons.every(({ code }) => code !== 'JOINING')
 }
 
 /** A host is ready if nothing affects it as a whole, and at least one of its shards is available. */

@@ -17,6 +17,7 @@ import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
 import { resolveSettings } from '../../../src/config/resolve.ts'
 import type { Layout } from '../../../src/host/layout.ts'
 import { layoutOf } from '../../../src/host/layout.ts'
+import { exitCodes } from '../../../src/process/exit-codes.ts'
 
 type HostSettings = Omit<NodeOptions, keyof Layout> & Layout
 
@@ -128,6 +129,36 @@ it('the manifest for Kubernetes runs one cluster, and further pods join it', asy
     advertise: 'quorate-3.quorate-hosts',
     httpNames: expect.arrayContaining(['quorate', 'quorate.shop.svc']) as string[],
   })
+})
+
+it('the pods are restricted, delay their shutdown, and are not ready while they rebuild', async () => {
+  const documents = parseAllDocuments(await read('kubernetes/quorate.yaml'))
+  const { spec: pod } = (
+    documents.at(-1)?.toJS() as {
+      spec: { template: { spec: { terminationGracePeriodSeconds: number } } }
+    }
+  ).spec.template
+  expect(pod).toMatchObject({
+    securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
+    containers: [
+      {
+        securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+        readinessProbe: { httpGet: { path: '/readyz?joined' } },
+      },
+    ],
+  })
+  expect(JSON.stringify(pod)).not.toMatch(/"(host(Path|Port|Network|PID|IPC)|privileged|add)"/)
+  const delayMs = Number(/shutdown-delay: (\d+)/.exec(String(documents[0]))?.[1])
+  expect(delayMs).toBeGreaterThan(0)
+  expect(delayMs + 10_000).toBeLessThanOrEqual(1_000 * pod.terminationGracePeriodSeconds)
+})
+
+it('systemd restarts a host after a disk failure, but not after permanent errors', async () => {
+  const { usage, unauthorized, config, corrupt } = exitCodes
+  const permanent = [usage, unauthorized, config, corrupt].map(([code]) => code).join(' ')
+  expect(await read('systemd/quorate.service')).toContain(
+    `\nRestartPreventExitStatus=${permanent}\n`,
+  )
 })
 
 it.skipIf(!present && !required)(

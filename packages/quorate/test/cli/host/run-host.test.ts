@@ -43,6 +43,14 @@ it.each(['--no-lock', '--on-damage=repair'])('refuses %s with SQLite', async (fl
   await expect(run('--storage', 'sqlite', flag)).rejects.toThrow('always locks its data')
 })
 
+it('records --zone in the shard map, and refuses an invalid one', async () => {
+  await expect(run('--zone', 'a,b')).rejects.toThrow('zone must be')
+  await run('--storage', 'memory', '--zone', 'eu-1.a')
+  await expect
+    .poll(async () => (await host?.kv.admin.placement())?.zones, { timeout: 30_000 })
+    .toEqual({ a: 'eu-1.a' })
+})
+
 it('accepts as many clients from one address as it is set to', async () => {
   await run('--storage', 'memory', '--connections-per-address', '1')
   const { port } = new URL(host?.clientAddress ?? '')

@@ -1,0 +1,85 @@
+// Records the zone of this host in the shard map, and on the map's leader accepts the zones of other hosts.
+import { isQuorateError } from '@quorate/core'
+import type { NodeId, Replica } from '@quorate/core'
+import { hostsForResizing } from '../map/map-group.ts'
+import { encodeChange } from '../map/map-machine.ts'
+import { encodeAnswerJson } from '../protocol/admin.ts'
+import type { ReconcilerContext } from './context.ts'
+import { notLeader } from './group-leader.ts'
+import type { MapFollower } from './map-follower.ts'
+import type { MapReplica } from './map-replica.ts'
+
+const TIMEOUT_MS = 5_000
+/** A few refusals are normal while the hosts of a new cluster start. */
+const WARN_AT_REFUSAL = 10
+
+/** Keeps the zone of one host in the map. A host without the option keeps its recorded zone. */
+export class ZoneRecord {
+  readonly #context: ReconcilerContext
+  readonly #follower: MapFollower
+  #isUpdating = false
+  #refusals = 0
+  /** The replica of the map that has a snapshot with zones. */
+  #sealed: Replica | undefined
+
+  constructor(context: ReconcilerContext, follower: MapFollower) {
+    this.#context = context
+    this.#follower = follower
+  }
+
+  /** Records a new or changed zone in the background. The next call retries a failure. */
+  update(): void {
+    const { zone, store } = this.#context
+    const isUsed = zone !== undefined || this.#follower.placement.zones !== undefined
+    if (!isUsed || this.#isUpdating) return
+    this.#isUpdating = true
+    this.#update()
+      .finally(() => (this.#isUpdating = false))
+      .catch((error: unknown) => {
+        const { logger } = store.host
+        // A leader of an earlier release cannot read the request.
+        const isRefused =
+          isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED')
+        if (isRefused && ++this.#refusals === WARN_AT_REFUSAL)
+          logger.warn(
+            { zone, error },
+            'the zone has no effect until all hosts are started and upgraded',
+          )
+        else logger.debug({ zone, error }, 'the zone of this host is not recorded yet')
+      })
+  }
+
+  async #update(): Promise<void> {
+    const { zone, store } = this.#context
+    const { hosts, zones } = this.#follower.placement
+    const host = store.host.id
+    if (zone !== undefined && hosts[host] !== undefined && zones?.[host] !== zone)
+      await this.#follower.askLeader({ op: 'set-zone', host, zone }, { timeoutMs: TIMEOUT_MS })
+    const map = this.#context.map()
+    if (map?.machine.placement.zones === undefined || this.#sealed === map.replica) return
+    // Earlier releases refuse this snapshot. From the log they would derive a map with a lower version.
+    await map.replica.takeSnapshot()
+    this.#sealed = map.replica
+  }
+}
+
+/** Proposes the zone of a host, on the leader of the map. The first zone needs all hosts to know the command. */
+export async function proposeZone(
+  { store }: ReconcilerContext,
+  mapReplica: MapReplica,
+  { host, zone }: { readonly host: NodeId; readonly zone: string },
+  timeoutMs: number,
+): Promise<Uint8Array> {
+  const { replica, machine, rebalancer } = mapReplica.require()
+  const { role, leader } = replica.consensus()
+  if (role !== 'leader') throw notLeader(store.host.id, 'the shard map', leader)
+  await replica.readBarrier('quorum', { timeoutMs })
+  const { zones, version } = machine.placement
+  if (zones?.[host] === zone) return encodeAnswerJson({ ok: true, version })
+  if (zones === undefined) {
+    const hosts = hostsForResizing(machine.placement, rebalancer?.lostHosts)
+    const refusal = await store.features.refusal('zones', hosts, timeoutMs)
+    if (refusal !== undefined) throw refusal
+  }
+  return replica.propose(encodeChange({ type: 'zone', id: host, zone }), { timeoutMs })
+}

@@ -1,0 +1,31 @@
+// Describes the zones of a cluster and their risks, for `status` and the console.
+import type { KvStatus } from '@quorate/kv'
+import { setName, someOf } from './sets.ts'
+
+/** For each zone that the cluster cannot lose, what would be without a quorum. */
+export function zoneRisks({ zones = [], shards }: KvStatus): readonly string[] {
+  return zones.flatMap(({ name, shardsAtRisk, setsAtRisk, isMapAtRisk }) => {
+    const groups = [
+      ...(shardsAtRisk.length > 0 ? [`${shardsAtRisk.length} of ${shards.length} shards`] : []),
+      ...(isMapAtRisk ? ['the shard map'] : []),
+      ...setsAtRisk.map(setName),
+    ]
+    return groups.length === 0 ? [] : `zone ${name} would stop ${someOf(groups)}`
+  })
+}
+
+/** The hosts of each zone, and the risks; nothing if the cluster has no zones. */
+export function zoneLines(status: KvStatus): readonly string[] {
+  const { zones } = status
+  if (zones === undefined) return []
+  const zoned = new Set(zones.flatMap(({ hosts }) => hosts))
+  const without = status.hosts.map(({ id }) => id).filter((id) => !zoned.has(id))
+  const warnings = [
+    ...(without.length > 0 ? [`warning: no zone is set on ${someOf(without)}`] : []),
+    ...zoneRisks(status).map((risk) => `warning: the loss of ${risk}`),
+  ]
+  return [
+    `zones: ${zones.map(({ name, hosts }) => `${name} (${hosts.join(', ')})`).join(', ')}`,
+    ...(warnings.length > 0 ? warnings : ['no zone holds a majority of any replica group']),
+  ]
+}
