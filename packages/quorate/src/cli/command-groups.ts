@@ -40,6 +40,11 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: RUN,
+    names: ['cert'],
+    load: () => import('./host/cert.ts').then(({ addCert }) => addCert),
+  },
+  {
+    heading: RUN,
     names: ['node'],
     load: () => import('./host/node.ts').then(({ addNode }) => addNode),
   },

@@ -69,7 +69,8 @@ function issuersOf(chain: readonly X509Certificate[], ca: string): readonly X509
   )
 }
 
-function certificatesOf(text: string): readonly X509Certificate[] {
+/** The readable certificates of a PEM file. */
+export function certificatesOf(text: string): readonly X509Certificate[] {
   return (text.match(PEM) ?? []).flatMap((pem) => {
     try {
       return new X509Certificate(pem)

@@ -1,17 +1,15 @@
 // `quorate serve --redis`: a port for Redis clients, which asks for no less than the other ports of a host.
-import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectSecurely } from 'node:tls'
-import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { guideCertificates } from '../support/guide-certificates.ts'
 import { freePort, runCommand } from '../support/processes.ts'
 import type { ServedHosts } from '../support/served-hosts.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
-const GUIDE = new URL('../../../../docs/operate/tls.md', import.meta.url)
 let hosts: ServedHosts
 
 beforeEach(async () => {
@@ -79,9 +77,7 @@ it.each([
 })
 
 it('serves only those with a certificate where the host has one', async () => {
-  const [, script = ''] = /```bash\n(.*?)```/s.exec(await readFile(GUIDE, 'utf8')) ?? []
-  const here = script.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')
-  await promisify(execFile)('bash', ['-ec', here], { cwd: hosts.directory })
+  await guideCertificates(hosts.directory)
   const file = (name: string): string => join(hosts.directory, name)
   const tls = ['--tls-cert', file('a.crt'), '--tls-key', file('a.key'), '--tls-ca', file('ca.crt')]
   const port = await redisPort('--shards', '2', ...tls)

@@ -12,19 +12,18 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
+import { guideCertificates, renewCertificates } from '../support/guide-certificates.ts'
 import type { CommandResult } from '../support/processes.ts'
 import { freePorts, runCommand, runWithInput } from '../support/processes.ts'
 import type { ServedHost, ServedHosts } from '../support/served-hosts.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
-const GUIDE = new URL('../../../../docs/operate/tls.md', import.meta.url)
 const IDS = ['a', 'b', 'c']
 const OLD = 'the first secret of all hosts'
 const NEW = 'the second secret of all hosts'
 const PASSWORD = 'correct horse'
 let hosts: ServedHosts
 let ports: readonly number[]
-let issue: string
 let running: ServedHost[]
 let token: string
 
@@ -59,10 +58,7 @@ function start(id: string): Promise<ServedHost> {
 
 beforeAll(async () => {
   hosts = await servedHosts()
-  const [, guide = ''] = /```bash\n(.*?)```/s.exec(await readFile(GUIDE, 'utf8')) ?? []
-  const script = guide.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')
-  issue = script.slice(script.indexOf('issue()'))
-  await bash(script)
+  await guideCertificates(hosts.directory)
   await writeFile(file('secret'), OLD)
   ports = await freePorts(9)
   const peers = IDS.map((id, at) => `  ${id}: ws://127.0.0.1:${ports[at]}`).join('\n')
@@ -162,7 +158,8 @@ it('fails no request while everything is replaced and restarted', async () => {
     for (const secrets of [`${OLD}\n${NEW}`, `${NEW}\n${OLD}`, NEW]) {
       await reload(() => writeFile(file('secret'), secrets))
     }
-    await reload(() => bash(issue))
+    await renewCertificates(hosts.directory)
+    await reload(() => bash('mv renewed/* .'))
     for (const [at, id] of IDS.entries()) {
       await running[at]?.stop()
       running[at] = await start(id)

@@ -8,13 +8,12 @@ import { connect } from 'node:tls'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
+import { guideCertificates, renewCertificates } from '../support/guide-certificates.ts'
 import { runCommand } from '../support/processes.ts'
 import type { ServedHost, ServedHosts } from '../support/served-hosts.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
-const GUIDE = new URL('../../../../docs/operate/tls.md', import.meta.url)
 let hosts: ServedHosts
-let issue: string
 let a: ServedHost
 
 const file = (name: string): string => join(hosts.directory, name)
@@ -49,10 +48,7 @@ async function statusOf(path: string, name?: string): Promise<number> {
 
 beforeAll(async () => {
   hosts = await servedHosts()
-  const [, script = ''] = /```bash\n(.*?)```/s.exec(await readFile(GUIDE, 'utf8')) ?? []
-  const here = script.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')
-  issue = here.slice(here.indexOf('issue()'), here.indexOf('issue a'))
-  await bash(here)
+  await guideCertificates(hosts.directory)
   await writeFile(file('secret'), 'a secret of all hosts\n')
   a = await hosts.serve(...settings('a'))
 })
@@ -115,8 +111,8 @@ describe('a host with certificates', () => {
       })
     const before = await serial()
     await copyFile(file('a.crt'), file('old.crt'))
-    await bash(`cp a.key old.key; ${issue} issue a serverAuth,clientAuth \\
-      subjectAltName=URI:quorate://orders/a,IP:127.0.0.1; mv a.key new.key; cp old.key a.key`)
+    await renewCertificates(hosts.directory)
+    await bash('cp a.key old.key; mv renewed/a.crt a.crt; mv renewed/a.key new.key')
     process.kill(a.pid, 'SIGHUP')
     while (!a.log().includes('the previous credentials stay in use')) await serial()
     expect(await serial()).toBe(before)

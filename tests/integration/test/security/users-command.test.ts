@@ -1,16 +1,14 @@
 // Users of a cluster from the command line, with certificates made by the commands of the guide: the first one, rights,
 // tokens, and the ways back in for an operator.
-import { execFile } from 'node:child_process'
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { guideCertificates } from '../support/guide-certificates.ts'
 import type { CommandResult } from '../support/processes.ts'
 import { runCommand, runWithInput } from '../support/processes.ts'
 import type { ServedHost, ServedHosts } from '../support/served-hosts.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
-const GUIDE = new URL('../../../../docs/operate/tls.md', import.meta.url)
 let hosts: ServedHosts
 let a: ServedHost
 
@@ -24,9 +22,7 @@ const codeOf = async (running: Promise<CommandResult>): Promise<number> => (awai
 
 beforeAll(async () => {
   hosts = await servedHosts()
-  const [, script = ''] = /```bash\n(.*?)```/s.exec(await readFile(GUIDE, 'utf8')) ?? []
-  const here = script.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')
-  await promisify(execFile)('bash', ['-ec', here], { cwd: hosts.directory })
+  await guideCertificates(hosts.directory)
   a = await hosts.serve('--id', 'a', '--cluster', 'orders', '--shards', '2', ...certificate('a'))
 })
 afterAll(() => hosts.remove())

@@ -1,0 +1,92 @@
+// `quorate cert`: the contents and modes of its files, CAs from OpenSSL, and what it refuses.
+import { execFileSync } from 'node:child_process'
+import { X509Certificate } from 'node:crypto'
+import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Command } from 'commander'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { addCert } from '../../src/cli/host/cert.ts'
+
+let dir: string
+const read = (name: string): string => readFileSync(join(dir, name), 'utf8')
+const parsed = (name: string): X509Certificate => new X509Certificate(read(name))
+const openssl = (line: string): string =>
+  execFileSync('openssl', line.split(' '), { cwd: dir, encoding: 'utf8', stdio: 'pipe' })
+
+async function cert(line: string): Promise<void> {
+  const program = new Command().exitOverride()
+  addCert(program)
+  await program.parseAsync(['cert', ...line.split(' '), '--dir', dir], { from: 'user' })
+}
+
+beforeEach(async () => {
+  dir = mkdtempSync(join(tmpdir(), 'quorate-cert-'))
+  vi.spyOn(process.stdout, 'write').mockReturnValue(true)
+  await cert('ca --days 30')
+})
+afterEach(() => {
+  vi.restoreAllMocks()
+  rmSync(dir, { recursive: true })
+})
+
+it('writes private keys, and certificates that pass strict verification and end with the CA', async () => {
+  await cert('host a_1 10.0.0.1,db.example ::1 ::ffff:10.0.0.2 --cluster orders')
+  await cert('client ada@example.com')
+  expect(openssl('verify -x509_strict -purpose sslserver -CAfile ca.crt a_1.crt')).toContain('OK')
+  expect(parsed('a_1.crt').subjectAltName).toBe(
+    'URI:quorate://orders/a_1, IP Address:10.0.0.1, DNS:db.example, IP Address:0:0:0:0:0:0:0:1, IP Address:0:0:0:0:0:FFFF:A00:2',
+  )
+  const { ca, subject, subjectAltName, keyUsage, validTo } = parsed('ada@example.com.crt')
+  expect([ca, subject, subjectAltName, keyUsage]).toEqual([
+    false,
+    'CN=ada@example.com',
+    undefined,
+    ['1.3.6.1.5.5.7.3.2'],
+  ])
+  expect(validTo).toBe(parsed('ca.crt').validTo)
+  for (const name of ['ca.key', 'a_1.key'])
+    expect(statSync(join(dir, name)).mode & 0o777).toBe(0o600)
+})
+
+it('replaces no file, and leaves no key without its certificate', async () => {
+  const key = read('ca.key')
+  writeFileSync(join(dir, 'ada.crt'), 'old')
+  for (const line of ['ca', 'client ca', 'client ada'])
+    await expect(cert(line)).rejects.toMatchObject({ exit: 'conflict' })
+  expect([read('ca.key'), read('ada.crt')]).toEqual([key, 'old'])
+  expect(readdirSync(dir).sort()).toEqual(['ada.crt', 'ca.crt', 'ca.key'])
+})
+
+it.each([
+  'rsa:2048',
+  'ed25519',
+  'ec -pkeyopt ec_paramgen_curve:P-384',
+  'ec -pkeyopt ec_paramgen_curve:P-521',
+])('issues from an OpenSSL CA (%s) that is second in ca.crt', async (type) => {
+  openssl(
+    `req -x509 -newkey ${type} -nodes -utf8 -subj /O=Müller,Inc/CN=own -keyout ca.key -out own.crt`,
+  )
+  await expect(cert('client ada')).rejects.toThrow('must contain the CA certificate of ca.key')
+  writeFileSync(join(dir, 'ca.crt'), read('ca.crt') + read('own.crt'))
+  await cert('client ada')
+  expect(openssl('verify -purpose sslclient -CAfile own.crt ada.crt')).toContain('OK')
+})
+
+it('refuses invalid names and addresses', async () => {
+  for (const address of ['ws://a', 'a:7401', '10.0.0.256', '0.0.0.0', 'fe80::1%eth0', ''])
+    await expect(cert(`host a ${address} --cluster c`)).rejects.toThrow('an address must be')
+  await expect(cert('client sub/ada')).rejects.toThrow('a user name must be')
+  await expect(cert('host sub/a db --cluster c')).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+  })
+})
+
+it('refuses an expired, encrypted or missing CA', async () => {
+  vi.spyOn(Date, 'now').mockReturnValue(Date.parse(parsed('ca.crt').validTo))
+  await expect(cert('client ada')).rejects.toThrow('ca.crt expired')
+  writeFileSync(join(dir, 'ca.key'), openssl('pkey -in ca.key -aes256 -passout pass:test'))
+  await expect(cert('client ada')).rejects.toThrow('unencrypted private key')
+  rmSync(join(dir, 'ca.key'))
+  await expect(cert('client ada')).rejects.toThrow('quorate cert ca')
+})
