@@ -6,7 +6,7 @@ import type { KvStatus, ShardMap } from '@quorate/kv'
 const NAMES_MAX = 5
 
 /** Names a set, such as `topics "orders"`. */
-export function setName({ kind, name }: PlacedSet | SetStatus): string {
+export function setName({ kind, name }: Pick<PlacedSet | SetStatus, 'kind' | 'name'>): string {
   return `${kind} ${JSON.stringify(name)}`
 }
 

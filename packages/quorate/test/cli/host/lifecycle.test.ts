@@ -81,6 +81,7 @@ it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () =
   expect(await pod(2).kv.identity.decided).toBe('rejoin')
   await ready(2)
   await start(3)
+  await ready(3)
   await kv.admin.setReplicas(1)
   for (const n of [1, 2, 3]) await kv.admin.drain(`quorate-${n}`)
   for (const n of [3, 2, 1]) {

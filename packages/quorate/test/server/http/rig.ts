@@ -54,6 +54,8 @@ export interface Sent {
 export interface Rig {
   readonly store: Store
   readonly port: number
+  /** What the probes report; a test may replace it. */
+  readonly monitor: Parameters<typeof createHttp>[0]['monitor']
   ask(method: string, path: string, sent?: Sent): Promise<Answer>
   close(): Promise<void>
 }
@@ -67,6 +69,7 @@ export async function httpRig(
 ): Promise<Rig> {
   const store = await openStore({ storage: memoryStorage(), shards: 4, blobs })
   const nothing = (): Promise<never> => Promise.reject(new Error('no cluster here'))
+  const monitor: Rig['monitor'] = { readiness: () => ({ ready: true, reasons: [] }), metrics: () => '' }
   const http = createHttp({
     kv: store.kv,
     blobs: store.blobs,
@@ -78,7 +81,7 @@ export async function httpRig(
       recoveryFile,
       ttlMs,
     }),
-    monitor: { readiness: () => ({ ready: true, reasons: [] }), metrics: () => '' },
+    monitor,
     view: nothing,
     directory: { hosts: [], answers: () => false, join: nothing, forget: nothing },
   }) as Server
@@ -86,6 +89,7 @@ export async function httpRig(
   const { port } = http.address() as AddressInfo
   return {
     store,
+    monitor,
     port,
     ask: (method, path, sent) => ask(port, method, path, sent),
     async close() {
