@@ -15,6 +15,7 @@ x-host: &host
     interval: 10s
 x-settings: &settings
   QUORATE_CLUSTER: compose
+  QUORATE_BOOTSTRAP_QUORUM: all
   QUORATE_PEERS: a=ws://a:7501,b=ws://b:7501,c=ws://c:7501
 services:
   a:

@@ -10,8 +10,8 @@ data:
       quorate-0: ws://quorate-0.quorate-hosts:7501
       quorate-1: ws://quorate-1.quorate-hosts:7501
       quorate-2: ws://quorate-2.quorate-hosts:7501
-    # Set to false once the cluster runs: pods with empty volumes then never create a second one.
-    bootstrap: true
+    # Creating the cluster needs all three, so two pods with empty volumes never create a second one.
+    bootstrap-quorum: all
     # For pods that are not listed above, or were removed and return with an empty volume.
     join: ws://quorate:7401
     bind: 0.0.0.0

@@ -70,7 +70,7 @@ export class HostCluster implements Cluster {
     this.#operation = operationNames(host.clock, host.random.fork(`cluster/${name}/${host.id}`))
     this.admin = new PlacementAdmin({
       router: store.router,
-      self: { id: host.id, zone: parts.options?.zone },
+      self: { id: host.id, zone: parts.options.zone },
       operation: this.#operation,
       mapRoute: () => Promise.resolve(mapRouteOf(managed, mapHosts)),
       get readMap() {

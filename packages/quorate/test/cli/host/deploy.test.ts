@@ -48,7 +48,7 @@ async function founded(environment: Record<string, string>): Promise<HostSetting
 
 /** Checks that hosts make one cluster, in which each is reached where the others look for it. */
 function expectOneCluster(hosts: readonly HostSettings[]): void {
-  expect(hosts.length).toBe(3)
+  expect(hosts.map(({ bootstrapQuorum }) => bootstrapQuorum)).toEqual(['all', 'all', 'all'])
   for (const { id, plan, hosts: known, peerPort, advertise, bind } of hosts) {
     expect(plan).toEqual(hosts[0]?.plan)
     expect(plan.members).toEqual(hosts.map((host) => host.id))
