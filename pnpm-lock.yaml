@@ -247,9 +247,15 @@ importers:
 
   .:
     dependencies:
+      '@peculiar/x509':
+        specifier: 2.2.0
+        version: 2.2.0
       commander:
         specifier: 14.0.3
         version: 14.0.3
+      reflect-metadata:
+        specifier: 0.2.2
+        version: 0.2.2
       ws:
         specifier: 8.23.0
         version: 8.23.0
@@ -754,6 +760,9 @@ importers:
 
   packages/quorate:
     dependencies:
+      '@peculiar/x509':
+        specifier: 'catalog:'
+        version: 2.2.0
       commander:
         specifier: 'catalog:'
         version: 14.0.3
@@ -763,6 +772,9 @@ importers:
       node-cron:
         specifier: '*'
         version: 4.6.0
+      reflect-metadata:
+        specifier: 'catalog:'
+        version: 0.2.2
       ws:
         specifier: 'catalog:'
         version: 8.23.0
