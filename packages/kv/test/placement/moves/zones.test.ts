@@ -85,7 +85,11 @@ test('the shard map shrinks to three voters if one zone has three of five hosts'
     still.store(id, { partitioner, managed: { intervalMs: 200, zone: zones[id] } })
   const kv = await start('e')
   for (const id of ['a', 'b', 'c', 'd'] as const) await start(id)
-  await pass(still.clock, 10_000, 100)
+  for (let second = 0; second < 30; second++) {
+    await pass(still.clock, 1_000, 25)
+    const { zones: [x] = [] } = await still.run(kv.status())
+    if (x?.hosts.length === 3 && !x.isMapAtRisk && x.shardsAtRisk.length === 0) break
+  }
   for (const id of first) still.network.cut(id)
   await still.run(kv.put('k', 'v'))
   expect((await still.run(kv.admin.placement())).map?.hosts).toEqual(['a', 'd', 'e'])

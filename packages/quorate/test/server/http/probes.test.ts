@@ -7,7 +7,7 @@ it('/readyz?joined fails until the host has its data, and then ignores incoming 
   onTestFinished(() => rig.close())
   const probe = async (ready: boolean, code: 'JOINING' | 'NO_QUORUM'): Promise<number> => {
     rig.monitor.readiness = () => ({ ready, reasons: [{ code, group: 'kv-0', message: '' }] })
-    return (await rig.ask('GET', '/readyz?joined')).status
+    return (await fetch(`http://127.0.0.1:${rig.port}/readyz?joined`)).status
   }
   expect(await probe(false, 'NO_QUORUM')).toBe(503)
   expect(await probe(true, 'JOINING')).toBe(503)
