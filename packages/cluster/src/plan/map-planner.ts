@@ -127,7 +127,12 @@ function planZoneShrink(placement: ShardMap, options: MapPlanOptions): Planned |
   if (!dependsOnZone(placement, options)) return undefined
   const zones = zonesOf(placement, options.zones)
   const voters = placement.map?.hosts ?? []
-  const to = spread(zones, [], slowLast(voters, options.slow), sizeForZones(placement, options, voters.length))
+  const to = spread(
+    zones,
+    [],
+    slowLast(voters, options.slow),
+    sizeForZones(placement, options, voters.length),
+  )
   return criticalZones(zones, to).length > 0
     ? undefined
     : { to, reason: 'one zone has most of its voters' }

@@ -59,7 +59,9 @@ export async function rebalanceMap(
   if (map?.move !== undefined) return step(context, map.hosts, map.move, dead)
   const { asked, replicas, plan } = context
   if (!paused && (await cordonUnlisted(context, placement, dead))) return
-  const planned = await plan((current, options) => planMap(current, { ...options, asked, replicas }))
+  const planned = await plan((current, options) =>
+    planMap(current, { ...options, asked, replicas }),
+  )
   if (planned === undefined) {
     await removeStrays(context)
     return shrink(context, dead)

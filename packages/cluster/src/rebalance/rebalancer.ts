@@ -365,7 +365,9 @@ export class Rebalancer {
     const { reconciler, map, options, store } = this.#context
     // An earlier release would ignore the commands of sets and zones, so it must not get the map.
     const older = ({ kinds, zones, hosts }: ShardMap): readonly NodeId[] =>
-      kinds || zones ? Object.keys(hosts).filter((id) => !store.features.allHave(zones ? 'zones' : 'sets', [id])) : []
+      kinds || zones
+        ? Object.keys(hosts).filter((id) => !store.features.allHave(zones ? 'zones' : 'sets', [id]))
+        : []
     try {
       const obstacle = await rebalanceMap(
         {

@@ -108,10 +108,12 @@ async function save(name: string, pair: PemPair, options: CertOptions): Promise<
     try {
       const file = await open(path, 'wx', part === 'key' ? 0o600 : 0o644)
       created.push(path)
-      await file
-        .writeFile(pair[part])
-        .then(() => file.sync())
-        .finally(() => file.close())
+      try {
+        await file.writeFile(pair[part])
+        await file.sync()
+      } finally {
+        await file.close()
+      }
     } catch (error) {
       await Promise.all(created.map((own) => rm(own, { force: true })))
       if (systemCode(error) !== 'EEXIST') throw unwritable(path, error)

@@ -134,7 +134,7 @@ it('the manifest for Kubernetes runs one cluster, and further pods join it', asy
 it('the pods are restricted, delay their shutdown, and are not ready while they rebuild', async () => {
   const documents = parseAllDocuments(await read('kubernetes/quorate.yaml'))
   const { spec: pod } = (
-    documents.at(-1)?.toJS() as {
+    documents.map((document): unknown => document.toJS()).at(-1) as {
       spec: { template: { spec: { terminationGracePeriodSeconds: number } } }
     }
   ).spec.template

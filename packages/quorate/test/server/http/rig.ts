@@ -69,7 +69,10 @@ export async function httpRig(
 ): Promise<Rig> {
   const store = await openStore({ storage: memoryStorage(), shards: 4, blobs })
   const nothing = (): Promise<never> => Promise.reject(new Error('no cluster here'))
-  const monitor: Rig['monitor'] = { readiness: () => ({ ready: true, reasons: [] }), metrics: () => '' }
+  const monitor: Rig['monitor'] = {
+    readiness: () => ({ ready: true, reasons: [] }),
+    metrics: () => '',
+  }
   const http = createHttp({
     kv: store.kv,
     blobs: store.blobs,
