@@ -93,8 +93,13 @@ export class FeatureLevel {
   }
 
   #report(member: NodeId, version: string, value: number): void {
-    const help = '1 for the last known version of each member, also while it is down'
     const labels = { store: this.#store, member, version }
-    this.#host.metrics.gauge('kv_member_version', help, labels).set(value)
+    this.#host.metrics
+      .gauge(
+        'kv_member_version',
+        '1 for the last known version of each member, also while it is down',
+        labels,
+      )
+      .set(value)
   }
 }
