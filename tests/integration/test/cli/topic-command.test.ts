@@ -6,6 +6,7 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { guideCertificates } from '../support/guide-certificates.ts'
 import type { CommandResult, ProcessCluster } from '../support/processes.ts'
 import {
   CLI,
@@ -122,9 +123,7 @@ it('topics need the certificates and rights of the store', async () => {
   const hosts = await servedHosts()
   onTestFinished(() => hosts.remove())
   const file = (name: string): string => join(hosts.directory, name)
-  const [, script = ''] = /```bash\n(.*?)```/s.exec(await guide('operate/tls')) ?? []
-  const here = script.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')
-  await promisify(execFile)('bash', ['-ec', here], { cwd: hosts.directory })
+  await guideCertificates(hosts.directory)
   const settings = ['topics: true', 'sign-in-ttl: 1000', 'cluster: orders', 'shards: 1']
   const tls = ['tls-ca: ca.crt', 'tls-cert: a.crt', 'tls-key: a.key']
   await writeFile(file('host.yaml'), [...settings, ...tls].join('\n'))
