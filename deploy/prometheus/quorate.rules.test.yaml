@@ -14,6 +14,19 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: '2 moves are stuck: the log of a has the cause' }
       - { eval_time: 10m, alertname: QuorateMoveStuck }
+  - interval: 5m
+    input_series:
+      # Test time starts at 0, so earlier backups have negative times.
+      - { series: 'kv_backup_timestamp_seconds{instance="a",store="kv"}', values: -89400x15 4800x2 }
+      - { series: 'kv_backup_timestamp_seconds{instance="b",store="kv"}', values: -200000x18 }
+    alert_rule_test:
+      - { eval_time: 65m, alertname: QuorateBackupOld }
+      - eval_time: 75m
+        alertname: QuorateBackupOld
+        exp_alerts:
+          - exp_labels: { severity: warning, store: kv }
+            exp_annotations: { summary: Store kv has had no complete backup for over a day }
+      - { eval_time: 85m, alertname: QuorateBackupOld }
   - interval: 15s
     input_series:
       - series: up{job="quorate", instance="a"}

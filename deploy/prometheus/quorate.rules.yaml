@@ -165,6 +165,13 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses connections: another cluster, version, secret or certificate'
 
+      - alert: QuorateBackupOld
+        expr: time() - max by (job, store) (kv_backup_timestamp_seconds) > 25 * 3600
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: Store {{ $labels.store }} has had no complete backup for over a day
+
       - alert: QuorateQuotaNearlyReached
         expr: kv_quota_used_bytes / (kv_quota_bytes > 0) >= 0.8
         for: 5m

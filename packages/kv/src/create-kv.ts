@@ -275,6 +275,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     onDisk: options.database !== undefined && options.leaveDatabase !== true,
     unlistedHosts: () => managed?.unlistedHosts() ?? [],
     hasNeverJoined: (id) => identity.hasNeverJoined(id),
+    recordBackup: () => identity.recordBackup(),
     clusterIds: () => identity.published.cluster,
     rejects: (peer) => identity.rejects(peer),
     administration,

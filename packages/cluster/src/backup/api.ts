@@ -47,10 +47,15 @@ export interface BackupOptions extends CallOptions {
   readonly skip?: readonly string[] | undefined
   /** Whether a backup is compressed. A restore detects it. Default `true`. */
   readonly compress?: boolean | undefined
+  /**
+   * Receives the function that updates `kv_backup_timestamp_seconds`, if the backup is complete. Call it once the backup is
+   * safely stored; it reports a failure in `warnings`. Default: it is called when the stream has been read to its end.
+   */
+  readonly deferRecord?: ((record: () => Promise<void>) => void) | undefined
 }
 
 /** How a restore treats existing data, and what it skips. */
-export interface RestoreOptions extends BackupOptions {
+export interface RestoreOptions extends Omit<BackupOptions, 'deferRecord'> {
   /**
    * Restores into a cluster that has data. Items of the backup replace items of the same name; a topic or custom store is
    * replaced as a whole, and loses all that was written after the backup. Default `false`.

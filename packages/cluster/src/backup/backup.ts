@@ -1,5 +1,5 @@
 // Writes users, keys and all other sections of a cluster into one stream (ADR 63).
-import { QuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import { BackupWriter } from './format.ts'
 import type { BackupHeader } from './format.ts'
 import type { BackupJob } from './job.ts'
@@ -14,6 +14,8 @@ export interface BackupPlan {
   readonly required: readonly string[]
   /** Writes the blocks of the key shards, and reports their totals to the job. */
   readonly keys?: ((writer: BackupWriter) => AsyncIterable<Uint8Array>) | undefined
+  /** Tells the cluster that it has a complete backup. */
+  readonly record?: (() => Promise<unknown>) | undefined
 }
 
 /** Yields a backup, one block at a time. */
@@ -37,6 +39,21 @@ export async function* writeBackup(plan: BackupPlan, job: BackupJob): AsyncGener
   for (const section of sections) if (section !== users) yield* writeSection(writer, section, job)
   job.report({})
   yield writer.numbers('complete', job.progress.entries, job.progress.bytes)
+  if ([...available, ...required].some((name) => job.skip.includes(name))) return
+  if (job.deferRecord === undefined) await record(plan, job)
+  else job.deferRecord(() => record(plan, job))
+}
+
+async function record(plan: BackupPlan, job: BackupJob): Promise<void> {
+  try {
+    await plan.record?.()
+  } catch (error) {
+    if (!isQuorateError(error)) throw error
+    // Hosts of 0.2.0 and earlier do not know the request.
+    if (error.code === 'MALFORMED') return
+    job.warn(`the backup is complete, but the cluster has not recorded its time: ${error.message}`)
+    job.report({})
+  }
 }
 
 async function* writeSection(

@@ -1,7 +1,7 @@
 // The validated options and the progress of one backup or restore.
 import { QuorateError, abortError, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, OptionNames } from '@quorate/core'
-import type { BackupProgress, RestoreOptions, SectionContents } from './api.ts'
+import type { BackupOptions, BackupProgress, RestoreOptions, SectionContents } from './api.ts'
 
 const TIMEOUT_MS = 60_000
 /** These names are valid in `skip` even if the cluster has no such data, so that one script fits all clusters. */
@@ -30,18 +30,26 @@ export class BackupJob {
   readonly prefix: Uint8Array | undefined
   readonly dryRun: boolean
   readonly confirm: RestoreOptions['confirm']
+  readonly deferRecord: BackupOptions['deferRecord']
   progress: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
   readonly #onProgress: RestoreOptions['onProgress']
 
-  constructor({ signal, timeoutMs = TIMEOUT_MS, skip = [], ...options }: RestoreOptions) {
-    const { dryRun = false, confirm } = options
+  constructor({
+    signal,
+    timeoutMs = TIMEOUT_MS,
+    skip = [],
+    ...options
+  }: BackupOptions & RestoreOptions) {
+    const { dryRun = false, confirm, deferRecord } = options
     const prefix = typeof options.prefix === 'string' ? encodeUtf8(options.prefix) : options.prefix
     if (!Array.isArray(skip))
       throw invalid(`skip must be an array such as ['blobs'], got a ${typeof skip}`)
     if (typeof dryRun !== 'boolean')
       throw invalid(`dryRun must be a boolean, got a ${typeof dryRun}`)
-    if (confirm !== undefined && typeof confirm !== 'function')
-      throw invalid(`confirm must be a function, got a ${typeof confirm}`)
+    for (const [name, value] of Object.entries({ confirm, deferRecord })) {
+      if (value !== undefined && typeof value !== 'function')
+        throw invalid(`${name} must be a function, got a ${typeof value}`)
+    }
     if (prefix !== undefined && !(prefix instanceof Uint8Array && prefix.length > 0))
       throw invalid(
         'prefix must be a non-empty string or Uint8Array; omit it to restore everything',
@@ -51,6 +59,7 @@ export class BackupJob {
     this.prefix = prefix
     this.dryRun = dryRun
     this.confirm = confirm
+    this.deferRecord = deferRecord
     this.call = { signal, timeoutMs }
     this.overwrite = options.overwrite === true
     this.compress = options.compress !== false

@@ -18,12 +18,14 @@ const BACKUP: OptionNames<BackupOptions> = {
   onProgress: true,
   skip: true,
   compress: true,
+  deferRecord: true,
 }
 
 /** Reads a cluster into a stream. */
 export async function* backUpCluster(
   { host, name, admin }: Cluster,
   options: BackupOptions,
+  record: () => Promise<void>,
 ): AsyncGenerator<Uint8Array> {
   checkOptionNames('backup', options, BACKUP)
   const job = new BackupJob(options)
@@ -32,7 +34,7 @@ export async function* backUpCluster(
   const kinds = kindsWithData(map)
   const sections = backupSections(host)
   const origin = { cluster: host.cluster, store: name, shards: 0 }
-  yield* writeBackup({ origin, sections, required: uncoveredKinds(kinds, sections) }, job)
+  yield* writeBackup({ origin, sections, required: uncoveredKinds(kinds, sections), record }, job)
 }
 
 /** Writes a backup into a cluster. */

@@ -224,7 +224,7 @@ class OwnCluster extends HostCluster implements StandaloneCluster {
   }
 
   backup(options: BackupOptions = {}): AsyncIterable<Uint8Array> {
-    return backUpCluster(this, options)
+    return backUpCluster(this, options, () => this.identity.recordBackup())
   }
 
   restore(source: BackupSource, options: RestoreOptions = {}): Promise<BackupProgress> {

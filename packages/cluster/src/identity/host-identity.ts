@@ -8,6 +8,7 @@ import type { Refusal, Start, StartFacts } from './decide.ts'
 import { Exchange } from './exchange.ts'
 import type { Contact } from './exchange.ts'
 import { HistoryWatch } from './history-watch.ts'
+import { measureBackup } from './last-backup.ts'
 import { bootstrapConflict, layoutConflict } from './layout.ts'
 import type { Layout } from './layout.ts'
 import { migratedRecord } from './migrate.ts'
@@ -217,6 +218,14 @@ export class HostIdentity implements KvIdentity {
     this.#schedule()
   }
 
+  /** Records that a backup has just completed. */
+  recordBackup(): Promise<void> {
+    const count = (this.record.backup?.count ?? 0) + 1
+    const atMs = Math.floor(this.#context.store.host.clock.wallNow())
+    this.#writer.latest = { ...this.record, backup: { count, atMs } }
+    return this.#writer.flush()
+  }
+
   /** Stops the store because its data contradicts its options. */
   refuseOptions(reason: string): void {
     this.#fail(this.#errorOf({ code: 'INVALID_OPTIONS', reason }))
@@ -318,10 +327,14 @@ export class HostIdentity implements KvIdentity {
       ? withUnknownDisks(migrated, [host.id, ...options.members])
       : (stored ?? empty)
     this.#initial = latest
+    measureBackup(store, latest.backup)
     this.#writer = new RecordWriter(
       { latest, durable: migrated ? undefined : stored },
       async (record) => handle?.write(record),
-      () => this.#exchange.broadcast(),
+      () => {
+        measureBackup(store, this.published.backup)
+        this.#exchange.broadcast()
+      },
     )
     this.#history = new HistoryWatch({
       host,

@@ -3,6 +3,8 @@ import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { GroupId, NodeId } from '@quorate/core'
 import type { Position, Span } from './commit-history.ts'
 import type { DiskCounter, Reading } from './disk-counter.ts'
+import { laterBackup } from './last-backup.ts'
+import type { LastBackup } from './last-backup.ts'
 import type { Layout } from './layout.ts'
 
 /**
@@ -47,6 +49,7 @@ export interface HostRecord {
   readonly recoveries?: readonly string[] | undefined
   /** Whether the cluster has used a command that release 0.1.0 would ignore. Hosts without a record are then rejected. */
   readonly excludesLegacy?: true | undefined
+  readonly backup?: LastBackup | undefined
   /** In state `foreign`: the cause and the remedy. */
   readonly reason?: string | undefined
   /** Why the host must not start before a recovery: a history conflict or a rollback. Its data stays usable for that recovery. */
@@ -132,6 +135,7 @@ export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
   return {
     ...withDisks(met, record.disks),
     cluster,
+    backup: laterBackup(own.backup, record.backup),
     layout: own.layout ?? record.layout,
     recoveries: own.recoveries ?? record.recoveries,
     excludesLegacy: own.excludesLegacy ?? record.excludesLegacy,

@@ -100,6 +100,7 @@ export const ADMINISTRATION: Readonly<
   compare: 'admin',
   inventory: 'user',
   'host-inventory': 'hosts',
+  'backup-end': 'admin',
   'section-open': 'admin',
   'section-step': 'admin',
   'section-close': 'admin',

@@ -11,7 +11,7 @@ import { ByteWriter } from '@quorate/core'
 import type { Router } from '../routing/router.ts'
 import { readEntries, writeEntry } from './captures.ts'
 import type { BackupEntry } from './captures.ts'
-import { clusterSections } from './cluster-sections.ts'
+import { askHosts, clusterSections } from './cluster-sections.ts'
 import { ServiceKeys, marksBlobStore } from './service-keys.ts'
 import { shardStates } from './shard-states.ts'
 import { usersSection } from './users-section.ts'
@@ -75,6 +75,7 @@ export async function* backUp(
     sections,
     required: uncoveredKinds(cluster?.kinds ?? [], sections),
     keys: (writer: BackupWriter) => writeKeys(router, writer, new ServiceKeys(sections), job),
+    record: cluster && (() => askHosts(router, { op: 'backup-end' }, job.call)),
   }
   yield* writeBackup(plan, job)
 }

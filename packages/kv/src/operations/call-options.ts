@@ -49,6 +49,7 @@ export const BACKUP: OptionNames<BackupOptions> = {
   onProgress: true,
   skip: true,
   compress: true,
+  deferRecord: true,
 }
 export { RESTORE_OPTIONS as RESTORE } from '@quorate/cluster/internal'
 export const WATCH: OptionNames<KvWatchOptions> = {

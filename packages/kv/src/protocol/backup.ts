@@ -10,6 +10,8 @@ export type BackupRequest =
   | SectionRequest
   /** Responds with the {@link Inventory} of all hosts, or of this host only. */
   | { readonly op: 'inventory' | 'host-inventory' }
+  /** Records the time of a complete backup. */
+  | { readonly op: 'backup-end' }
   /** Does nothing, but needs the permission to write the keys in `data`, each with its length. */
   | { readonly op: 'restore-check'; readonly data: Uint8Array }
   /** Ends the permissions that a connection kept while it restored users. */
@@ -54,6 +56,7 @@ export interface Inventory {
 export function isBackupRequest(value: { readonly op?: unknown }): value is BackupRequest {
   const { op } = value
   if (op === 'restore-check') return 'data' in value && value.data instanceof Uint8Array
+  if (op === 'backup-end') return true
   return (
     op === 'inventory' || op === 'host-inventory' || op === 'restore-end' || isSectionRequest(value)
   )

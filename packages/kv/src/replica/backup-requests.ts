@@ -35,6 +35,9 @@ export async function answerBackup(
       )
     case 'host-inventory':
       return encodeAnswerJson(hostInventory(store))
+    case 'backup-end':
+      await store.recordBackup?.()
+      return encodeAnswerJson(true)
     case 'restore-check':
     case 'restore-end':
       return encodeAnswerJson(true)

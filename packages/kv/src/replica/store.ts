@@ -79,6 +79,8 @@ export interface StoreContext {
   readonly hasNeverJoined?: ((host: NodeId) => boolean) | undefined
   /** The ids of the disks that bootstrapped the cluster; empty while unknown. */
   readonly clusterIds?: (() => readonly string[]) | undefined
+  /** Stores the time of a complete backup in the host record. */
+  readonly recordBackup?: (() => Promise<void>) | undefined
   /** Creates the handler of placement requests; called before the store can be reached. */
   readonly administration: (store: Store) => Administration
 }
@@ -105,6 +107,7 @@ export class Store implements PlacedStore {
   /** The lists of two hosts overlap if they belong to one cluster. */
   readonly clusterIds: () => readonly string[]
   readonly hasNeverJoined: ((host: NodeId) => boolean) | undefined
+  readonly recordBackup: StoreContext['recordBackup']
   /** Which user has opened which session. */
   readonly owners: SessionOwners
   /** Forwards a client's request to another host. */
@@ -138,6 +141,7 @@ export class Store implements PlacedStore {
     this.name = name
     this.hasNeverJoined = context.hasNeverJoined
     this.clusterIds = context.clusterIds ?? (() => [])
+    this.recordBackup = context.recordBackup
     this.partitioner = partitioner
     this.fingerprint = fingerprint(partitioner)
     this.commandBytesMax = host.limits.commandBytesMax - COMMAND_OVERHEAD_BYTES

@@ -147,6 +147,7 @@ describe('backup', () => {
       { op: 'section-step', stream: '', step: 0 },
       { op: 'raise-revision', shard: 0, above: 0 },
       { op: 'end-sessions', shard: 0 },
+      { op: 'backup-end' },
     ] as const) {
       const sent = { kind: 'admin', timeoutMs: 1_000, payload: encodeAdmin(request) } as const
       const reply = new Promise((resolve) =>

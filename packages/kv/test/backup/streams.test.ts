@@ -259,6 +259,7 @@ class Shard {
     admin: async ({ members }: Route, payload: Uint8Array, options: CallOptions) => {
       const request = decodeAdmin(payload)
       if (request.op === 'inventory') return INVENTORY
+      if (request.op === 'backup-end') return encodeAnswerJson(true)
       this.asked.push({ op: request.op, members, options })
       const code = this.fails(request.op)
       if (code !== undefined) throw new QuorateError(code, 'it fails')

@@ -75,3 +75,23 @@ it('restores keys, users, topics with offsets, blobs and a custom store from one
   const headers = { authorization, 'if-match': read.headers.get('etag') ?? '' }
   expect((await fetch(url, { method: 'PUT', body: 'blue', headers })).ok).toBe(true)
 })
+
+it('reports the time of a backup only once its file is written, and after a restart', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'quorate-backup-'))
+  onTestFinished(() => rm(directory, { recursive: true, force: true }))
+  const options = { clients: 0, http: true, data: join(directory, 'data'), shards: 1 } as const
+  async function timeOf({ httpAddress }: Store): Promise<number> {
+    const text = await (await fetch(`${httpAddress}/metrics`)).text()
+    return Number(/^kv_backup_timestamp_seconds\S* (\S+)/m.exec(text)?.[1])
+  }
+  await using store = await openStore(options)
+  // Only the last step fails: the file cannot replace a directory.
+  await expect(quorate(store, 'backup', options.data)).rejects.toThrow('EISDIR')
+  expect(await timeOf(store)).toBe(0)
+  await quorate(store, 'backup', join(directory, 'all.qbk'))
+  const time = await timeOf(store)
+  expect(time).toBeGreaterThan(0)
+  await store.close()
+  await using restarted = await openStore(options)
+  expect(await timeOf(restarted)).toBe(time)
+})

@@ -65,6 +65,7 @@ async function backUpTo(file: string, options: BackupFlags & { compress: boolean
   let done: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
   const progress = createProgress(options.json !== true)
   await withConnection(options, async (client) => {
+    let record: (() => Promise<void>) | undefined
     await writeWhole(file, async function* (signal) {
       const { skip, compress, timeout: timeoutMs } = options
       let written = 0
@@ -74,6 +75,7 @@ async function backUpTo(file: string, options: BackupFlags & { compress: boolean
         signal,
         timeoutMs,
         onProgress: (now) => (done = now),
+        deferRecord: (deferred) => (record = deferred),
       })) {
         written += chunk.length
         progress.update(
@@ -82,6 +84,7 @@ async function backUpTo(file: string, options: BackupFlags & { compress: boolean
         yield chunk
       }
     })
+    await record?.()
   }).finally(() => progress.end())
   if (file !== '-')
     printResult(options, { ...done, file }, () => listing(`${described(done)} in ${file}`, done))
