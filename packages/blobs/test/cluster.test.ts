@@ -83,6 +83,14 @@ it.each(['running', 'stopped'])(
   },
 )
 
+it('a host with an unreadable directory does not count as empty', async () => {
+  using world = await start('abcd')
+  world.deny('c', '/blobs')
+  await join(world, 'd')
+  await world.run(world.kv().admin.drain('c'))
+  expect(await leave(world, 'c')).toContain('holds or accepts blocks')
+})
+
 it('status reports a lost host, whose blocks are replaced after the replaceAfterMs of the cluster', async () => {
   using world = await start('abcd', { replaceAfterMs: 8000 })
   expect(await statusOf(world)).toMatchObject({

@@ -61,6 +61,22 @@ describe('repair', () => {
     expect(world.files()).toHaveLength(1)
   })
 
+  it('scrubs, repairs and collects past an unreadable directory, and names it', async () => {
+    using world = await startWorld({ metadata })
+    await world.put('f', bytes)
+    const hashes = world.files(['a'])
+    await world.put('garbage', content(2, 3000))
+    await world.run(world.on('a').delete('garbage'))
+    world.damage('a', hashes.at(-1)!)
+    const directory = `/blobs/${hashes[0]!.slice(0, 2)}`
+    const allow = world.deny('a', directory)
+    await expect(world.run(world.on('a').scrub())).rejects.toThrow(directory)
+    await expect(world.collect(['a'])).rejects.toThrow(directory)
+    allow()
+    expect(world.files(['a'])).toEqual(hashes)
+    expect(await world.run(world.on('a').scrub())).toEqual({ blocks: 6, damaged: 0 })
+  })
+
   it('spreads over zones, replaces a lost zone, and drops the surplus when it returns', async () => {
     const hosts = ['x1', 'x2', 'y1', 'y2', 'z1', 'z2']
     using world = await startWorld({ hosts, metadata: ['x1'], blobs: { replaceAfterMs: 5000 } })

@@ -29,6 +29,8 @@ export class LocalBlocks {
   /** Damaged files stay until they are replaced: one may be the last replica, or the error may be transient. */
   readonly #damaged = new Set<string>()
   readonly #deleting = new Set<string>()
+  /** The directories whose last listing failed, by the prefix of their hashes; the root has the empty prefix. */
+  readonly #unreadable = new Map<string, QuorateError>()
   #storing = 0
 
   constructor(files: Files, settings: Pick<Settings, 'directory' | 'reserveBytes'>) {
@@ -43,6 +45,16 @@ export class LocalBlocks {
       if (hasCode(error, 'ENOENT')) throw new QuorateError('UNAVAILABLE', 'it has no replica')
       return this.#fail(error)
     })
+  }
+
+  /** Why {@link hashes} has skipped a directory. */
+  get listingError(): QuorateError | undefined {
+    return this.#unreadable.values().next().value
+  }
+
+  /** Whether {@link hashes} has skipped the directory of a block. */
+  isUnlisted(hash: string): boolean {
+    return this.#unreadable.has('') || this.#unreadable.has(hash.slice(0, 2))
   }
 
   isDamaged(hash: string): boolean {
@@ -89,7 +101,7 @@ export class LocalBlocks {
 
   /** Whether no replica exists or is being written. */
   async isEmpty(): Promise<boolean> {
-    return this.#storing === 0 && (await this.hashes().next()).done === true
+    return this.#storing === 0 && (await this.hashes().next()).done === true && this.#unreadable.size === 0
   }
 
   /** Deletes a replica if `isUnneeded` says so and it was not confirmed meanwhile. One call at a time. */
@@ -109,15 +121,17 @@ export class LocalBlocks {
   }
 
   /**
-   * All hashes in order. Removes the temporary files that crashes have left.
+   * All hashes in order, except those of unreadable directories. Removes the temporary files that crashes have left.
    *
    * @param rotation - the fraction of the buckets that comes last instead of first
    */
   async *hashes(rotation = 0): AsyncGenerator<string, undefined> {
-    const buckets = await bucketsIn(this.#files, this.#directory).catch(this.#fail)
+    const buckets = [...(await this.#listed('', bucketsIn(this.#files, this.#directory)))]
+    for (const prefix of this.#unreadable.keys())
+      if (prefix !== '' && !buckets.includes(prefix)) this.#unreadable.delete(prefix)
     buckets.push(...buckets.splice(0, Math.floor(rotation * buckets.length)))
     for (const bucket of buckets) {
-      const names = await this.#files.list(this.#bucket(bucket)).catch(this.#fail)
+      const names = await this.#listed(bucket, this.#files.list(this.#bucket(bucket)))
       for (const name of names.toSorted()) {
         const hash = /^[0-9a-f]{64}/.exec(name)?.[0]
         if (hash === undefined || !hash.startsWith(bucket)) continue
@@ -126,6 +140,17 @@ export class LocalBlocks {
           await this.#locked(hash, () => this.#files.remove(this.#path(name))).catch(() => {})
         }
       }
+    }
+  }
+
+  async #listed(prefix: string, listing: Promise<readonly string[]>): Promise<readonly string[]> {
+    try {
+      const names = await listing
+      this.#unreadable.delete(prefix)
+      return names
+    } catch (error) {
+      this.#unreadable.set(prefix, storageError(error, this.#bucket(prefix)))
+      return []
     }
   }
 

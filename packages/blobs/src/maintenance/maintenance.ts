@@ -81,7 +81,8 @@ export class Maintenance {
 
   /** See `Blobs.maintain`. */
   async maintain(signal: AbortSignal): Promise<MaintenanceReport> {
-    const { copied, missing, deleted } = await this.#enqueuePass(true, signal)
+    const { copied, missing, deleted, error } = await this.#enqueuePass(true, signal)
+    if (error !== undefined) throw error
     return { copied, missing, deleted }
   }
 
@@ -104,6 +105,7 @@ export class Maintenance {
       const delayMs = (1000 * Math.max(sizeBytes, SEEK_BYTES)) / bytesPerSecond
       if (delayMs > 0) await sleep(host.clock, Math.min(delayMs, SCRUB_PAUSE_MS), signal)
     }
+    if (local.listingError !== undefined) throw local.listingError
     return report
   }
 
@@ -202,10 +204,11 @@ export class Maintenance {
     this.#set('underReplicated', underReplicated)
     this.#set('unavailable', unavailable)
     if (pass.status === 'rejected') throw pass.reason
-    const { copied, missing, surplus } = pass.value
+    const { copied, missing, surplus, error } = pass.value
     if (missing > 0) this.#report({ missing }, signal)
     // Other hosts can now drop their surplus replicas, and the coordinator's counts have changed.
     if (copied > 0) this.#wakeOthers()
+    if (error !== undefined) throw error
     // While a host is down, uploads can become under-replicated at any time.
     const isDegraded = this.#isCoordinator && this.#downSinceMs.size > 0
     return missing + surplus + underReplicated === 0 && !isDegraded

@@ -12,6 +12,8 @@ import { checkSignal } from '../tasks.ts'
 export interface PassReport extends MaintenanceReport {
   /** Blocks that this host keeps until their owners have copied them. */
   readonly surplus: number
+  /** A directory that could not be read, or a file that could not be deleted. The pass has handled all other blocks. */
+  readonly error: Error | undefined
 }
 
 /**
@@ -78,7 +80,7 @@ export async function reconcile(
   }
 
   async function copy(hash: string): Promise<boolean> {
-    if (isFull) return false
+    if (isFull || local.isUnlisted(hash)) return false
     const chunks = await exchange.fetch(layout.sources(hash, host.id), hash, failures, signal)
     if (chunks === undefined) return false
     // A drain has begun during this pass. A host that has reported itself empty must stay empty.
@@ -103,7 +105,7 @@ export async function reconcile(
     if (hash !== previous) {
       previous = hash
       isMissing = false
-      const isStored = await sweepTo(hash)
+      const isStored = (await sweepTo(hash)) || (local.isUnlisted(hash) && (await local.has(hash)))
       const owners = live.owners(hash)
       const isOwner = owners.includes(host.id)
       const isDeleted =
@@ -118,6 +120,5 @@ export async function reconcile(
     }
   }
   await sweepTo()
-  if (undeletable !== undefined) throw undeletable
-  return report
+  return { ...report, error: local.listingError ?? undeletable }
 }

@@ -225,6 +225,19 @@ export class World {
     return ids.filter((id) => this.files([id]).includes(hash))
   }
 
+  /** Denies access to a directory and its files, until the returned function is called. */
+  deny(id: string, directory: string): () => void {
+    const disk = this.disk(id)
+    const [readdir, open] = [disk.readdir.bind(disk), disk.open.bind(disk)]
+    const allowed = (path: string): string => {
+      if (!path.startsWith(directory)) return path
+      throw Object.assign(new Error('permission denied'), { code: 'EACCES' })
+    }
+    disk.readdir = (path) => readdir(allowed(path))
+    disk.open = (path, flags) => open(allowed(path), flags)
+    return () => void Object.assign(disk, { readdir, open })
+  }
+
   damage(id: string, hash: string, how: 'overwrite' | 'truncate' | 'append' = 'overwrite'): void {
     const file = this.disk(id).open(`/blobs/${hash.slice(0, 2)}/${hash}`, 'r+')
     if (how === 'truncate') file.truncate(0)
