@@ -136,7 +136,7 @@ async function replicate(
     if (attempt > 0) failures.clear()
     if (attempt > 0) layout = await registry.refresh(signal)
     for (;;) {
-      const owners = layout.without((id) => failures.has(id)).owners(hash)
+      const owners = layout.without((id) => failures.has(id)).ownersAvoiding(hash, layout.cordoned)
       const targets = owners.filter((id) => !holders.includes(id))
       if (targets.length === 0) break
       await storeOn(targets)

@@ -69,8 +69,8 @@ it.each(['running', 'stopped'])(
   async (state) => {
     using world = await start('abcd')
     world.disk('d').freeBytes = 2000
-    await join(world, 'd')
     await world.run(world.kv().admin.drain('c'))
+    await join(world, 'd')
     if (state === 'stopped') world.crash('c')
     expect(await leave(world, 'c')).toContain('blocks of the blob store')
     expect(await statusOf(world)).toMatchObject({ hosts: { c: state === 'running' ? BLOCKS : 1 } })
@@ -150,4 +150,83 @@ it('uploads keep an explicit replicasMin above the replication factor of the clu
   await world.put('f', 'x')
   await world.maintain()
   expect(world.holders(sha256('x'))).toEqual(['a', 'b'])
+})
+
+it('a pause stops moves and the replacement of a lost host, but a host still restores its own blocks', async () => {
+  using world = await start('abcd', { replaceAfterMs: 3000 })
+  await world.run(world.kv().admin.pause())
+  await join(world, 'd')
+  world.crash('b')
+  world.disk('b').wipe()
+  await world.start('b')
+  await world.pass(5000)
+  expect(await statusOf(world)).toMatchObject({ underReplicated: 0 })
+  const before = world.files()
+  world.crash('c', false)
+  await world.pass(8000)
+  expect(world.files()).toEqual(before)
+  await world.run(world.kv().admin.resume())
+  await world.pass(4000)
+  expect(world.files(world.up)).toHaveLength(3 * BLOCKS)
+})
+
+it.each(['pause', 'cordon'])('a drain to a new host waits for the end of a %s', async (what) => {
+  using world = await start('abcd')
+  const { admin } = world.kv()
+  await world.run(what === 'pause' ? admin.pause().then(() => admin.join('d')) : admin.cordon('d'))
+  await world.start('d')
+  await world.run(admin.drain('c'))
+  await world.pass(5000)
+  expect([world.files(['d']), world.on('d').isCaughtUp]).toEqual([[], true])
+  await world.run(what === 'pause' ? admin.resume() : admin.join('d'))
+  await world.pass(5000)
+  expect([world.files(['c']).length, world.files(['d']).length]).toEqual([0, BLOCKS])
+})
+
+it.each(['cordoned', 'full'])(
+  'a %s host keeps its blocks, and drains and uploads use other hosts',
+  async (state) => {
+    using world = await start('abcde')
+    for (const id of 'de') await join(world, id)
+    await world.pass(5000)
+    const before = world.files(['d'])
+    if (state === 'full') world.disk('d').freeBytes = 2000
+    else await world.run(world.kv().admin.cordon('d'))
+    await world.run(world.kv().admin.drain('c'))
+    await world.pass(5000)
+    await world.put('g', content(2, BLOCKS * 1024))
+    expect([world.files(['c']), world.files(['d'])]).toEqual([[], before])
+    expect(world.files()).toHaveLength(6 * BLOCKS)
+  },
+)
+
+it('an upload uses a cordoned host if it needs that replica', async () => {
+  using world = await start('abc')
+  await world.run(world.kv().admin.cordon('c'))
+  await world.pass(1000)
+  await world.put('g', 'x')
+  expect(world.holders(sha256('x'))).toEqual(['a', 'b', 'c'])
+})
+
+it('other hosts replace the blocks of an unreadable directory', async () => {
+  using world = await start('abcd')
+  await join(world, 'd')
+  await world.pass(5000)
+  const hash = world.files(['d'])[0]!
+  world.deny('d', `/blobs/${hash.slice(0, 2)}`)
+  await world.reopen('d')
+  await world.pass(5000)
+  expect(world.holders(hash, ['a', 'b', 'c'])).toHaveLength(3)
+})
+
+it('blocks move at the move rate, over several passes', async () => {
+  // One block in four seconds for each of three hosts.
+  using world = await start('abcd', { moveBytesPerSecond: 768 })
+  await world.run(world.kv().admin.drain('c'))
+  await join(world, 'd')
+  await world.until(() => world.files(['d']).length > 0)
+  await world.pass(34_000)
+  expect([world.files(['d']).length, world.on('d').isCaughtUp]).toEqual([9, true])
+  await world.pass(14_000)
+  expect([world.files(['c']).length, world.files(['d']).length]).toEqual([0, BLOCKS])
 })

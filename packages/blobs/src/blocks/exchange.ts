@@ -126,6 +126,11 @@ export class Exchange {
     return reply && reply[0] === 1
   }
 
+  /** Whether a host reports that its disk cannot take more blocks. */
+  async isFull(to: NodeId, signal: AbortSignal): Promise<boolean> {
+    return (await this.#ask(to, { kind: 'full' }, signal))?.[0] === 1
+  }
+
   /** Notifies the hosts in `needsPass`. A host that is down runs a pass when it starts or reconnects. */
   async requestPasses(signal: AbortSignal): Promise<void> {
     const hosts = [...this.needsPass]
@@ -149,6 +154,8 @@ export class Exchange {
         return new Uint8Array(0)
       case 'drained':
         return Uint8Array.of(Number(!this.#acceptsBlocks() && (await this.#local.isEmpty())))
+      case 'full':
+        return Uint8Array.of(Number(await this.#local.isFull()))
       case 'maintain':
         this.onPassNeeded()
         return new Uint8Array(0)
@@ -181,7 +188,7 @@ export class Exchange {
     if (!host.reachable(to)) throw new QuorateError('UNAVAILABLE', 'it is unreachable')
     // A chunk times out before its block does, which leaves time for another replica.
     const timeoutMs =
-      request.kind === 'read' || request.kind === 'maintain'
+      request.kind === 'read' || request.kind === 'maintain' || request.kind === 'full'
         ? Math.ceil(stepTimeoutMs / 4)
         : stepTimeoutMs
     return host.call(to, this.#service, encode(requestCodec, request), { signal, timeoutMs })

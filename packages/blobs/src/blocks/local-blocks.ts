@@ -86,7 +86,7 @@ export class LocalBlocks {
     this.#storing++
     return this.#locked(hash, async () => {
       if (await this.#confirm(hash)) return
-      if ((await this.#files.freeBytes(this.#directory)) < this.#reserveBytes) {
+      if (await this.#lacksSpace()) {
         throw new QuorateError(
           'NO_SPACE',
           `${this.#directory} has less than reserveBytes (${this.#reserveBytes}) free`,
@@ -99,9 +99,18 @@ export class LocalBlocks {
     }).finally(() => this.#storing--)
   }
 
+  /** Whether other hosts should take the blocks that this host lacks. An unreadable directory counts as full. */
+  async isFull(): Promise<boolean> {
+    return this.#unreadable.size > 0 || this.#lacksSpace().catch(() => true)
+  }
+
   /** Whether no replica exists or is being written. */
   async isEmpty(): Promise<boolean> {
-    return this.#storing === 0 && (await this.hashes().next()).done === true && this.#unreadable.size === 0
+    return (
+      this.#storing === 0 &&
+      (await this.hashes().next()).done === true &&
+      this.#unreadable.size === 0
+    )
   }
 
   /** Deletes a replica if `isUnneeded` says so and it was not confirmed meanwhile. One call at a time. */
@@ -141,6 +150,10 @@ export class LocalBlocks {
         }
       }
     }
+  }
+
+  async #lacksSpace(): Promise<boolean> {
+    return (await this.#files.freeBytes(this.#directory)) < this.#reserveBytes
   }
 
   async #listed(prefix: string, listing: Promise<readonly string[]>): Promise<readonly string[]> {

@@ -5,7 +5,7 @@ import { QuorateError } from '@quorate/core'
 import { CHUNK_BYTES } from './verified.ts'
 
 const VERSION = 1
-const KINDS = ['read', 'store', 'confirm', 'has', 'drained', 'maintain'] as const
+const KINDS = ['read', 'store', 'confirm', 'has', 'drained', 'maintain', 'full'] as const
 const HASH_BYTES = 32
 const HASHES_MAX = 1024
 
@@ -28,12 +28,14 @@ export type BlockRequest =
   | { readonly kind: 'drained' }
   /** Empty; the receiver runs a maintenance pass soon. */
   | { readonly kind: 'maintain' }
+  /** One byte: 1 if the receiver's disk cannot take more blocks. Unknown to 0.2.0 and earlier. */
+  | { readonly kind: 'full' }
 
 export const requestCodec: Codec<BlockRequest> = {
   write(writer, request) {
     writer.uint8(VERSION)
     writer.uint8(KINDS.indexOf(request.kind))
-    if (request.kind === 'drained' || request.kind === 'maintain') return
+    if (request.kind === 'drained' || request.kind === 'maintain' || request.kind === 'full') return
     if (request.kind === 'has') writer.varint(request.hashes.length)
     for (const hash of request.kind === 'has' ? request.hashes : [request.hash]) {
       writer.raw(Buffer.from(hash, 'hex'))
@@ -51,7 +53,7 @@ export const requestCodec: Codec<BlockRequest> = {
         'unknown block request; upgrade @quorate/blobs on this host',
       )
     }
-    if (kind === 'drained' || kind === 'maintain') return { kind }
+    if (kind === 'drained' || kind === 'maintain' || kind === 'full') return { kind }
     const hash = (): string => Buffer.from(reader.raw(HASH_BYTES)).toString('hex')
     const upTo = (max: number): number => {
       const size = reader.varint()

@@ -15,18 +15,22 @@ export interface BlobHost {
   readonly isMember?: true | undefined
   /** Its zones in the cluster; not stored. As for keys, they spread replicas and never refuse a write. */
   readonly zones?: readonly string[] | undefined
+  /** Whether it is cordoned in the cluster; not stored. */
+  readonly isCordoned?: boolean | undefined
 }
 
 /** The placement of blocks on one set of hosts. */
 export class Layout {
   readonly hosts: readonly BlobHost[]
   readonly replicas: number
+  readonly cordoned: readonly NodeId[]
   readonly #writable: readonly BlobHost[]
   readonly #placement: Placement | undefined
 
   constructor(hosts: readonly BlobHost[], replicas: number) {
     this.hosts = hosts
     this.replicas = replicas
+    this.cordoned = hosts.filter(({ isCordoned }) => isCordoned).map(({ id }) => id)
     this.#writable = hosts.filter(({ weight }) => weight > 0)
     const levels = Math.max(1, ...hosts.map(({ zones = [] }) => zones.length))
     const members = this.#writable.map((host) => ({
@@ -54,6 +58,15 @@ export class Layout {
     return (
       this.#placement?.preferenceList(hash, Math.min(this.replicas, this.#writable.length)) ?? []
     )
+  }
+
+  /** Like `owners`, but with `avoided` hosts only if the others cannot provide all replicas. */
+  ownersAvoiding(hash: string, avoided: readonly NodeId[]): readonly NodeId[] {
+    const usual = this.owners(hash)
+    if (!usual.some((id) => avoided.includes(id))) return usual
+    const owners = [...this.without((id) => avoided.includes(id)).owners(hash)]
+    for (const id of usual) if (!owners.includes(id) && !this.suffices(owners)) owners.push(id)
+    return owners
   }
 
   /** All hosts in the order in which `reader` asks them for a block. */

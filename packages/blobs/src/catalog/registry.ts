@@ -52,10 +52,12 @@ export class Registry {
   get topology(): string {
     const { cluster, host } = this.#settings
     const { hosts, replicas } = this.layout
-    const members = cluster?.view().hosts.map(({ id, isDead }) => [id, isDead])
+    const view = cluster?.view()
+    const members = view?.hosts.map(({ id, isDead, state }) => [id, isDead, state])
     return JSON.stringify([
       replicas,
       members,
+      view?.paused,
       hosts.map(({ id, zone, zones, weight }) => [id, zone ?? zones, weight, host.reachable(id)]),
     ])
   }
@@ -171,7 +173,8 @@ function inCluster(host: BlobHost, view: ClusterView | undefined): BlobHost {
   if (view === undefined) return host
   const member = view.hosts.find(({ id }) => id === host.id)
   const isLeaving = member === undefined ? host.isMember : member.state === 'draining'
-  return { ...host, weight: isLeaving ? 0 : host.weight, zones: member?.zones }
+  const isCordoned = member?.state === 'cordoned'
+  return { ...host, weight: isLeaving ? 0 : host.weight, zones: member?.zones, isCordoned }
 }
 
 /** A cluster with fewer hosts than its factor keeps a replica on each, also on those that have yet to open their blob store. */

@@ -46,8 +46,9 @@ export async function verifyBlocks(
     if (intact.length === 0)
       return report({ item, result: 'different', error: `block ${hash} has no intact replica` })
     const expected = layout.suffices(intact) ? holders : reachable
+    const avoided = layout.cordoned.filter((id) => !holders.includes(id))
     const lacking = layout
-      .owners(hash)
+      .ownersAvoiding(hash, avoided)
       .filter((id) => expected.includes(id) && !intact.includes(id) && !failures.has(id))
     if (lacking.length === 0) return
     const chunks = restore ? await exchange.fetch(intact, hash, failures, signal) : undefined

@@ -6,6 +6,7 @@ import type { BlobsContext } from '../context.ts'
 import { KeyedMutex, abortable, checkSignal } from '../tasks.ts'
 import type { Census } from './census.ts'
 import { collectMetadata } from './collect.ts'
+import { MoveGate } from './move-gate.ts'
 import type { PassReport } from './reconcile.ts'
 import { reconcile } from './reconcile.ts'
 
@@ -45,6 +46,8 @@ export class Maintenance {
   isCaughtUp: boolean
   readonly #context: BlobsContext
   readonly #census: Census
+  readonly #gate: MoveGate
+  #wasFull = false
   /** Whether this was the first running host at the last pass. */
   #isCoordinator = false
   readonly #mutex = new KeyedMutex()
@@ -55,6 +58,7 @@ export class Maintenance {
   constructor(context: BlobsContext, census: Census) {
     this.isCaughtUp = context.maintainEveryMs === 0
     this.#census = census
+    this.#gate = new MoveGate(context)
     this.#context = context
     for (const kind of Object.keys(COUNTERS)) this.#count(kind as keyof typeof COUNTERS, 0)
     for (const kind of Object.keys(GAUGES)) this.#set(kind as keyof typeof GAUGES, 0)
@@ -122,8 +126,14 @@ export class Maintenance {
     try {
       await this.#updateMetadata(isRequested || this.#isCoordinator, signal)
     } finally {
+      const isFull = await Promise.all(
+        ids.map(async (id, at) => isUp[at] && exchange.isFull(id, signal)),
+      )
+      const full = ids.filter((_, at) => isFull[at])
+      const live = layout.without((id) => this.#isReplaced(id))
+      this.#gate.beginPass()
       // Repair writes nothing to kv, so it can succeed where collection has failed.
-      report = await reconcile(this.#context, layout, (id) => this.#isReplaced(id), signal)
+      report = await reconcile(this.#context, { layout, live, down, full }, this.#gate, signal)
       this.#count('copied', report.copied)
       this.#count('deleted', report.deleted)
       // A block that no host has will not arrive by waiting.
@@ -208,6 +218,10 @@ export class Maintenance {
     if (missing > 0) this.#report({ missing }, signal)
     // Other hosts can now drop their surplus replicas, and the coordinator's counts have changed.
     if (copied > 0) this.#wakeOthers()
+    const isFull = await this.#context.local.isFull()
+    if (isFull !== this.#wasFull) this.#wakeOthers()
+    this.#wasFull = isFull
+    if (this.#gate.hasBacklog) this.#wake.abort()
     if (error !== undefined) throw error
     // While a host is down, uploads can become under-replicated at any time.
     const isDegraded = this.#isCoordinator && this.#downSinceMs.size > 0

@@ -4,9 +4,11 @@ import type { NodeId } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import type { MaintenanceReport } from '../blobs.ts'
 import type { Failures } from '../blocks/exchange.ts'
-import type { Layout } from '../catalog/layout.ts'
 import type { BlobsContext } from '../context.ts'
 import { checkSignal } from '../tasks.ts'
+import { Locations } from './locations.ts'
+import type { PassHosts } from './locations.ts'
+import type { MoveGate } from './move-gate.ts'
 
 /** The result of a pass. */
 export interface PassReport extends MaintenanceReport {
@@ -16,19 +18,16 @@ export interface PassReport extends MaintenanceReport {
   readonly error: Error | undefined
 }
 
-/**
- * One pass over all blocks.
- *
- * @param isReplaced - whether a host has been down for so long that others take its place
- */
+/** One pass over all blocks. */
 export async function reconcile(
   context: BlobsContext,
-  layout: Layout,
-  isReplaced: (id: NodeId) => boolean,
+  hosts: PassHosts,
+  gate: MoveGate,
   signal: AbortSignal,
 ): Promise<PassReport> {
   const { catalog, local, exchange, registry, rollback, host } = context
-  const live = layout.without(isReplaced)
+  const { layout } = hosts
+  const locations = new Locations(context, hosts, signal)
   const report = { copied: 0, missing: 0, deleted: 0, surplus: 0 }
   const failures: Failures = new Map()
   const stored = local.hashes()
@@ -49,10 +48,13 @@ export async function reconcile(
 
   async function isSurplus(hash: string, owners: readonly NodeId[]): Promise<boolean> {
     if (!layout.suffices(owners)) return false
-    const confirmed = await Promise.all(
-      owners.map((id) => exchange.confirm(id, hash, failures, signal)),
-    )
-    if (confirmed.every(Boolean)) return true
+    // A confirmation reads the whole block, which is wasted while its move waits.
+    if (!gate.isLimited || (await locations.lacking(hash, owners)).length === 0) {
+      const confirmed = await Promise.all(
+        owners.map((id) => exchange.confirm(id, hash, failures, signal)),
+      )
+      if (confirmed.every(Boolean)) return true
+    }
     report.surplus++
     return false
   }
@@ -79,10 +81,14 @@ export async function reconcile(
     return false
   }
 
+  /** Returns `false` if this host misses the block. A block whose move waits is not missed. */
   async function copy(hash: string): Promise<boolean> {
     if (isFull || local.isUnlisted(hash)) return false
+    const isMove = gate.isLimited && !local.isDamaged(hash) && (await locations.isMove(hash))
+    if (isMove && !(await gate.admit(signal))) return true
     const chunks = await exchange.fetch(layout.sources(hash, host.id), hash, failures, signal)
     if (chunks === undefined) return false
+    if (isMove) gate.charge(chunks.reduce((sum, { length }) => sum + length, 0))
     // A drain has begun during this pass. A host that has reported itself empty must stay empty.
     if (!registry.acceptsBlocks && !local.isDamaged(hash)) return true
     try {
@@ -99,14 +105,13 @@ export async function reconcile(
 
   let previous: string | undefined
   let isMissing = false
-  for await (const { value } of catalog.references.scan({ signal })) {
+  for await (const { hash, name, upload } of locations.references()) {
     checkSignal(signal)
-    const { hash, name, upload } = value
     if (hash !== previous) {
       previous = hash
       isMissing = false
       const isStored = (await sweepTo(hash)) || (local.isUnlisted(hash) && (await local.has(hash)))
-      const owners = live.owners(hash)
+      const owners = await locations.owners(hash)
       const isOwner = owners.includes(host.id)
       const isDeleted =
         isStored && !isOwner && (await deleteIf(hash, () => isSurplus(hash, owners)))

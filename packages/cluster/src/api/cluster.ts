@@ -31,6 +31,8 @@ export interface ClusterView {
   readonly replicas: number
   /** Whether automatic moves are paused. */
   readonly paused: boolean
+  /** The option of that name on this host; absent if moves have no rate limit. */
+  readonly moveBytesPerSecond?: number | undefined
 }
 
 /** A service that places its data itself, outside consensus. Each method answers for the whole cluster. */

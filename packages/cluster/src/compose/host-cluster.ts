@@ -103,6 +103,7 @@ export class HostCluster implements Cluster {
       })),
       replicas: replicationFactor ?? store.partitioner.replicas,
       paused,
+      moveBytesPerSecond: this.#parts.options.moveBytesPerSecond,
     }
   }
 
