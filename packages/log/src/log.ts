@@ -95,7 +95,7 @@ export interface StoredRecord extends Position {
 
 /** Names an append, so that it can be repeated by another call or process. */
 export interface ProducerSequence {
-  /** A stable name of one writer, in the alphabet of ids. A partition keeps up to 4,096 of them for its life. */
+  /** A stable name of one writer, in the alphabet of ids. A partition remembers it for at least a day after its last append. */
   readonly id: string
   /** An integer from 0 that grows with each append of that writer. */
   readonly sequence: number
@@ -250,7 +250,8 @@ export interface Log extends Closeable {
    *
    * @throws QuorateError `OUTCOME_UNKNOWN` if some may have been appended; after any other error none was.
    * `LIMIT_EXCEEDED` above 1,000,000 bytes or 10,000 records, and as a retryable error while the buffer is full;
-   * `CONFLICT` if the producer has used a later sequence, or this one for other records
+   * `CONFLICT` if the producer has used a later sequence, or this one for other records; `COMPACTED` if it has used this
+   * sequence and was evicted since
    */
   append(
     topic: string,

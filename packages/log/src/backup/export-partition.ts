@@ -51,6 +51,7 @@ export async function* exportPartition(
     next,
     committed,
     producers: details?.producers ?? [],
+    evictions: details?.evictions,
     fence: details?.fence ?? 0,
   }
   yield pack({ type: 'state', partition, state } satisfies BackupRecord)

@@ -51,11 +51,12 @@ export async function saveDocument(
   directory: string,
   name: string,
   value: object,
+  version?: number,
 ): Promise<void> {
   const path = `${directory}/${name}`
   const file = await files.open(`${path}.new`, 0)
   try {
-    await file.write(makeBlock(pack(value)), 0)
+    await file.write(makeBlock(pack(value, undefined, version)), 0)
     await file.sync()
   } finally {
     await file.close()
@@ -70,6 +71,7 @@ export async function loadDocument<T>(
   files: Files,
   directory: string,
   name: string,
+  versionMax?: number,
 ): Promise<T | undefined> {
   await files.makeDirectory(directory)
   if (!(await files.list(directory)).includes(name)) return undefined
@@ -78,5 +80,5 @@ export async function loadDocument<T>(
   const path = `${directory}/${name}`
   const first = await readBlocks(files, path, 0, await files.size(path)).next()
   if (first.done === true) throw damaged(path)
-  return unpack<T>(contentOf(first.value), 'STORAGE_VERSION_MISMATCH').head
+  return unpack<T>(contentOf(first.value), 'STORAGE_VERSION_MISMATCH', versionMax).head
 }

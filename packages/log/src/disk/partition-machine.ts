@@ -6,7 +6,7 @@ import type { TopicSettings } from '../log.ts'
 import { Condition, Mutex } from '../tasks.ts'
 import type { Batch } from '../wire/batch.ts'
 import { blocksOf, contentOf, damaged, makeBlock, readBatch } from '../wire/batch.ts'
-import { concat, pack, unpack } from '../wire/message.ts'
+import { concat, EMPTY, EVICTING_VERSION, pack, unpack } from '../wire/message.ts'
 import type { Cleaned } from './compaction.ts'
 import { compact, isDue } from './compaction.ts'
 import type { Files } from './files.ts'
@@ -64,7 +64,7 @@ export class PartitionMachine implements DurableStateMachine {
     directory: string,
     settings: TopicSettings,
   ): Promise<PartitionMachine> {
-    const manifest = await loadDocument<Manifest>(files, directory, MANIFEST)
+    const manifest = await loadDocument<Manifest>(files, directory, MANIFEST, EVICTING_VERSION)
     const store = new SegmentFiles(files, directory)
     await store.recover(manifest?.segments ?? [])
     return new PartitionMachine(store, settings, manifest)
@@ -149,7 +149,7 @@ export class PartitionMachine implements DurableStateMachine {
     this.#unpinSnapshot?.()
     const view = this.#view()
     const unpin = (this.#unpinSnapshot = this.#store.pin(view.segments))
-    let parts = [makeBlock(pack(this.state.save()))]
+    let parts = [makeBlock(pack(this.state.save(), EMPTY, this.#version))]
     return (async function* () {
       try {
         let size = 0
@@ -180,7 +180,8 @@ export class PartitionMachine implements DurableStateMachine {
       await this.#save()
       let saved: SavedState | undefined
       for await (const block of blocksOf(chunks, 'a snapshot')) {
-        if (saved === undefined) saved = unpack<SavedState>(contentOf(block)).head
+        if (saved === undefined)
+          saved = unpack<SavedState>(contentOf(block), undefined, EVICTING_VERSION).head
         else await this.#writer.add(readBatch(block))
       }
       if (saved === undefined) throw damaged('a snapshot')
@@ -261,6 +262,10 @@ export class PartitionMachine implements DurableStateMachine {
     }
   }
 
+  get #version(): number | undefined {
+    return this.state.evictsProducers ? EVICTING_VERSION : undefined
+  }
+
   #view(): View {
     const { first, next } = this.state
     const segments = [...this.#writer.segments]
@@ -306,7 +311,7 @@ export class PartitionMachine implements DurableStateMachine {
       segments: this.#writer.segments,
       cleaned: this.#cleaned,
     }
-    await saveDocument(this.#store.files, this.#store.directory, MANIFEST, manifest)
+    await saveDocument(this.#store.files, this.#store.directory, MANIFEST, manifest, this.#version)
     this.#store.discard(this.#retired.splice(0))
     await this.#store.collect()
   }

@@ -5,7 +5,8 @@ import type { Batch } from '../wire/batch.ts'
 import { batchesOf, makeBatch } from '../wire/batch.ts'
 import type { Message } from '../wire/message.ts'
 import { pack, refusal, unknownCommand } from '../wire/message.ts'
-import type { LastAppend, Request, Requests } from '../wire/requests.ts'
+import type { LastAppend, Request, Requests, SavedEvictions } from '../wire/requests.ts'
+import { EvictedProducers } from './evicted-producers.ts'
 
 const PRODUCERS_MAX = 4_096
 export const GROUPS_MAX = 1_024
@@ -18,6 +19,8 @@ export type PartitionCommand =
   | Append
   | Acquire
   | Request<'commit' | 'release' | 'deleteGroup' | 'resetGroup' | 'import'>
+  /** Replicas of release 0.2.0 stop at this command. */
+  | { readonly op: 'enableEviction' }
   | { readonly op: 'trim'; readonly offset: number }
 
 export interface Group {
@@ -39,6 +42,7 @@ export interface SavedState {
   readonly producers: readonly (readonly [string, LastAppend])[]
   readonly groups: readonly (readonly [string, Group])[]
   readonly fenceBase?: number | undefined
+  readonly evictions?: SavedEvictions | undefined
 }
 
 export class PartitionState {
@@ -52,8 +56,10 @@ export class PartitionState {
   #evicted: number
   /** Clients under their random ids, the least recently used first. */
   readonly #sessions: Map<string, LastAppend>
-  /** Named producers, which are never evicted. */
+  /** Named producers, in the same order. */
   readonly #producers: Map<string, LastAppend>
+  /** Absent until `enableEviction`, so that earlier commands keep their results. */
+  #evictions: EvictedProducers | undefined
   /** Set by a restore from a backup, after which log indexes start again. */
   #fenceBase: number | undefined
 
@@ -67,6 +73,11 @@ export class PartitionState {
     this.#sessions = new Map(saved?.sessions)
     this.#producers = new Map(saved?.producers)
     this.#fenceBase = saved?.fenceBase
+    this.#evictions = saved?.evictions && new EvictedProducers(saved.evictions)
+  }
+
+  get evictsProducers(): boolean {
+    return this.#evictions !== undefined
   }
 
   /** The fence that the current command issues. */
@@ -86,6 +97,7 @@ export class PartitionState {
       producers: [...this.#producers],
       groups: [...this.groups],
       fenceBase: this.#fenceBase,
+      evictions: this.#evictions?.save(),
     }
   }
 
@@ -108,6 +120,9 @@ export class PartitionState {
       case 'import':
         if (this.#fenceBase === undefined) this.#import(head, body, batches)
         return pack({})
+      case 'enableEviction':
+        this.#evictions ??= new EvictedProducers()
+        return pack({})
       case 'trim':
         this.first = Math.max(this.first, Math.min(head.offset, this.next))
         return pack({})
@@ -124,14 +139,11 @@ export class PartitionState {
     if (last !== undefined && sequence <= last.sequence) {
       if (sequence === last.sequence && checksum === last.checksum)
         return pack({ offset: last.offset })
-      const message = `producer "${producer}" has appended other records with sequence ${last.sequence}; use a greater one`
-      return refusal('CONFLICT', message, { sequence: last.sequence })
+      return usedSequence(producer, last.sequence)
     }
     if (last === undefined && named && table.size >= PRODUCERS_MAX) {
-      return refusal(
-        'LIMIT_EXCEEDED',
-        `a partition has at most ${PRODUCERS_MAX} named producers; reuse their ids`,
-      )
+      const refused = this.#evictFor(command)
+      if (refused !== undefined) return refused
     }
     if (last === undefined && !named && command.since < this.#evicted) {
       return refusal(
@@ -154,6 +166,30 @@ export class PartitionState {
     return pack({ offset })
   }
 
+  /** Evicts the named producer that has been idle longest, or returns why the append is refused. */
+  #evictFor({ producer, sequence, timeMs }: Append): Uint8Array | undefined {
+    const evictions = this.#evictions
+    if (evictions === undefined) {
+      const message = `a partition has at most ${PRODUCERS_MAX} named producers; reuse their ids`
+      return refusal('LIMIT_EXCEEDED', message)
+    }
+    const used = evictions.sequenceOf(producer) ?? -1
+    if (sequence < used) return usedSequence(producer, used)
+    if (sequence === used) {
+      const message = `producer "${producer}" has already appended sequence ${used}, whose position is no longer known; continue with the next append`
+      return refusal('COMPACTED', message, { sequence })
+    }
+    evictions.delete(producer)
+    const [id, idle] = this.#producers.entries().next().value as [string, LastAppend]
+    if (!evictions.add(id, idle.sequence, Math.max(this.#timeMs, timeMs))) {
+      const message =
+        'the partition has had too many new named producers within a day; reuse their ids, or retry later'
+      return refusal('LIMIT_EXCEEDED', message)
+    }
+    this.#producers.delete(id)
+    return undefined
+  }
+
   /** Batches keep their offsets, so a retry adds nothing. */
   #import({ state }: Request<'import'>, body: Uint8Array, batches: Batch[]): void {
     for (const batch of batchesOf(body)) {
@@ -169,6 +205,7 @@ export class PartitionState {
     for (const [name, offset] of state.committed)
       this.groups.set(name, { offset, fence: this.fence })
     for (const [id, last] of state.producers) this.#producers.set(id, last)
+    this.#evictions &&= new EvictedProducers(state.evictions)
   }
 
   #acquire({ group: name, member, leaseMs, fromNext, fence }: Acquire): Uint8Array {
@@ -201,6 +238,11 @@ export class PartitionState {
     )
     return pack({})
   }
+}
+
+function usedSequence(producer: string, sequence: number): Uint8Array {
+  const message = `producer "${producer}" has appended other records with sequence ${sequence}; use a greater one`
+  return refusal('CONFLICT', message, { sequence })
 }
 
 function tooManyGroups(): Uint8Array {

@@ -163,6 +163,7 @@ export class Broker {
       address: this.advertised,
       hasCatalog: host.replica(catalogGroupOf(name)) !== undefined,
       wallMs: host.clock.wallNow(),
+      evictsProducers: true,
     } satisfies Replies['endpoint'])
   }
 

@@ -1,7 +1,7 @@
 // One replica of a partition: answers requests while it leads, and decides what retention deletes.
 import type { OpeningShard } from '@quorate/cluster'
 import type { CallOptions, Clock, PoolShare, Replica } from '@quorate/core'
-import { QuorateError, chargeResponse, responseBudget } from '@quorate/core'
+import { QuorateError, chargeResponse, membersOf, responseBudget } from '@quorate/core'
 import { BATCH_RECORDS_MAX } from '../checks.ts'
 import type { View } from '../disk/partition-machine.ts'
 import { isAppend, PartitionMachine } from '../disk/partition-machine.ts'
@@ -10,7 +10,7 @@ import { sizeOf } from '../disk/segments.ts'
 import type { Retention, TopicSettings } from '../log.ts'
 import { ignore, Mutex } from '../tasks.ts'
 import { recordsOf } from '../wire/batch.ts'
-import { concat, pack } from '../wire/message.ts'
+import { concat, pack, unpack } from '../wire/message.ts'
 import type { Address, PartitionRequest, Request } from '../wire/requests.ts'
 import { ATTEMPT_MS, keyOf, POLL_MS } from '../wire/requests.ts'
 import type { HostContext } from './context.ts'
@@ -94,13 +94,11 @@ export class Partition {
     user?: string,
   ): Promise<Uint8Array> {
     const epoch = this.#leaderEpoch()
-    if (request.op === 'append') {
-      const { time } = this.#context
-      const timeMs =
-        time.agreed() ?? (await time.estimate(this.replica.consensus().membership.voters))
-      return this.#propose({ ...request, count: countRecords(body, this.#settings), timeMs }, body)
+    if (request.op === 'append') return this.#append(request, body)
+    if (request.op === 'import') {
+      if (request.state?.evictions !== undefined) await this.#enableEviction()
+      return this.#propose(request, body)
     }
-    if (request.op === 'import') return this.#propose(request, body)
     if (
       request.op === 'commit' ||
       request.op === 'release' ||
@@ -142,8 +140,8 @@ export class Partition {
           const committed = [...groups].map(([name, { offset }]) => [name, offset])
           if (request.withDetails !== true) return pack({ first, next, committed })
           const { voters, learners } = this.replica.consensus().membership
-          const { producers } = machine.state.save()
-          const details = { voters, learners, producers, fence: machine.state.fence }
+          const { producers, evictions } = machine.state.save()
+          const details = { voters, learners, producers, evictions, fence: machine.state.fence }
           return pack({ first, next, committed, details })
         }, user)
       default:
@@ -209,6 +207,33 @@ export class Partition {
 
   #propose(command: PartitionCommand, body?: Uint8Array): Promise<Uint8Array> {
     return this.replica.propose(pack(command, body), this.#call)
+  }
+
+  async #append(request: Request<'append'>, body: Uint8Array): Promise<Uint8Array> {
+    const { time } = this.#context
+    const timeMs =
+      time.agreed() ?? (await time.estimate(this.replica.consensus().membership.voters))
+    const command = { ...request, count: countRecords(body, this.#settings), timeMs }
+    if (!request.named || this.machine.state.evictsProducers) return this.#propose(command, body)
+    const reply = await this.#propose(command, body)
+    if (unpack<{ error?: { code: string } }>(reply).head.error?.code !== 'LIMIT_EXCEEDED')
+      return reply
+    await this.#enableEviction()
+    return this.#propose(command, body)
+  }
+
+  /** Rejects unless every replica knows the command. */
+  async #enableEviction(): Promise<void> {
+    const check = async (id: string): Promise<void> => {
+      const endpoint = await this.#context.peers
+        .ask(id, 'endpoint', {}, ATTEMPT_MS / 3)
+        .catch(ignore)
+      if (endpoint?.evictsProducers === true) return
+      const message = `the partition is at its limit of named producers, and host ${id} has not confirmed that it can evict idle ones; start or upgrade that host`
+      throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: false })
+    }
+    await Promise.all(membersOf(this.replica.consensus().membership).map(check))
+    await this.#propose({ op: 'enableEviction' })
   }
 
   async #member(request: Request<'heartbeat' | 'leave'>, epoch: number): Promise<Uint8Array> {

@@ -3,6 +3,8 @@ import type { ErrorCode } from '@quorate/core'
 import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/core'
 
 const VERSION = 1
+/** Marks the manifest and snapshots of a partition that evicts producers. Release 0.2.0 would diverge, and refuses them. */
+export const EVICTING_VERSION = 2
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
 export interface Message<Head> {
@@ -17,9 +19,13 @@ interface Failure {
   readonly details: Readonly<Record<string, unknown>>
 }
 
-export function pack(head: object, body: Uint8Array = EMPTY): Uint8Array {
+export function pack(
+  head: object,
+  body: Uint8Array = EMPTY,
+  version: number = VERSION,
+): Uint8Array {
   const writer = new ByteWriter(body.length + 256)
-  writer.uint8(VERSION)
+  writer.uint8(version)
   writer.text(JSON.stringify(head))
   writer.raw(body)
   return writer.view()
@@ -29,13 +35,14 @@ export function pack(head: object, body: Uint8Array = EMPTY): Uint8Array {
 export function unpack<Head>(
   bytes: Uint8Array,
   mismatch: ErrorCode = 'WIRE_VERSION_MISMATCH',
+  versionMax: number = VERSION,
 ): Message<Head> {
   const reader = new ByteReader(bytes)
   const version = reader.uint8()
-  if (version !== VERSION) {
+  if (version < VERSION || version > versionMax) {
     throw new QuorateError(
       mismatch,
-      `data of version ${version}, not ${VERSION}; upgrade @quorate/log`,
+      `data of version ${version}, not ${versionMax}; upgrade @quorate/log`,
     )
   }
   try {

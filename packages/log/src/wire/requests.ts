@@ -42,6 +42,13 @@ export interface LastAppend {
   readonly checksum: number
 }
 
+/** The last sequences of evicted producers. */
+export interface SavedEvictions {
+  readonly newer: readonly (readonly [fingerprint: number, sequence: number])[]
+  readonly older: SavedEvictions['newer']
+  readonly rotatedMs: number
+}
+
 interface GroupOffsets {
   readonly first: number
   readonly next: number
@@ -51,6 +58,7 @@ interface GroupOffsets {
 /** What a backup has of a partition besides its records. */
 export interface ImportedState extends GroupOffsets {
   readonly producers: readonly (readonly [string, LastAppend])[]
+  readonly evictions?: SavedEvictions | undefined
   /** Later fences are greater. */
   readonly fence: number
 }
@@ -123,7 +131,11 @@ export interface Replies extends Record<keyof Requests, object> {
   createTopic: Topic
   changeTopic: Topic
   topic: Topic & { readonly generation?: string | undefined }
-  endpoint: Endpoint & { readonly hasCatalog: boolean; readonly wallMs: number }
+  endpoint: Endpoint & {
+    readonly hasCatalog: boolean
+    readonly wallMs: number
+    readonly evictsProducers?: true
+  }
   /** `endpoints` lacks the members that did not respond. */
   hosts: { readonly members: readonly string[]; readonly endpoints: readonly Endpoint[] }
   scrub: { readonly end?: number | undefined }
@@ -136,7 +148,7 @@ export interface Replies extends Record<keyof Requests, object> {
   lag: { readonly committed?: number | undefined; readonly behind: number }
   /** Hosts of release 0.1.0 send no details. */
   groups: GroupOffsets & {
-    readonly details?: Pick<ImportedState, 'producers' | 'fence'> &
+    readonly details?: Pick<ImportedState, 'producers' | 'evictions' | 'fence'> &
       Pick<Membership, 'voters' | 'learners'>
   }
   heartbeat: { readonly grant?: Grant }
