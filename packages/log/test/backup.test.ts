@@ -23,7 +23,10 @@ async function backUp(
   }
 }
 
-async function* streamOf({ records }: Backup, count = Infinity): AsyncGenerator<Uint8Array> {
+async function* streamOf(
+  { records }: Pick<Backup, 'records'>,
+  count = Infinity,
+): AsyncGenerator<Uint8Array> {
   yield* records.slice(0, count)
   if (count < records.length) throw new Error('interrupted')
 }
@@ -230,4 +233,31 @@ it.each([true, false])(
       for await (const chunk of chunks) expect(chunk.length).toBeGreaterThan(0)
     })
   },
+)
+
+it.each([
+  ['first', 'second', 2],
+  ['second', 'first', 1],
+])(
+  'a backup omits the %s topic if it is deleted during the export of the first',
+  (deleted, kept, attempts) =>
+    simulated({ isManaged: true, hosts: ['a'] }, async ({ log, members }) => {
+      for (const topic of ['first', 'second']) {
+        await log.createTopic(topic)
+        for (const letter of 'xy') await log.append(topic, [{ value: letter.repeat(300_000) }])
+      }
+      const chunks: Uint8Array[] = []
+      for await (const chunk of members.get('a')!.backup({ compress: false }))
+        if (chunks.push(chunk) === 3) await log.deleteTopic(deleted)
+      expect(chunks.filter(([type]) => type === chunks[1]![0])).toHaveLength(attempts)
+      const { sections, discarded } = await members
+        .get('a')!
+        .restore(() => streamOf({ records: chunks }), { overwrite: true })
+      expect([sections?.[0]?.counts, discarded]).toEqual([
+        { topics: 1, records: 2, groups: 0 },
+        undefined,
+      ])
+      expect(await log.topics()).toMatchObject([{ name: kept }])
+      expect(await all(log.read(kept, 0))).toHaveLength(2)
+    }),
 )

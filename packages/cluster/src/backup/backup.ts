@@ -6,6 +6,10 @@ import type { BackupJob } from './job.ts'
 import { PAGE_BYTES, pagesOf, transformed } from './records.ts'
 import type { BackupSection } from './section.ts'
 
+/** Enough for a rolling restart of three hosts. */
+const ATTEMPTS_MAX = 4
+const INTERRUPTIONS = new Set(['UNAVAILABLE', 'CLOSED', 'ABORTED'])
+
 /** What a backup is taken of. */
 export interface BackupPlan {
   readonly origin: Pick<BackupHeader, 'cluster' | 'store' | 'shards'>
@@ -56,7 +60,24 @@ async function record(plan: BackupPlan, job: BackupJob): Promise<void> {
   }
 }
 
+/** Begins an interrupted section again. A restore ignores the earlier attempts. */
 async function* writeSection(
+  writer: BackupWriter,
+  section: BackupSection,
+  job: BackupJob,
+): AsyncGenerator<Uint8Array> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return yield* writeAttempt(writer, section, job)
+    } catch (error) {
+      if (!isQuorateError(error) || !INTERRUPTIONS.has(error.code) || attempt === ATTEMPTS_MAX)
+        throw error
+      job.checkSignal('the backup')
+    }
+  }
+}
+
+async function* writeAttempt(
   writer: BackupWriter,
   section: BackupSection,
   job: BackupJob,

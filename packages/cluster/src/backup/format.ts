@@ -39,8 +39,8 @@ const SUCCESSORS: Readonly<Record<BlockType, readonly BlockType[]>> = {
   begin: ['entries', 'end', 'begin'],
   entries: ['entries', 'end', 'begin'],
   end: ['begin', 'section', 'complete'],
-  section: ['records', 'summary'],
-  records: ['records', 'summary'],
+  section: ['records', 'summary', 'section'],
+  records: ['records', 'summary', 'section'],
   summary: ['begin', 'section', 'complete'],
   complete: [],
 }
@@ -178,6 +178,8 @@ async function* blocksOf(bytes: Bytes): AsyncGenerator<BackupBlock> {
   if (signature === undefined) throw incomplete()
   if (signature.some((byte, at) => byte !== SIGNATURE[at])) throw noBackup(signature)
   let crc = crc32c(SIGNATURE)
+  /** A section without a summary must begin again. */
+  let unfinished: string | undefined
   for (let expected: readonly BlockType[] = ['header']; ;) {
     const { position } = bytes
     const head = await bytes.take(5)
@@ -193,7 +195,11 @@ async function* blocksOf(bytes: Bytes): AsyncGenerator<BackupBlock> {
     const content = rest.subarray(0, length)
     crc = crc32c(content, crc32c(head, crc))
     if (new ByteReader(rest.subarray(length)).uint32() !== crc) throw damaged(position)
-    yield parseBlock(type, content, position)
+    const block = parseBlock(type, content, position)
+    if (block.type === 'section' && (unfinished ??= block.name) !== block.name)
+      throw damaged(position)
+    if (block.type === 'summary') unfinished = undefined
+    yield block
     expected = SUCCESSORS[type]
     if (type !== 'complete') continue
     if ((await bytes.take(1)) !== undefined) throw damaged(bytes.position)

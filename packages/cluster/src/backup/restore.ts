@@ -47,6 +47,7 @@ export async function restoreBackup(
   job.checkSignal('the restore')
   await target.prepare?.()
   const cursor = new BlockCursor(source, job)
+  let position = 0
   try {
     while (cursor.block?.type !== 'complete') {
       const { block } = cursor
@@ -55,7 +56,8 @@ export async function restoreBackup(
         continue
       }
       await cursor.advance()
-      if (block?.type !== 'section' || !job.includes(block.name)) continue
+      if (block?.type !== 'section' || !contents.finished.has(position++)) continue
+      if (!job.includes(block.name)) continue
       const { name } = block
       await sections
         .get(name)

@@ -40,7 +40,7 @@ export interface BackupSection {
   readonly keys?: SectionKeys | undefined
   /**
    * Yields records of at most 64 MiB, preferably about 256 KiB, and returns the summary. It must throw if it cannot read
-   * everything. `timeoutMs` applies to each request.
+   * everything; after `UNAVAILABLE` it is called again, possibly on another host. `timeoutMs` applies to each request.
    */
   export(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary>
   /**

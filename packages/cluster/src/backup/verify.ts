@@ -19,6 +19,8 @@ export interface BackupContents {
   /** The highest revision of a key shard. */
   readonly revision: number
   readonly sections: ReadonlyMap<string, SectionSummary>
+  /** The positions, among all `section` blocks, of those that have a summary. The others were interrupted. */
+  readonly finished: ReadonlySet<number>
   /** The settled previews, by section. */
   readonly previews?: ReadonlyMap<string, Preview>
 }
@@ -39,6 +41,8 @@ export async function verifyBackup(
   const whole: number[] = []
   const sections = new Map<string, SectionSummary>()
   const previews = new Map<string, Preview>()
+  const finished = new Set<number>()
+  let position = -1
   let header: BackupHeader | undefined
   let [state, entries, revision, name] = [-1, 0, 0, '']
   const cursor = new BlockCursor(source, job)
@@ -55,9 +59,13 @@ export async function verifyBackup(
       } else if (block.type === 'entries' && job.includes('keys'))
         await target?.previewKeys?.(await unpacked(block), state)
       else if (block.type === 'end') whole.push(state)
-      else if (block.type === 'section') name = block.name
-      else if (block.type === 'summary') sections.set(name, block.summary)
-      else if (block.type === 'complete') entries = block.entries
+      else if (block.type === 'section') {
+        name = block.name
+        position++
+      } else if (block.type === 'summary') {
+        sections.set(name, block.summary)
+        finished.add(position)
+      } else if (block.type === 'complete') entries = block.entries
       await cursor.advance()
       if (block.type !== 'section' || !job.includes(name)) continue
       const section = target?.sections.find((one) => one.name === block.name)
@@ -75,6 +83,7 @@ export async function verifyBackup(
     entries,
     revision,
     sections,
+    finished,
     previews,
   }
 }

@@ -2,7 +2,13 @@
 import { ByteWriter, crc32c, createRandom, isQuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { deflated, inflated } from '../../src/backup/deflate.ts'
-import { BackupJob, restoreBackup, verifyBackup, writeBackup } from '../../src/internal.ts'
+import {
+  BackupJob,
+  BackupWriter,
+  restoreBackup,
+  verifyBackup,
+  writeBackup,
+} from '../../src/internal.ts'
 import { pagesOf, recordsOf } from '../../src/backup/records.ts'
 import type { BackupSection } from '../../src/index.ts'
 
@@ -113,4 +119,19 @@ test('a backup fails for a service without a section, unless the service is skip
     code: 'INVALID_ARGUMENT',
   })
   expect(await restore(await sample(false, ['queue'], ['queue']))).toBe('restored')
+})
+
+test.each([
+  ['notes', 'restored'],
+  ['other', 'STORAGE_CORRUPT'],
+])('an unfinished section %s before the section notes: %s', async (name, outcome) => {
+  const writer = new BackupWriter()
+  const blocks = [
+    writer.start({ cluster: 'c', store: 's', shards: 0 }),
+    writer.section(name),
+    writer.section('notes'),
+    writer.summary({ counts: {} }),
+    writer.numbers('complete', 0, 0),
+  ]
+  expect(await restore(blocks)).toBe(outcome)
 })

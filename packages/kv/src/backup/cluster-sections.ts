@@ -2,12 +2,15 @@
 import type { BackupSection } from '@quorate/cluster'
 import { fromJson, remoteSection } from '@quorate/cluster/internal'
 import type { AdminCallOptions } from '@quorate/cluster/internal'
-import { isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError, sleep } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { encodeAdmin } from '../protocol/admin.ts'
 import type { AdminRequest } from '../protocol/admin.ts'
 import type { Inventory } from '../protocol/backup.ts'
 import type { Router } from '../routing/router.ts'
+
+const FIND_EVERY_MS = 1_000
+const CHECK_AFTER_MS = 5_000
 
 /** A cluster's inventory, with sections that can be called from here. */
 export interface ClusterSections extends Omit<Inventory, 'sections'> {
@@ -33,18 +36,74 @@ export async function clusterSections(
 ): Promise<ClusterSections | undefined> {
   let inventory: Inventory
   try {
-    inventory = fromJson(await askHosts(router, { op: 'inventory' }, options)) as Inventory
+    inventory = await readInventory(router, options)
   } catch (error) {
     if (isQuorateError(error, 'MALFORMED') || isQuorateError(error, 'NOT_SUPPORTED'))
       return undefined
     throw error
   }
-  const sections = inventory.sections.map((section) =>
-    remoteSection(
-      section,
-      (request, call) => askHosts(router, request, call, [section.host]),
-      commandBytesMax,
-    ),
-  )
+  const sections = inventory.sections.map((section): BackupSection => {
+    let attempts = 0
+    return {
+      ...remoteSection(
+        section,
+        (request, call) => askHosts(router, request, call, [section.host]),
+        commandBytesMax,
+      ),
+      async *export(call) {
+        const host = attempts++ === 0 ? section.host : await findHost(router, section.name, call)
+        const remote = remoteSection(
+          section,
+          (request, own) => askExporter(router, host, request, own),
+          commandBytesMax,
+        )
+        return yield* remote.export(call)
+      },
+    }
+  })
   return { ...inventory, sections }
+}
+
+async function readInventory(router: Router, options: CallOptions): Promise<Inventory> {
+  return fromJson(await askHosts(router, { op: 'inventory' }, options)) as Inventory
+}
+
+/** Waits for a host that runs a section. The first pause lets a stopping host finish. */
+async function findHost(router: Router, name: string, options: CallOptions): Promise<NodeId> {
+  const untilMs = router.clock.now() + (options.timeoutMs ?? 0)
+  do {
+    await sleep(router.clock, FIND_EVERY_MS, router.closed)
+    const found = (await readInventory(router, options)).sections.find((one) => one.name === name)
+    if (found !== undefined) return found.host
+  } while (router.clock.now() < untilMs)
+  const message = `no reachable host provides ${name} any more: start its hosts, and repeat the backup`
+  throw new QuorateError('TIMEOUT', message)
+}
+
+/** Gives up before the timeout only if other hosts cannot reach `host` either, because a page may be slow to arrive. */
+async function askExporter(
+  router: Router,
+  host: NodeId,
+  request: AdminRequest,
+  options: CallOptions,
+): Promise<Uint8Array> {
+  const ended = new AbortController()
+  const { signal } = ended
+  let isReachable = true
+  async function watch(): Promise<void> {
+    await sleep(router.clock, CHECK_AFTER_MS, signal)
+    if (!signal.aborted)
+      isReachable = !(await readInventory(router, { signal })).unreachable.includes(host)
+  }
+  // Without an inventory, the request runs until its timeout.
+  watch().catch(() => {})
+  try {
+    return await askHosts(router, request, { ...options, stays: () => isReachable }, [host])
+  } catch (cause) {
+    if (isReachable && !isQuorateError(cause, 'TIMEOUT')) throw cause
+    const message = `host ${host} stopped responding during the backup: start it, and repeat the backup`
+    throw new QuorateError('UNAVAILABLE', message, { cause })
+  } finally {
+    ended.abort()
+  }
 }

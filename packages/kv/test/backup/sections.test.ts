@@ -120,6 +120,35 @@ describe('backup', () => {
     expect(sections).toEqual([{ name: 'notes', counts: { notes: 1 } }])
   })
 
+  test.each(['store', 'host'])(
+    'continues on another host when the %s that streams a section closes',
+    async (what) => {
+      const all = new Clusters()
+      const kv = await all.start('abc')
+      const stopping = await notesOn(all, 'b', TEXTS)
+      stopping.onRecord = async () => {
+        if (stopping.exported < TEXTS.length) return
+        await notesOn(all, 'c', ['newer', ...TEXTS])
+        await (what === 'store' ? all.kv('b') : await all.host('b')).close()
+      }
+      const source = await all.backup(kv)
+      const target = await all.start('x')
+      const notes = await notesOn(all, 'x')
+      const { sections } = await all.run(target.restore(source))
+      expect(sections).toEqual([{ name: 'notes', counts: { notes: 5 } }])
+      expect(notes.texts).toEqual(['newer', ...TEXTS])
+    },
+  )
+
+  test('fails after four attempts at an unavailable section', async () => {
+    const all = new Clusters()
+    const kv = await all.start('a')
+    const notes = await notesOn(all, 'a', ['one'])
+    notes.onRecord = () => Promise.reject(new QuorateError('UNAVAILABLE', 'no replica'))
+    await expect(all.backup(kv)).rejects.toThrow('notes: no replica')
+    expect(notes.exported).toBe(4)
+  })
+
   test('fails with the error of a section', async () => {
     const { all, original } = await backedUp()
     original.onRecord = () => Promise.reject(new QuorateError('STORAGE_CORRUPT', 'unreadable'))

@@ -7,7 +7,7 @@ import type {
 } from '@quorate/cluster'
 import type { CallOptions } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
-import { checkTopicName, countPartitions, partitionsExceeded } from '../checks.ts'
+import { checkTopicName, countPartitions, isMissingTopic, partitionsExceeded } from '../checks.ts'
 import type { LogCalls } from '../client/log-calls.ts'
 import type { Topic, TopicOptions } from '../log.ts'
 import type { Placement, TopicList } from '../placement/placement.ts'
@@ -39,18 +39,31 @@ export class TopicsSection implements BackupSection {
     const topics = await this.#withList(call, (list) =>
       [...list.topics.values()].map((topic) => ({ ...topic, replicas: list.ownReplicas(topic) })),
     )
-    const counts = { topics: topics.length, records: 0, groups: 0 }
+    const counts = { topics: 0, records: 0, groups: 0 }
+    const listed: Manifest['topics'][number][] = []
     for (const { id, name, hosts, restoring: _, ...options } of topics) {
+      if (!this.#placement.list().topics.has(id)) continue
       yield pack({ type: 'topic', name, options } satisfies BackupRecord)
       const groups = new Set<string>()
-      for (const partition of hosts.keys()) {
-        const exported = yield* exportPartition(this.#calls, { topic: id, partition }, call)
-        counts.records += exported.records
-        for (const group of exported.groups) groups.add(group)
+      try {
+        for (const partition of hosts.keys()) {
+          const exported = yield* exportPartition(this.#calls, { topic: id, partition }, call)
+          counts.records += exported.records
+          for (const group of exported.groups) groups.add(group)
+        }
+      } catch (cause) {
+        if (!isMissingTopic(cause)) throw cause
+        // With this code, the backup begins the section again.
+        throw new QuorateError(
+          'UNAVAILABLE',
+          `topic "${name}" was deleted during its export: retry`,
+          { cause },
+        )
       }
+      counts.topics++
       counts.groups += groups.size
+      listed.push({ name, partitions: options.partitions })
     }
-    const listed = topics.map(({ name, partitions }) => ({ name, partitions }))
     return { counts, manifest: { version: FORMAT_VERSION, topics: listed } satisfies Manifest }
   }
 
