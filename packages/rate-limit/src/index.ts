@@ -5,8 +5,11 @@
  *
  * @packageDocumentation
  */
-import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { QuorateError, rejectUnknownOptions, requirePart, sharedState } from '@quorate/core'
 import type { KvEntry, KvStore } from '@quorate/kv'
+
+/** The first limiter of each store that has no explicit prefix. */
+const unprefixed = sharedState('rate-limit/unprefixed', () => new WeakMap<KvStore, object>())
 
 /** Options of {@link rateLimitStore}. */
 export interface RateLimitOptions {
@@ -61,22 +64,31 @@ export function rateLimitStore(kv: KvStore, options: RateLimitOptions = {}): Rat
     const message = `rateLimitStore: prefix must be a non-empty string, got ${JSON.stringify(prefix)}`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
-  return new Counters(kv, prefix)
+  return new Counters(kv, prefix, options.prefix === undefined)
 }
 
 class Counters implements RateLimitStore {
   readonly localKeys = false
   readonly prefix: string
   readonly #kv: KvStore
+  readonly #hasDefaultPrefix: boolean
   #windowMs = 60_000
 
-  constructor(kv: KvStore, prefix: string) {
+  constructor(kv: KvStore, prefix: string, hasDefaultPrefix: boolean) {
+    this.#hasDefaultPrefix = hasDefaultPrefix
     this.#kv = kv
     this.prefix = prefix
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = windowMs
+    if (!this.#hasDefaultPrefix) return
+    if (!unprefixed.has(this.#kv)) unprefixed.set(this.#kv, this)
+    if (unprefixed.get(this.#kv) === this) return
+    process.emitWarning(
+      `two rate limiters use the default prefix "${this.prefix}" and share their counters; give each rateLimitStore its own prefix, or pass the same prefix to share them`,
+      { code: 'QUORATE_RATE_LIMIT_SHARED' },
+    )
   }
 
   async get(key: string): Promise<Hits | undefined> {

@@ -8,7 +8,7 @@ import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import type { Options } from 'express-rate-limit'
 import { rateLimit as oldestRateLimit } from 'express-rate-limit-oldest'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { rateLimitStore } from '../src/index.ts'
 import { testCluster } from '../../kv/test/support/cluster.ts'
 import type { TestCluster } from '../../kv/test/support/cluster.ts'
@@ -150,4 +150,17 @@ it.each([{ prefix: '' }, { prefx: 'x/' }])('refuses %o', (options) => {
   expect(() => rateLimitStore(kv, options)).toThrow(
     expect.objectContaining({ code: 'INVALID_OPTIONS' }) as Error,
   )
+})
+
+it('warns of a second limiter with the default prefix, but not of explicit prefixes', () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  const own = kv.forCaller(undefined)
+  for (const prefix of [undefined, 'rate-limit/', 'shared/', 'shared/'])
+    rateLimit({ store: rateLimitStore(own, { prefix }) })
+  const store = rateLimitStore(own)
+  expect(warn).not.toHaveBeenCalled()
+  rateLimit({ store })
+  expect(warn.mock.calls).toEqual([[expect.any(String), { code: 'QUORATE_RATE_LIMIT_SHARED' }]])
+  expect(store.prefix).toBe('rate-limit/')
 })
