@@ -172,15 +172,13 @@ describe.each(sampledCases(algorithms))(`$name, SOAK_SEED=${seed}`, (algorithm) 
       expect(await operator.sized(3, 3)).toBe(1)
     }))
 
-  test('lowers the replication factor to remove a lost host whose release is unknown', () =>
+  test('lowers the replication factor to remove a lost host after all others have restarted', () =>
     operate({ algorithm, members: ['a', 'b', 'c'] }, async (operator) => {
       const { admin } = operator.client
       await operator.sized(3, 3)
       operator.store.cluster.destroy('c')
       await operator.restart('a', 'b')
       await operator.pass(20_000)
-      await expect(admin.setReplicas(2, patient)).rejects.toThrow('if it is lost, drain it')
-      await admin.drain('c', patient)
       await admin.setReplicas(2, patient)
       await operator.remove('c')
       expect(await operator.sized(2, 2)).toBe(0)
