@@ -148,7 +148,7 @@ export interface Blobs extends Closeable {
 export interface HostedBlobs extends Blobs {
   /** Resolves once this host is registered. If it rejects, every call fails with the same error. */
   readonly opened: Promise<void>
-  /** Whether this host has copied the blocks that it lacked at its start. Always `true` with `maintainEveryMs: 0`. */
+  /** Whether this host has copied the blocks that it lacked at its start, as far as its disk allows. Always `true` with `maintainEveryMs: 0`. */
   readonly isCaughtUp: boolean
   /**
    * Resumes garbage collection on all hosts. It is suspended when the metadata was restored, imported or recovered,

@@ -74,9 +74,8 @@ it.each(['running', 'stopped'])(
     if (state === 'stopped') world.crash('c')
     expect(await leave(world, 'c')).toContain('blocks of the blob store')
     expect(await statusOf(world)).toMatchObject({ hosts: { c: state === 'running' ? BLOCKS : 1 } })
-    expect(world.on('d').isCaughtUp).toBe(false)
     world.disk('d').freeBytes = 1e9
-    await world.until(() => world.on('d').isCaughtUp)
+    await world.until(() => world.files(['d']).length === BLOCKS)
     await world.pass(3000)
     expect(await statusOf(world)).toMatchObject({ underReplicated: 0, hosts: { c: 0 } })
     expect(await leave(world, 'c')).toBeUndefined()
@@ -154,8 +153,9 @@ it('uploads keep an explicit replicasMin above the replication factor of the clu
 
 it('a pause stops moves and the replacement of a lost host, but a host still restores its own blocks', async () => {
   using world = await start('abcd', { replaceAfterMs: 3000 })
-  await world.run(world.kv().admin.pause())
   await join(world, 'd')
+  await world.pass(5000)
+  await world.run(world.kv().admin.pause())
   world.crash('b')
   world.disk('b').wipe()
   await world.start('b')
@@ -229,4 +229,31 @@ it('blocks move at the move rate, over several passes', async () => {
   expect([world.files(['d']).length, world.on('d').isCaughtUp]).toEqual([9, true])
   await world.pass(14_000)
   expect([world.files(['c']).length, world.files(['d']).length]).toEqual([0, BLOCKS])
+})
+
+it.each(['active', 'drained'])(
+  'a wiped host restores its blocks during a pause, while another %s host is down',
+  async (state) => {
+    using world = await start('abcd')
+    await join(world, 'd')
+    if (state === 'drained') await world.run(world.kv().admin.drain('d'))
+    await world.pass(5000)
+    await world.run(world.kv().admin.pause())
+    const before = world.files(['c'])
+    world.crash('d')
+    await world.run(world.on('c').close())
+    world.disk('c').wipe()
+    await world.run(world.open('c'))
+    await world.until(() => world.on('c').isCaughtUp)
+    expect(world.files(['c'])).toEqual(before)
+  },
+)
+
+it('a restarted host does not wait for blocks that its full disk cannot take', async () => {
+  using world = await start('abc')
+  world.disk('c').freeBytes = 2000
+  await world.put('g', content(2, 1024))
+  await world.reopen('c')
+  await world.pass(3000)
+  expect([world.files(['c']).length, world.on('c').isCaughtUp]).toEqual([BLOCKS, true])
 })

@@ -54,9 +54,11 @@ export class Locations {
       hash,
       others.hosts.map(({ id }) => id),
     )
-    const owners = others.owners(hash)
-    const holders = others.hosts.filter(({ id, weight }) =>
-      this.#down.has(id) ? weight === 0 || owners.includes(id) : !lacking.includes(id),
+    const owners = this.#hosts.layout.owners(hash)
+    // A host that is down may never have had the block, so it counts only if this host would take its place as an owner.
+    const isSubstitute = !owners.includes(this.#context.host.id)
+    const holders = others.hosts.filter(({ id }) =>
+      this.#down.has(id) ? isSubstitute && owners.includes(id) : !lacking.includes(id),
     )
     return holders.length >= others.replicas
   }

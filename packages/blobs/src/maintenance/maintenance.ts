@@ -136,9 +136,10 @@ export class Maintenance {
       report = await reconcile(this.#context, { layout, live, down, full }, this.#gate, signal)
       this.#count('copied', report.copied)
       this.#count('deleted', report.deleted)
-      // A block that no host has will not arrive by waiting.
+      // A block that no host has, or that this disk cannot take, will not arrive by waiting.
       this.isCaughtUp ||=
         report.missing === 0 ||
+        full.includes(host.id) ||
         (down.length === 0 && (await this.#census.recent()).unavailable >= report.missing)
     }
     return report
