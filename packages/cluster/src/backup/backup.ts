@@ -43,7 +43,7 @@ export async function* writeBackup(plan: BackupPlan, job: BackupJob): AsyncGener
   for (const section of sections) if (section !== users) yield* writeSection(writer, section, job)
   job.report({})
   yield writer.numbers('complete', job.progress.entries, job.progress.bytes)
-  if ([...available, ...required].some((name) => job.skip.includes(name))) return
+  if (job.isPartial) return
   if (job.deferRecord === undefined) await record(plan, job)
   else job.deferRecord(() => record(plan, job))
 }

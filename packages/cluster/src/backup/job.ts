@@ -32,6 +32,8 @@ export class BackupJob {
   readonly confirm: RestoreOptions['confirm']
   readonly deferRecord: BackupOptions['deferRecord']
   progress: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
+  /** Whether data is left out, so that a backup does not count as the cluster's last one. */
+  isPartial = false
   readonly #onProgress: RestoreOptions['onProgress']
 
   constructor({
@@ -75,7 +77,7 @@ export class BackupJob {
   /** Refuses misspelt names in `skip`, and warns of each section that is skipped. */
   checkSkip(names: readonly string[], what: 'backup' | 'restore'): void {
     for (const name of new Set(this.skip)) {
-      if (names.includes(name)) this.warn(`the ${what} skipped ${name}, as requested`)
+      if (names.includes(name)) this.warnPartial(`the ${what} skipped ${name}, as requested`)
       else if (!BUILT_IN.includes(name)) {
         const message = `cannot skip ${JSON.stringify(name)}: the sections are ${names.join(', ')}`
         throw invalid(message)
@@ -94,6 +96,11 @@ export class BackupJob {
 
   completed(section: SectionContents): void {
     this.report({ sections: [...(this.progress.sections ?? []), section] })
+  }
+
+  warnPartial(warning: string): void {
+    this.isPartial = true
+    this.warn(warning)
   }
 
   warn(warning: string): void {

@@ -59,9 +59,11 @@ export async function* backUp(
   const cluster =
     found && (found.outdated.length === 0 || found.kinds.length > 0) ? found : undefined
   if (cluster === undefined) {
-    job.warn('the backup has no users, topics or blob contents: a host ran an earlier release')
+    job.warnPartial(
+      'the backup has no users, topics or blob contents: a host ran an earlier release',
+    )
   } else if (!cluster.isManaged && cluster.unreachable.length > 0) {
-    job.warn(
+    job.warnPartial(
       `the backup lacks any service that ran only on the unreachable hosts ${cluster.unreachable.join(', ')}`,
     )
   }
@@ -75,7 +77,7 @@ export async function* backUp(
     sections,
     required: uncoveredKinds(cluster?.kinds ?? [], sections),
     keys: (writer: BackupWriter) => writeKeys(router, writer, new ServiceKeys(sections), job),
-    record: cluster && (() => askHosts(router, { op: 'backup-end' }, job.call)),
+    record: () => askHosts(router, { op: 'backup-end' }, job.call),
   }
   yield* writeBackup(plan, job)
 }
@@ -100,7 +102,7 @@ async function* writeKeys(
       const all = readEntries(part.bytes)
       const entries = omitted.without(all)
       if (entries.some(marksBlobStore))
-        job.warn('the backup has only the metadata of a blob store that is not open')
+        job.warnPartial('the backup has only the metadata of a blob store that is not open')
       now = added(now, entries)
       if (entries.length > 0)
         yield await writer.entries(entries.length === all.length ? part.bytes : encoded(entries))

@@ -52,3 +52,11 @@ test('a backup whose time cannot be recorded succeeds with a warning', async () 
   await all.run(record())
   expect(warnings).toEqual([expect.stringContaining('has not recorded')])
 })
+
+test('a backup with only the metadata of a blob store does not count', async () => {
+  const all = new Clusters()
+  const kv = await all.start('a')
+  await all.run(kv.put('blobs/files/store', '{}'))
+  await all.backup(kv)
+  expect(timeOn(all, 'a')).toBe(0)
+})
