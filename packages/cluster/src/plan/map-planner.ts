@@ -65,7 +65,12 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
     return { to, reason, dead: failed }
   }
   const possible = Math.min(asked ?? 0, map.hosts.length + able.length)
-  const size = sizeForZones(placement, options, possible % 2 === 0 ? possible - 1 : possible)
+  const size = sizeForZones(
+    placement,
+    options,
+    possible % 2 === 0 ? possible - 1 : possible,
+    suspects,
+  )
   if (leaving !== undefined) return undefined
   if (size <= map.hosts.length) return planSeparation(placement, options, able)
   const to = [...map.hosts, ...spread(zones, map.hosts, able, size - map.hosts.length)]
@@ -102,15 +107,23 @@ function planSeparation(
 
 /**
  * The largest group of up to `size` voters that can survive the loss of any zone, or `size` if none can. With zones of three,
- * one and one hosts, three voters can and five cannot. Hosts that are down count, so that a restart does not resize the group.
+ * one and one hosts, three voters can and five cannot. Only voters and hosts that can get the map count. An unreachable host
+ * counts unless it is `excluded`, so that a restart does not shrink the group.
  */
-function sizeForZones(placement: ShardMap, options: MapPlanOptions, size: number): number {
+function sizeForZones(
+  placement: ShardMap,
+  options: MapPlanOptions,
+  size: number,
+  excluded?: ReadonlySet<NodeId>,
+): number {
   if (placement.zones === undefined) return size
   const { hosts, map } = placement
   const zones = zonesOf(placement, options.zones)
-  const usable = Object.keys(hosts).filter(
-    (id) =>
-      hosts[id] === 'active' || (hosts[id] === 'cordoned' && map?.hosts.includes(id) === true),
+  const unable = [options.dead, options.full, options.unsound, excluded]
+  const usable = Object.keys(hosts).filter((id) =>
+    map?.hosts.includes(id) === true
+      ? hosts[id] === 'active' || hosts[id] === 'cordoned'
+      : hosts[id] === 'active' && !unable.some((ids) => ids?.has(id)),
   )
   for (
     let count = size;

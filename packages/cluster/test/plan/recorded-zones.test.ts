@@ -75,6 +75,27 @@ test('zones do not shrink the map below the replication factor, or while a voter
   expect(planMapShrink(map, { ...options, suspects: new Set('e') })).toBeUndefined()
 })
 
+test.each(['dead', 'full', 'unsound', 'suspects'])(
+  'the map has three voters if five would need a host in %s',
+  (state) => {
+    const six = { ...zones, f: 'y' }
+    const hosts = hostTable(Object.keys(six).map((id) => [id, 'active']))
+    const on = (ids: string): ShardMap => ({
+      ...mapWith(),
+      hosts,
+      zones: six,
+      map: { hosts: ids.split('') },
+    })
+    const without = { ...options, [state]: new Set('f') }
+    expect(planMap(on('ade'), options)?.to).toContain('f')
+    expect(planMap(on('ade'), without)).toBeUndefined()
+    // A restart does not shrink the map.
+    expect(planMapShrink(on('abcde'), without)?.to.join('')).toBe(
+      state === 'suspects' ? undefined : 'ade',
+    )
+  },
+)
+
 test('a new set uses every zone', () => {
   const hosts = Object.keys(zones).map((id) => ({ id, disk: id, since: 0 }))
   const map = { ...mapWith(), zones, kinds: [{ name: 'log', hosts }] }
