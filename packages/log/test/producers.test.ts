@@ -98,7 +98,7 @@ it('manifests and snapshots keep evictions, in a version that release 0.2.0 refu
   expect(() => unpack(contentOf(chunk!))).toThrow('upgrade')
 })
 
-it('eviction begins once all replicas are upgraded, and survives a restore and the loss of a host', async () => {
+it('eviction begins once all topic hosts are upgraded, and survives a restore and the loss of a host', async () => {
   let outdated = ''
   const response = (host: string, request: Uint8Array): Uint8Array | undefined =>
     host === outdated && Buffer.from(request).includes('"endpoint"')
@@ -111,17 +111,20 @@ it('eviction begins once all replicas are upgraded, and survives a restore and t
     const send = (id: string) =>
       log.append('t', [{ value: 'x' }], { producer: { id, sequence: 1 } })
     const { producers } = filled(MAX).save()
-    await restore([
-      pack({ type: 'topic', name: 't', options: {} }),
-      pack({
-        type: 'state',
-        partition: 0,
-        state: { first: 0, next: 0, committed: [], fence: 0, producers },
-      }),
-    ])
-    outdated = 'c'
-    await expect(send('new')).rejects.toThrow('host c has not confirmed')
+    const restoreFilled = (options: object) =>
+      restore([
+        pack({ type: 'topic', name: 't', options }),
+        pack({
+          type: 'state',
+          partition: 0,
+          state: { first: 0, next: 0, committed: [], fence: 0, producers },
+        }),
+      ])
+    await restoreFilled({ replicas: 1 })
+    for (outdated of 'abc')
+      await expect(send('new')).rejects.toThrow(`host ${outdated} has not confirmed`)
     outdated = ''
+    await restoreFilled({})
     expect(await send('new')).toMatchObject([{ offset: 0 }])
     await restore(await all(section.export({})))
     await expect(send(producers[0]![0])).rejects.toMatchObject({ code: 'COMPACTED' })

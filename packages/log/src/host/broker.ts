@@ -202,7 +202,8 @@ export class Broker {
       )
     }
     if (request.op === 'scrub') return pack({ end: await partition.scrub(request.offset) })
-    return partition.answer(request, body, user).catch((error: unknown) => {
+    const topicHosts = (): readonly NodeId[] => this.#placement.list().hosts()
+    return partition.answer(request, body, topicHosts, user).catch((error: unknown) => {
       throw retryableIfLocal(error, partition.isImpaired)
     })
   }

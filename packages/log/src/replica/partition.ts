@@ -1,6 +1,6 @@
 // One replica of a partition: answers requests while it leads, and decides what retention deletes.
 import type { OpeningShard } from '@quorate/cluster'
-import type { CallOptions, Clock, PoolShare, Replica } from '@quorate/core'
+import type { CallOptions, Clock, NodeId, PoolShare, Replica } from '@quorate/core'
 import { QuorateError, chargeResponse, membersOf, responseBudget } from '@quorate/core'
 import { BATCH_RECORDS_MAX } from '../checks.ts'
 import type { View } from '../disk/partition-machine.ts'
@@ -91,12 +91,13 @@ export class Partition {
   async answer(
     request: Exclude<PartitionRequest, { op: 'scrub' }>,
     body: Uint8Array,
+    topicHosts: () => readonly NodeId[],
     user?: string,
   ): Promise<Uint8Array> {
     const epoch = this.#leaderEpoch()
-    if (request.op === 'append') return this.#append(request, body)
+    if (request.op === 'append') return this.#append(request, body, topicHosts)
     if (request.op === 'import') {
-      if (request.state?.evictions !== undefined) await this.#enableEviction()
+      if (request.state?.evictions !== undefined) await this.#enableEviction(topicHosts())
       return this.#propose(request, body)
     }
     if (
@@ -209,7 +210,11 @@ export class Partition {
     return this.replica.propose(pack(command, body), this.#call)
   }
 
-  async #append(request: Request<'append'>, body: Uint8Array): Promise<Uint8Array> {
+  async #append(
+    request: Request<'append'>,
+    body: Uint8Array,
+    topicHosts: () => readonly NodeId[],
+  ): Promise<Uint8Array> {
     const { time } = this.#context
     const timeMs =
       time.agreed() ?? (await time.estimate(this.replica.consensus().membership.voters))
@@ -218,12 +223,12 @@ export class Partition {
     const reply = await this.#propose(command, body)
     if (unpack<{ error?: { code: string } }>(reply).head.error?.code !== 'LIMIT_EXCEEDED')
       return reply
-    await this.#enableEviction()
+    await this.#enableEviction(topicHosts())
     return this.#propose(command, body)
   }
 
-  /** Rejects unless every replica knows the command. */
-  async #enableEviction(): Promise<void> {
+  /** Rejects unless every topic host knows the command: any of them may export a backup, and 0.2.0 would omit the evictions. */
+  async #enableEviction(topicHosts: readonly NodeId[]): Promise<void> {
     const check = async (id: string): Promise<void> => {
       const endpoint = await this.#context.peers
         .ask(id, 'endpoint', {}, ATTEMPT_MS / 3)
@@ -232,7 +237,8 @@ export class Partition {
       const message = `the partition is at its limit of named producers, and host ${id} has not confirmed that it can evict idle ones; start or upgrade that host`
       throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: false })
     }
-    await Promise.all(membersOf(this.replica.consensus().membership).map(check))
+    const hosts = new Set([...topicHosts, ...membersOf(this.replica.consensus().membership)])
+    await Promise.all([...hosts].map(check))
     await this.#propose({ op: 'enableEviction' })
   }
 
