@@ -193,7 +193,12 @@ export class HistoryWatch {
   #compare(group: GroupId, peer: NodeId, theirs: readonly Span[]): void {
     const spans = conflictingSpans(this.#histories.get(group)?.spans ?? [], theirs)
     if (spans === undefined) return
-    this.#conflict ??= { group, hosts: [this.#context.host.id, peer], spans }
+    if (this.#conflict === undefined && !this.#isStopped) {
+      this.#conflict = { group, hosts: [this.#context.host.id, peer], spans }
+      this.#keepSpans([group])
+      // It may already have halted for a rollback.
+      this.#context.writer.flush().catch(() => {})
+    }
     const [own, other] = spans.map(([first, last, epoch]) => `${first}-${last} in term ${epoch}`)
     this.#halt(
       `history conflict in group "${group}": it has committed entries ${own}, but host ${peer} other entries ${other}`,
@@ -214,10 +219,19 @@ export class HistoryWatch {
     const { writer, exchange } = this.#context
     const halted = `${cause}. ${RUNBOOK}`
     this.halted = halted
-    writer.latest = { ...writer.latest, halted, conflictsWith: this.#conflict?.hosts[1] }
+    writer.latest = { ...writer.latest, halted }
+    // Other hosts may find a conflict in another group, or after this one has stopped.
+    this.#keepSpans([...this.#histories.keys()].sort().slice(0, COMMITS_MAX))
     const told = [...exchange.contacts.keys()].map((peer) => exchange.greet(peer))
     const stop = (): void => this.#context.onHalted(halted)
     this.#briefly(Promise.allSettled([writer.flush(), ...told])).then(stop, stop)
+  }
+
+  #keepSpans(groups: readonly GroupId[]): void {
+    const { writer } = this.#context
+    const committed = new Map(writer.latest.committed)
+    for (const group of groups) committed.set(group, this.#histories.get(group)?.spans ?? [])
+    writer.latest = { ...writer.latest, committed: [...committed] }
   }
 
   async #briefly(work: Promise<unknown>): Promise<void> {

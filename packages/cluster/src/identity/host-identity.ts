@@ -125,7 +125,10 @@ export class HostIdentity implements KvIdentity {
       hello: async (peer, contact, groups) => {
         await this.#loaded
         const { history, onReceived } = this.#history.report(peer, contact, groups)
-        const hello = { ...this.#hello({ ...this.published, history: undefined }), history }
+        const hello = {
+          ...this.#hello({ ...this.published, history: undefined, committed: undefined }),
+          history,
+        }
         return { hello, onReceived }
       },
       check: async (hello, contact) => {

@@ -18,14 +18,19 @@ export interface KvRecoveryState {
   readonly isRejected: boolean
   /** Set if the host has stopped because of a history conflict or a rollback, which only a recovery clears. */
   readonly isHalted?: true | undefined
-  /** A host on the other side of its history conflict. */
-  readonly conflictsWith?: string | undefined
+  /** The last committed entries of some groups of a halted host, which show its side of a history conflict. */
+  readonly committed?:
+    | readonly (readonly [
+        group: string,
+        spans: readonly (readonly [first: number, last: number, epoch: number, proposer: number])[],
+      ])[]
+    | undefined
   /** Whether clients had to sign in. */
   readonly hasUsers: boolean
 }
 
 export async function recoveryState(storage: HostStorage, name: string): Promise<KvRecoveryState> {
-  const { cluster, recoveries = [], state, halted, conflictsWith } = await read(storage, name)
+  const { cluster, recoveries = [], state, halted, committed } = await read(storage, name)
   const hasUsers = storage.groups().some(({ id }) => id.startsWith(`${name}-users-`))
   return {
     cluster,
@@ -33,7 +38,7 @@ export async function recoveryState(storage: HostStorage, name: string): Promise
     isRecovering: state === 'recovering',
     isRejected: state === 'foreign',
     ...(halted !== undefined && { isHalted: true }),
-    ...(conflictsWith !== undefined && { conflictsWith }),
+    ...(committed !== undefined && { committed }),
     hasUsers,
   }
 }
@@ -54,7 +59,7 @@ export async function beginRecovery(
     generation: undefined,
     reason: undefined,
     halted: undefined,
-    conflictsWith: undefined,
+    committed: undefined,
   }
   await writeHostRecord(
     storage,

@@ -54,8 +54,8 @@ export interface HostRecord {
   readonly reason?: string | undefined
   /** Why the host must not start before a recovery: a history conflict or a rollback. Its data stays usable for that recovery. */
   readonly halted?: string | undefined
-  /** A host whose committed history contradicts this one's. */
-  readonly conflictsWith?: NodeId | undefined
+  /** What a halted host had committed, by which a recovery tells the sides of a conflict apart. Not sent to peers. */
+  readonly committed?: HistoryReport['groups'] | undefined
   /** Written when the disk allows, and not sent to peers. */
   readonly history?: StoredHistory | undefined
 }

@@ -1,6 +1,6 @@
 // Decides from the survivors' reports which replica of each group is kept. It is a pure function, so survivors on
 // different machines arrive at the same plan.
-import { groupOfShard, liveSets } from '@quorate/cluster/internal'
+import { conflictingSpans, groupOfShard, liveSets } from '@quorate/cluster/internal'
 import type { GroupId, NodeId } from '@quorate/core'
 import { compareIds, membersOf, QuorateError } from '@quorate/core'
 import type { KvRecoveryPlan, ShardMap } from '@quorate/kv'
@@ -276,9 +276,15 @@ function choose<Replica extends SurvivingReplica>(
 
 /** Each group would keep its later side, and delete what may be the only copy of the other. */
 function checkOneHistory(reports: readonly SurvivorReport[]): void {
-  for (const { host, conflictsWith } of reports) {
-    if (!reports.some((other) => other.host === conflictsWith)) continue
-    const message = `hosts ${host} and ${conflictsWith} have conflicting histories; keep one side and name the other as lost, as in docs/troubleshoot/history-conflict.md`
+  for (const { host, committed } of reports) {
+    const own = new Map(committed)
+    const other = reports.find((report) =>
+      report.committed?.some(
+        ([group, spans]) => conflictingSpans(own.get(group) ?? [], spans) !== undefined,
+      ),
+    )
+    if (other === undefined) continue
+    const message = `hosts ${host} and ${other.host} have conflicting histories; keep one side and name the other as lost, as in docs/troubleshoot/history-conflict.md`
     throw new QuorateError('CLUSTER_MISMATCH', message)
   }
 }

@@ -72,12 +72,24 @@ test.each([
 })
 
 test('plan keeps only one side of a history conflict, and states that writes may be lost', () => {
-  const against = (conflictsWith: string) => [
-    report('a', {}, { isHalted: true, conflictsWith }),
-    report('b'),
-  ]
-  expect(() => planRecovery(against('b'), LOST)).toThrow('conflicting histories')
-  expect(planRecovery(against('c'), LOST).groups[1]?.loss).toBe('possible')
+  const sides = (epochs: Record<string, number>) =>
+    Object.entries(epochs).map(([host, epoch]) =>
+      report(
+        host,
+        {},
+        {
+          isHalted: true,
+          committed: [
+            ['kv-0', [[4, 5, epoch, 0]]],
+            ['kv-map', [[1, 5, 1, 0]]],
+          ],
+        },
+      ),
+    )
+  expect(() => planRecovery(sides({ c: 3, d: 2, e: 3 }), ['a', 'b'])).toThrow(
+    'c and d have conflicting histories',
+  )
+  expect(planRecovery(sides({ a: 3, c: 3, e: 3 }), ['b', 'd']).groups[1]?.loss).toBe('possible')
 })
 
 test('plan does not count a rejected disk as a voter', () => {

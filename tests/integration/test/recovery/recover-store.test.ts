@@ -269,7 +269,17 @@ test.each([
     await start('a', 'c')
     await write('c', 'later')
     expect(String(await cluster.refusal('b'))).toMatch(/history conflict/)
+    await Promise.all(['a', 'c'].map((id) => kv(id).identity.refused))
     await stop('a', 'b', 'c')
+    for (const [id, other] of [
+      ['a', 'c'],
+      ['c', 'a'],
+    ] as const) {
+      const both = await Promise.all([id, 'b'].map((one) => recoveryReport({ data: data(one) })))
+      await expect(recoverStore({ data: data('b'), lost: [other], reports: both })).rejects.toThrow(
+        'conflicting histories',
+      )
+    }
     const reports = await Promise.all(kept.map((id) => recoveryReport({ data: data(id) })))
     for (const id of kept) await recoverStore({ data: data(id), lost, reports })
     await Promise.all(lost.map(wipe))
