@@ -208,8 +208,8 @@ module.exports = {
         pathNot: [
           ...entryPoints,
           '^packages/kv/test/contract/',
-          '^packages/kv/test/support/(?:cluster|eventually|still-hosts|turns)\\.ts$',
-          '^packages/runtime/test/support/(?:manual-clock|wires|list-machine)\\.ts$',
+          '^packages/kv/test/support/(?:cluster|eventually|fleet|still-hosts|turns)\\.ts$',
+          '^packages/runtime/test/support/(?:manual-clock|wires|list-machine|scripted-storage|world)\\.ts$',
           '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
           // All tests of a worker take their ports from one range.
           '^packages/quorate/test/free-port\\.ts$',

@@ -2,7 +2,7 @@
 // all when that has already happened: a second `npm start` must not wait for an installer.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -114,6 +114,8 @@ export function setup() {
   if (isInstalled(wanted)) return
   console.log('Installing dependencies (only when the lockfile has changed) …')
   install([])
+  // Vitest would clear its outdated cache during the next run, and then fail to write to it.
+  rmSync(join(root, 'node_modules/.experimental-vitest-cache'), { recursive: true, force: true })
   writeFileSync(stamp, wanted)
 }
 

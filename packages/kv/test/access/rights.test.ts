@@ -185,6 +185,10 @@ describe('the table of rules', () => {
       name: 'kind',
       restore: true,
       command: {},
+      range: { start: '' },
+      appliedIndex: 1,
+      isVoter: true,
+      zone: 'z',
     }
     const payload = encodeAdmin(filled as unknown as AdminRequest)
     const demand = demandOf({ kind: 'admin', timeoutMs: 1, payload })

@@ -85,7 +85,13 @@ test('a delete in one shard ends the refusal in another at once', async () => {
 })
 
 test('concurrent writes stop at the quota, and overwrites in flight refuse nothing', async () => {
-  await using cluster = await testCluster({ shards: 1, kv: { quotaBytes: MIB } })
+  // One host, since a new leader does not count the writes that its predecessor has in flight.
+  await using cluster = await testCluster({
+    hosts: ['a'],
+    replicas: 1,
+    shards: 1,
+    kv: { quotaBytes: MIB },
+  })
   const burst = (keyOf: (at: number) => string): Promise<boolean[]> =>
     Promise.all(Array.from({ length: 200 }, (_, at) => accepts(cluster.kv('a'), keyOf(at))))
   expect(await burst((at) => `k${Math.floor(at / 100)}`)).not.toContain(false)

@@ -31,6 +31,7 @@ test('a host with a hung disk is reported, stops, and returns with its data', as
   expect([(await fetch(readyz)).status, await tolerated()]).toEqual([503, 0])
   const { out } = await cluster.run('status', '--connect', cluster.addresses[0]!)
   expect(out).toContain('host c is stalled: a disk write has been pending')
+  expect(out).toContain('under-replicated: host c has stalled')
   for (const key of 'abcdefgh') await client.put(key, '1', { timeoutMs: 60_000 })
   await expect.poll(() => cluster.log('c'), PATIENT).toContain('has not completed in 20 s')
 

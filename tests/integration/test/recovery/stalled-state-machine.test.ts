@@ -39,7 +39,10 @@ async function started(
       snapshot: () => [],
       restore: () => Promise.resolve(),
     }
-    const logger = { ...silentLogger, warn: () => void warned.push(id) }
+    const logger = {
+      ...silentLogger,
+      warn: (_: object, message: string) => void (message.includes('overdue') && warned.push(id)),
+    }
     const [transport, storage] = [network.transport(), memoryStorage()]
     const open = storage.group.bind(storage)
     storage.group = (...args) => {

@@ -84,7 +84,7 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'kv-facts-level-not-lowered',
+    id: 'kv-lifetimes-level-not-lowered',
     file: 'packages/cluster/src/hosts/feature-level.ts',
     find: 'lists.every((list)',
     replace: 'lists.slice(0, 1).every((list)',

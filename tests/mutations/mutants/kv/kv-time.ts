@@ -9,7 +9,7 @@ const suspensions = 'packages/runtime/test/time/suspensions.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
-    id: 'kv-facts-fast-clock',
+    id: 'kv-time-fast-clock',
     file: 'packages/cluster/src/time/cluster-time.ts',
     find: 'Math.min(before ?? low, limitMs)',
     replace: 'before ?? low',
@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-time-own-clock',
     file: 'packages/cluster/src/time/cluster-time.ts',
-    find: 'this.#offset = Math.min(high, Math.max(low, Math.min(before ?? low, limitMs)))',
+    find: 'this.#offset = Math.min(high, Math.max(low - this.#lag.ms, kept))',
     replace:
       'this.#offset = Math.min(high, Math.max(low, before ?? low)) < 0 ? 0 : this.#readWall()',
     breaks: 'One wrong clock changes no lifetime.',

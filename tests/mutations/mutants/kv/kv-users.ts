@@ -154,7 +154,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: http, name: 'is out once its token' }],
   },
   {
-    id: 'kv-facts-stale-users',
+    id: 'kv-users-stale-users',
     file: 'packages/kv/src/access/access.ts',
     find: 'demand.isDiagnosis === true && ',
     replace: '',

@@ -33,6 +33,8 @@ const PIECE_BYTES = 262_144
 const ENTRY_OVERHEAD_BYTES = 24
 /** The feed of changed keys is read after so many pages of the range, for at most so many pages of its own. */
 const FEED = { everyPages: 4, pagesMax: 16 }
+/** Keys that no shard serves wait only this long for the source's leader. Any replica can be compared instead. */
+const LAST_CHANGES_MS = 2_000
 /** Without a feed, the range is compared again until this many changes are left. */
 const CHANGES_LEFT_MAX = 64
 const PASSES_MAX = 5
@@ -273,7 +275,8 @@ class RangeTransfer {
       after: this.#feedAt,
       unread: unread && rangeJson(rangeOfBytes(unread)),
     }
-    const page = await this.#context.readFeed?.(request, this.#copying).catch(() => undefined)
+    const options = this.#isGiven ? { ...this.#copying, timeoutMs: LAST_CHANGES_MS } : this.#copying
+    const page = await this.#context.readFeed?.(request, options).catch(() => undefined)
     this.#feedAt = page?.position
     return page
   }

@@ -137,7 +137,10 @@ function versionLines({ hosts }: KvStatus): readonly string[] {
 
 /** What lacks replicas. `keys` names the store's own shards that do. */
 export function replicationLine(status: KvStatus, keys: string | undefined): string {
-  const short = [keys, someOf(underReplicatedSets(status))].filter(Boolean)
+  const stalled = status.hosts
+    .filter(({ progress, replicas }) => replicas > 0 && progress?.verdict === 'stalled')
+    .map(({ id }) => `host ${id} has stalled`)
+  const short = [keys, someOf(underReplicatedSets(status)), ...stalled].filter(Boolean)
   return short.length === 0
     ? 'every shard has all of its replicas'
     : `under-replicated: ${short.join('; ')}`
