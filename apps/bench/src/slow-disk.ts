@@ -33,7 +33,7 @@ function loadOf({ client }: MeasuredHosts): () => Promise<number> {
   }
   return async () => {
     Object.assign(load, { completed: 0, untilMs: performance.now() + SLICE_MS })
-    while (load.running < CALLERS) void caller()
+    while (load.running < CALLERS) caller().catch(console.error)
     await sleep(SLICE_MS)
     return load.completed
   }

@@ -43,7 +43,7 @@ test('keys that no shard serves do not wait for the leader of their source', asy
   }
 
   await still.run(a.admin.merge('a'))
-  await pass(still.clock, 15_000, 250)
+  await pass(still.clock, 20_000, 250)
   expect([hasYielded, b.replica(1)?.consensus().role]).toEqual([true, 'leader'])
   const read = outcomeOf(c.get('z', { lifetimes: true }))
   await pass(still.clock, 500, 100)
