@@ -234,7 +234,7 @@ export class Partition {
         .ask(id, 'endpoint', {}, ATTEMPT_MS / 3)
         .catch(ignore)
       if (endpoint?.evictsProducers === true) return
-      const message = `the partition is at its limit of named producers, and host ${id} has not confirmed that it can evict idle ones; start or upgrade that host`
+      const message = `the partition is at its limit of named producers, and host ${id} has not confirmed that it can evict idle ones; start or upgrade that host with topics enabled, or remove it`
       throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: false })
     }
     const hosts = new Set([...topicHosts, ...membersOf(this.replica.consensus().membership)])
