@@ -95,6 +95,7 @@ export type { PlacementChange, ShardMapResult } from './protocol/map-changes.ts'
 export { isRangeJson } from './protocol/shard-map.ts'
 
 // Placement: the planner, and a store's hooks into the rebalancer and the reconciler.
+export type { ShardWeights } from './protocol/admin.ts'
 export { planMoves } from './plan/planner.ts'
 export { zoneStatus } from './plan/zone-status.ts'
 export { checkZone, hostZones } from './plan/zones.ts'

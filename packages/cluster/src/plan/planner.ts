@@ -3,7 +3,10 @@
 import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { isBusy } from '../map/shards.ts'
+import type { ShardWeights } from '../protocol/admin.ts'
 import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
+import { bestMove, firstOfExchange } from './byte-balance.ts'
+import type { BalanceStep, Loads } from './byte-balance.ts'
 import { overlap, spread, spreadByRank, zonesOf } from './zones.ts'
 import type { HostZones } from './zones.ts'
 
@@ -45,6 +48,8 @@ export interface PlanOptions {
   readonly replicas: number
   /** The replication factor of a shard that has its own. */
   readonly replicasOf?: ((shard: ShardId) => number | undefined) | undefined
+  /** The sizes of the shards. Default: all count alike. */
+  readonly weights?: ShardWeights | undefined
   /** Most concurrent moves to or from one host. */
   readonly movesPerHostMax: number
   /** Shards that get no move, and whose current moves do not count for their hosts. Default none. */
@@ -134,6 +139,18 @@ const REASONS = {
   drained: (id: NodeId) => `host ${id} is drained`,
 }
 
+/** The next move until the most and the least loaded host differ by at most one replica. */
+function stepByCount(loads: Loads): BalanceStep | undefined {
+  for (const target of loads.hosts) {
+    for (const from of loads.hosts.toReversed()) {
+      if (loads.loadOf(from) - loads.loadOf(target) < 2) break
+      const [shard] = loads.movable(from, target)
+      if (shard !== undefined) return { shard, from, target }
+    }
+  }
+  return undefined
+}
+
 type Movable = ReadonlyMap<NodeId, readonly (readonly [ShardId, ShardPlacement])[]>
 
 class Plan {
@@ -150,7 +167,8 @@ class Plan {
     this.#options = options
     this.#voters = placement.shards.map(({ voters, move }) => move?.to ?? voters)
     for (const id of Object.keys(placement.hosts)) this.#load.set(id, 0)
-    for (const voters of this.#voters) for (const id of voters) this.#count(this.#load, id, 1)
+    for (const [shard, voters] of this.#voters.entries())
+      for (const id of voters) this.#count(this.#load, id, this.#weightOf(shard))
     for (const [shard, { voters, move }] of placement.shards.entries()) {
       if (move !== undefined && !options.skipped?.has(shard)) this.#occupy(voters, move.to)
     }
@@ -212,21 +230,34 @@ class Plan {
     }
   }
 
-  /** Balances hosts until the most and the least loaded one differ by at most one replica, as far as zones allow. */
+  /** Balances the bytes of hosts, or without weights their numbers of replicas, as far as zones allow. */
   balance(): void {
     this.#separate()
     const movable = this.#movable()
+    const { weights } = this.#options
     for (;;) {
-      const active = this.#active().toSorted(
-        (a, b) => this.#loadOf(a) - this.#loadOf(b) || compareIds(a, b),
-      )
-      const step = this.#step(active, movable)
+      const loads: Loads = {
+        hosts: this.#active().toSorted(
+          (a, b) => this.#loadOf(a) - this.#loadOf(b) || compareIds(a, b),
+        ),
+        loadOf: (id) => this.#loadOf(id),
+        weightOf: (shard) => this.#weightOf(shard),
+        movable: (from, target) => this.#movableBetween(from, target, movable),
+      }
+      const step = weights === undefined ? stepByCount(loads) : this.#stepByBytes(loads)
       if (step === undefined) return
-      const { shard, held, from, target } = step
+      const { shard, from, target } = step
+      const held = this.#placement.shards[shard] as ShardPlacement
       const to = [...held.voters.filter((id) => id !== from), target]
-      const why = `${from} has ${this.#loadOf(from)} replicas, ${target} has ${this.#loadOf(target)}`
+      const unit = weights === undefined ? 'replicas' : 'bytes'
+      const why = `${from} has ${this.#loadOf(from)} ${unit}, ${target} has ${this.#loadOf(target)}`
       this.#add(shard, held, to, why, 'balance')
     }
+  }
+
+  #stepByBytes(loads: Loads): BalanceStep | undefined {
+    // A single move may be enough once the current ones have ended.
+    return bestMove(loads) ?? (this.#busy.size === 0 ? firstOfExchange(loads) : undefined)
   }
 
   /** Moves a replica out of a zone that it shares, as after a repair while no host of its own zone was there. */
@@ -263,33 +294,26 @@ class Plan {
   /** The shards of each host that are not busy. Where zones keep loads uneven, every check searches them in vain. */
   #movable(): Movable {
     const movable = new Map<NodeId, [ShardId, ShardPlacement][]>()
+    const { weights } = this.#options
     for (const id of this.#load.keys()) movable.set(id, [])
     for (const [shard, held] of this.#placement.shards.entries()) {
+      if (weights && (!weights.bytes[shard] || weights.growing.includes(shard))) continue
       if (!isBusy(held)) for (const id of held.voters) movable.get(id)?.push([shard, held])
     }
     return movable
   }
 
-  #step(
-    active: readonly NodeId[],
-    movable: Movable,
-  ): { shard: ShardId; held: ShardPlacement; from: NodeId; target: NodeId } | undefined {
-    for (const target of active) {
-      if (!this.#isFree(target)) continue
-      if (this.#options.slow?.has(target)) continue
-      if (this.#options.full?.has(target)) continue
-      for (const from of active.toReversed()) {
-        if (this.#loadOf(from) - this.#loadOf(target) < 2) break
-        if (!this.#isFree(from)) continue
-        for (const [shard, held] of movable.get(from) ?? []) {
-          const planned = this.moves.some((move) => move.shard === shard)
-          if (planned || held.voters.includes(target)) continue
-          if (this.#options.isUnreached?.(target, shard)) continue
-          if (this.#keepsZones(held, from, target)) return { shard, held, from, target }
-        }
-      }
+  *#movableBetween(from: NodeId, target: NodeId, movable: Movable): Iterable<ShardId> {
+    if (!this.#isFree(target)) return
+    if (this.#options.slow?.has(target)) return
+    if (this.#options.full?.has(target)) return
+    if (!this.#isFree(from)) return
+    for (const [shard, held] of movable.get(from) ?? []) {
+      const planned = this.moves.some((move) => move.shard === shard)
+      if (planned || held.voters.includes(target)) continue
+      if (this.#options.isUnreached?.(target, shard)) continue
+      if (this.#keepsZones(held, from, target)) yield shard
     }
-    return undefined
   }
 
   #add(
@@ -313,8 +337,9 @@ class Plan {
       dead,
     }
     this.moves.push(move)
-    for (const id of held.voters) if (!to.includes(id)) this.#count(this.#load, id, -1)
-    for (const id of to) if (!held.voters.includes(id)) this.#count(this.#load, id, 1)
+    const weight = this.#weightOf(shard)
+    for (const id of held.voters) if (!to.includes(id)) this.#count(this.#load, id, -weight)
+    for (const id of to) if (!held.voters.includes(id)) this.#count(this.#load, id, weight)
     this.#occupy(held.voters, to)
   }
 
@@ -332,7 +357,7 @@ class Plan {
   }
 
   /**
-   * The host for a new replica: it shares the fewest zones with those that stay, and then has the fewest replicas. An urgent
+   * The host for a new replica: it shares the fewest zones with those that stay, and then is the least loaded. An urgent
    * move does not wait for a busy host where the zones allow a free one: the moves of that host may never end.
    */
   #successor(
@@ -375,6 +400,10 @@ class Plan {
   #isFree(id: NodeId): boolean {
     // Moves away from a lost host do not count for it.
     return this.#options.dead.has(id) || (this.#busy.get(id) ?? 0) < this.#options.movesPerHostMax
+  }
+
+  #weightOf(shard: ShardId): number {
+    return this.#options.weights?.bytes[shard] ?? 1
   }
 
   #loadOf(id: NodeId): number {

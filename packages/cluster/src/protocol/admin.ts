@@ -25,6 +25,8 @@ export type PlacementRequest<Change = PlacementChange> =
   | { readonly op: 'set-replicas'; readonly replicas: number; readonly operation: string }
   | { readonly op: 'set-zone'; readonly host: NodeId; readonly zone: string }
   | { readonly op: 'outcome'; readonly operation: string }
+  /** The {@link ShardWeights} that it balances by, or `null`. Release 0.2.0 refuses the request. */
+  | { readonly op: 'weights' }
   /** To a shard's leader. */
   | { readonly op: 'group'; readonly shard: ShardId }
   | {
@@ -108,6 +110,14 @@ export interface GroupView {
   readonly appliedIndex?: LogIndex | undefined
 }
 
+/** The sizes by which a store's own shards are balanced. */
+export interface ShardWeights {
+  /** By shard. Balancing does not move a shard with no entry or with 0. */
+  readonly bytes: readonly number[]
+  /** Shards that grow too fast to be moved for balance. */
+  readonly growing: readonly ShardId[]
+}
+
 /** Whether a replica counts as a working voter. */
 export interface ReplicaProgress {
   /** `stalled`: the verdict on its host. `joining`: it is not open, or not admitted. `behind`: its applies lag the leader's. */
@@ -165,6 +175,7 @@ export function decodeRequest(
   const fits =
     op === 'placement' ||
     op === 'where' ||
+    op === 'weights' ||
     op === 'prepare-map' ||
     op === 'features' ||
     op === 'failed' ||

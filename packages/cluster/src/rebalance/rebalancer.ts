@@ -20,7 +20,7 @@ import type { PlanOptions, PlannedMove } from '../plan/planner.ts'
 import { nextSetMoves, partOfKind } from '../plan/set-planner.ts'
 import type { MapPart } from '../plan/set-planner.ts'
 import { THE_MAP, encodeRequest } from '../protocol/admin.ts'
-import type { GroupView, PlacementRequest } from '../protocol/admin.ts'
+import type { GroupView, PlacementRequest, ShardWeights } from '../protocol/admin.ts'
 import { decodeChangeResult } from '../protocol/map-changes.ts'
 import type { PlacementChange } from '../protocol/map-changes.ts'
 import type { ShardMap, ShardMove, ShardPlacement } from '../protocol/shard-map.ts'
@@ -118,6 +118,10 @@ export interface RebalancerHooks {
   resume(placement: ShardMap): void
   /** Plans new work, at the end of a check. */
   plan(placement: ShardMap): Promise<void>
+  /** Keeps the weights current in place of `plan`, while moves are paused. */
+  measure?(placement: ShardMap): Promise<void>
+  /** The sizes of its own shards; `undefined` if they count alike. */
+  weights?(): ShardWeights | undefined
   addObstacles(placement: ShardMap, obstacles: Map<string, Obstacle>): void
   /** One of its own shards has its new voters, and is about to get its next epoch. */
   beforeComplete(shard: ShardId, held: ShardPlacement): Promise<void>
@@ -197,6 +201,10 @@ export class Rebalancer {
     return this.#leading ? this.#dead(this.#context.map.machine.placement) : new Set()
   }
 
+  get weights(): ShardWeights | undefined {
+    return this.#hooks?.weights?.()
+  }
+
   /** Stops the checks and waits for current work, which ends soon. */
   async close(): Promise<void> {
     this.#closed = true
@@ -253,7 +261,9 @@ export class Rebalancer {
     await this.#carryOut(now(), dead)
     // One shard or host that can never be as planned must not keep the others from it.
     await this.#attempt(() =>
-      this.#begin((placement) => nextMoves(placement, this.#planOptions(dead))),
+      this.#begin((placement) =>
+        nextMoves(placement, { ...this.#planOptions(dead), weights: this.weights }),
+      ),
     )
     await this.#planSets(now(), dead)
     this.#reportStuck(now())
@@ -261,6 +271,7 @@ export class Rebalancer {
     await this.#spreadAllLeaders(now())
     await this.#attempt(async () => {
       if (!now().paused) await this.#hooks?.plan(now())
+      else await this.#hooks?.measure?.(now())
     })
     if (now().sets !== undefined) await this.#attempt(() => this.#advanceSets())
   }

@@ -77,6 +77,8 @@ export class AdminHandler {
       }
       case 'set-replicas':
         return this.#setReplicas(request.replicas, request.operation, timeoutMs)
+      case 'weights':
+        return this.#weights()
       case 'set-zone':
         return proposeZone(this.#context, mapReplica, request, timeoutMs)
       case 'leave-objections':
@@ -104,6 +106,13 @@ export class AdminHandler {
           ? setRequests.answerAsLeader(request, timeoutMs)
           : hooks.answer(request, timeoutMs)
     }
+  }
+
+  #weights(): Uint8Array {
+    const { replica, rebalancer } = this.#parts.mapReplica.require()
+    const { role, leader } = replica.consensus()
+    if (role !== 'leader') throw notLeader(replica.id, 'the shard map', leader)
+    return encodeAnswerJson(rebalancer?.weights)
   }
 
   async #prepare(

@@ -2,7 +2,7 @@
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { MapMachine } from '../map/map-machine.ts'
-import type { PlacementRequest } from '../protocol/admin.ts'
+import type { PlacementRequest, ShardWeights } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import type { Loss } from './loss.ts'
@@ -11,8 +11,10 @@ import type { Loss } from './loss.ts'
 export interface LocalMap {
   readonly replica: Replica
   readonly machine: MapMachine
-  /** Knows the lost hosts, while this replica leads. */
-  readonly rebalancer?: { readonly lostHosts: ReadonlySet<NodeId> } | undefined
+  /** Knows the lost hosts and the sizes of shards, while this replica leads. */
+  readonly rebalancer?:
+    | { readonly lostHosts: ReadonlySet<NodeId>; readonly weights?: ShardWeights | undefined }
+    | undefined
 }
 
 /** What a reconciler works with. */

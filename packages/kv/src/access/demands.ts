@@ -90,6 +90,7 @@ export const ADMINISTRATION: Readonly<
 > = {
   where: 'user',
   placement: 'user',
+  weights: 'user',
   features: 'user',
   change: 'admin',
   outcome: 'admin',

@@ -7,7 +7,9 @@ import type { ShardMapChange } from '../protocol/map-changes.ts'
 import { decodeFeedPage } from '../protocol/range-feed.ts'
 import type { Store } from '../replica/store.ts'
 import type { MoverOptions } from './managed-options.ts'
+import { RangeWeights } from './range-weights.ts'
 import { mayFence } from './ranges/ownership-checks.ts'
+import { SPLIT_BYTES } from './ranges/range-planner.ts'
 import { StalledSplits } from './ranges/range-transfer.ts'
 import type { RangeTransferContext } from './ranges/range-transfer.ts'
 import { Ranges } from './ranges/ranges.ts'
@@ -20,16 +22,28 @@ export function rebalancerHooks(
   tools: RebalancerTools,
 ): RebalancerHooks {
   const { host, router, routes } = store
-  const ranges = new Ranges({ store, options: options.ranges ?? {}, change: tools.change })
+  const weights =
+    routes.ranged && options.ranges !== false
+      ? new RangeWeights(options.ranges?.splitBytes ?? SPLIT_BYTES)
+      : undefined
+  const ranges = new Ranges({
+    store,
+    options: options.ranges ?? {},
+    change: tools.change,
+    onStatus: (placement, status) => weights?.update(placement, status),
+  })
   const stalled = new StalledSplits(host.clock, options.replaceAfterMs ?? REPLACE_AFTER_MS)
   const transfers = new RangeTransfers(transferContext(store, tools, stalled), host.logger)
   return {
     reset() {
       stalled.reset()
       ranges.reset()
+      weights?.reset()
     },
     resume: (placement) => transfers.resume(placement),
     plan: (placement) => ranges.look(placement),
+    measure: async (placement) => weights?.update(placement, await store.keyStatus(tools.step)),
+    weights: () => weights?.current,
     addObstacles(placement, obstacles) {
       for (const [shard, { handover }] of placement.shards.entries()) {
         const error = handover && transfers.lastError(shard)

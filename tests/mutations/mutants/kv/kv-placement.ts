@@ -487,7 +487,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-balances-onto-full-disk',
     file: 'packages/cluster/src/plan/planner.ts',
-    find: '      if (this.#options.full?.has(target)) continue\n',
+    find: '    if (this.#options.full?.has(target)) return\n',
     replace: '',
     breaks: 'A host whose disk is full gets no new replicas.',
     killedBy: [

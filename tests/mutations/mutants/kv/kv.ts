@@ -123,8 +123,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-balance-ping-pong',
     file: 'packages/cluster/src/plan/planner.ts',
-    find: 'if (this.#loadOf(from) - this.#loadOf(target) < 2) break',
-    replace: 'if (this.#loadOf(from) - this.#loadOf(target) < 1) break',
+    find: 'if (loads.loadOf(from) - loads.loadOf(target) < 2) break',
+    replace: 'if (loads.loadOf(from) - loads.loadOf(target) < 1) break',
     breaks: 'What is balanced stays where it is.',
     killedBy: [planner],
   },

@@ -4,6 +4,9 @@ import type { ShardMap } from '@quorate/cluster'
 import { isBusy } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
 
+/** The default of `splitBytes`. */
+export const SPLIT_BYTES = 67_108_864
+
 /** When ranges of keys are split and merged by themselves. */
 export interface RangeOptions {
   /** A range of more bytes of keys and values is split. Default 67,108,864 (64 MiB). */
@@ -58,7 +61,7 @@ export function planRanges(
   stats: ReadonlyMap<ShardId, RangeStats>,
   options: RangeOptions,
 ): readonly PlannedRange[] {
-  const { splitBytes = 67_108_864, splitRequestsPerSecond = 2_500 } = options
+  const { splitBytes = SPLIT_BYTES, splitRequestsPerSecond = 2_500 } = options
   const mergeBytes = Math.min(options.mergeBytes ?? splitBytes / 4, splitBytes / 4)
   const mergeAfterMs = options.mergeAfterMs ?? 3_600_000
   const planned: PlannedRange[] = []

@@ -41,6 +41,8 @@ export interface RangesContext {
   /** When they are split and merged; `false`: only on request. */
   readonly options: RangeOptions | false
   change(command: ShardMapChange): Promise<void>
+  /** Receives each measurement. */
+  onStatus?(placement: ShardMap, status: KvStatus): void
 }
 
 /** Manages ranges. */
@@ -65,7 +67,9 @@ export class Ranges {
     const { store, options } = this.#context
     if (!store.routes.ranged) return
     if (options !== false) {
-      const stats = this.#measure(placement, await store.keyStatus(CALL))
+      const status = await store.keyStatus(CALL)
+      this.#context.onStatus?.(placement, status)
+      const stats = this.#measure(placement, status)
       for (const planned of planRanges(placement, stats, options)) {
         await this.#attempt(planned.shard, () => this.#plan(planned, placement))
       }

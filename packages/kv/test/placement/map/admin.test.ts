@@ -60,6 +60,7 @@ class AdminFixture {
       if (request.op === 'change')
         return apply(this.machine, encodeChange(request.command, request.operation))
       if (request.op === 'outcome') return encodeAnswerJson(this.machine.outcome(request.operation))
+      if (request.op === 'weights') throw new QuorateError('MALFORMED', 'as release 0.2.0 responds')
       return json(request.op === 'placement' ? this.machine.placement : { shard })
     }
     this.admin = kvAdmin({
