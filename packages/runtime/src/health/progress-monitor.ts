@@ -21,6 +21,8 @@ const PEERS_MAX = 6
 export interface MonitoredReplica {
   /** What is wrong with its applies, reads or snapshots. */
   readonly progress: HostProgress | undefined
+  /** `false` once it has failed, or only waits for its storage to close. */
+  readonly isRunning: boolean
   consensus(): ConsensusStatus
   /** Transfers its leadership if another voter is better suited. */
   reconsiderLeading(): void
@@ -128,8 +130,8 @@ export class ProgressMonitor {
   }
 
   #fail(error: QuorateError): void {
-    // Without a replica, nothing depends on the write, and nothing would report the failure.
-    if (this.#context.replicas.size === 0) return
+    // Without a running replica, nothing depends on the write, and nothing would report the failure.
+    if (![...this.#context.replicas.values()].some(({ isRunning }) => isRunning)) return
     this.failure = error
     this.close()
     for (const replica of this.#context.replicas.values()) replica.fail(error)

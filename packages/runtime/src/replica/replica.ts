@@ -398,6 +398,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     )
   }
 
+  get isRunning(): boolean {
+    return this.#driver.running
+  }
+
   fail(error: QuorateError): void {
     this.#driver.onFailed(error)
   }

@@ -139,7 +139,10 @@ class SimulatedDriver implements Driver {
   }
 
   #exit(host: NodeId, error: unknown): void {
-    const hasDiskFailed = this.#hung.has(host) && isQuorateError(error, 'STORAGE_FAILED')
+    // A start on a disk that still hangs can also time out.
+    const isStartLate = this.state(host) === 'starting' && isQuorateError(error, 'TIMEOUT')
+    const hasDiskFailed =
+      this.#hung.has(host) && (isStartLate || isQuorateError(error, 'STORAGE_FAILED'))
     if (!hasDiskFailed && !isRefusal(error)) return this.#cluster.fail(error)
     this.#lines.push(`${Math.round(this.#cluster.nowMs)} ms ${host} exits: ${String(error)}`)
     if (!hasDiskFailed) return this.#stop(host, 'refused')
