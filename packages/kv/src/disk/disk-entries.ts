@@ -89,6 +89,7 @@ export class DiskEntries implements EntryMap {
         if (!loaded.isExhausted || window.rest === undefined) return result
       }
     } finally {
+      this.#loaded = undefined
       window.close()
     }
   }
@@ -165,7 +166,7 @@ export class DiskEntries implements EntryMap {
     const { young, old } = this.#cached
     const cached = young.has(key) ? young.get(key) : old.get(key)
     if (cached !== undefined) return cached ?? undefined
-    const row = this.table.get(key)
+    const row = this.#loaded?.window.rows.get(key) ?? this.table.get(key)
     return row && decode(row, this.values)
   }
 

@@ -8,6 +8,7 @@ import type {
   LogIndex,
   MaybePromise,
 } from '@quorate/core'
+import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { decodeCommand, hasPhaseVersion } from '../machine/command.ts'
 import type { RangeCheck } from '../machine/command.ts'
@@ -59,6 +60,8 @@ export class DiskShard extends Machine {
   #closed = false
   /** The result of the range checks of the next command. */
   #rangesUntilMs = 0
+  /** The first key that is left of a transferred range. A scan from the range's start would pass all deleted keys again. */
+  readonly #remaining = new WeakMap<KeyRange, RawKey>()
 
   private constructor(options: ShardMachineOptions, records: Records, cache: EntryCache) {
     let first: DiskKeys | undefined
@@ -248,11 +251,19 @@ export class DiskShard extends Machine {
       const end = rest.findIndex((command) => rangeChecksOf(command) !== undefined)
       return apply(end < 0 ? rest : rest.slice(0, end))
     }
-    // Only `forget` scans, and visits one more entry than it deletes.
     const next = commands[results.length] as Command
     const command = orElse(() => decodeCommand(next.payload), undefined)
+    if (command?.type === 'install') this.#remaining.delete(range)
     if (command?.type !== 'forget') return apply([next])
-    return keys.entries.withRange({ range }, command.max + 1, () => apply([next]))
+    const [start, end] = [this.#remaining.get(range) ?? range.start, range.end]
+    // `forget` visits one more entry than it deletes.
+    return keys.entries.withRange({ range: { start, end } }, command.max + 1, () => {
+      apply([next])
+      keys.entries.scan(start, end, (key) => {
+        this.#remaining.set(range, key)
+        return false
+      })
+    })
   }
 
   /** Scans ahead of a command, which cannot wait for the database. */

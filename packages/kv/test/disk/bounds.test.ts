@@ -1,6 +1,7 @@
 // A shard on disk takes bounded memory for its writes, and gives the space of replaced records back.
-import { createRandom } from '@quorate/core'
+import { createRandom, encodeUtf8 } from '@quorate/core'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Table } from '../../src/disk/table.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
 import type { Op } from '../../src/machine/command.ts'
 import { Twins, received } from '../support/disk-shard.ts'
@@ -130,4 +131,20 @@ test('deleting a quarter of a shard requests a compaction only while space is lo
     await new Promise((resolve) => setImmediate(resolve))
     expect(compactRange).toHaveBeenCalledTimes(Number(isLow))
   }
+})
+
+test('deleting a transferred range in steps does not scan the deleted keys again', async () => {
+  const twins = await Twins.open({ cacheBytes: 400_000 })
+  await twins.run(each(1_000, (at) => put(keyOf(at), 'v')))
+  await twins.flush()
+  const header = { shard: 0, epoch: 1, timeMs: twins.log.timeMs, handover: 1 }
+  const range = { start: encodeUtf8(keyOf(100)), end: new Uint8Array(0) }
+  await twins.apply(encodeCommand({ ...header, ...range, type: 'yield', to: 1, next: 2 }))
+  const read = vi.spyOn(Table.prototype, 'read')
+  onTestFinished(() => read.mockRestore())
+  for (let step = 0; step < 3; step++)
+    await twins.apply(encodeCommand({ ...header, epoch: 2, type: 'forget', max: 300 }))
+  expect(read.mock.calls.map(([{ start }]) => start)).toEqual([100, 400, 700].map(keyOf))
+  expect(twins.shard.info().keys).toBe(100)
+  await twins.expectEqual()
 })

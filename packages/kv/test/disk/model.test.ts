@@ -157,7 +157,7 @@ class Run {
     await this.#command({ type: 'yield', handover, to: 1, next: log.epoch + 1, ...range })
     log.epoch++
     await this.#pass(100)
-    await this.#command({ type: 'forget', handover, max: 4_096 })
+    for (const max of [1, 3, 4_096]) await this.#command({ type: 'forget', handover, max })
     handover = ++this.#handover
     const token = await this.#command({ type: 'receive', handover, ...range })
     const stored = { version: 1, expiresMs: log.timeMs + 500, value: new Uint8Array(100) }

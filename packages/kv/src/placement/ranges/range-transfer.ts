@@ -25,7 +25,6 @@ const KEYS_PER_PAGE = 2_048
 const PAGE_BYTES = 245_760
 /** Most entries that one command deletes. */
 export const FORGET_MAX = 1_024
-const FORGETS_AT_ONCE = 3
 /** Most entries of one piece, and most bytes of it: no more than half of what a command may have. */
 const PIECE_ENTRIES = 1_024
 const PIECE_BYTES = 262_144
@@ -103,13 +102,10 @@ export async function forgetGiven(
 ): Promise<void> {
   const route = router.routes.route(shard)
   const command = { type: 'forget', handover, max: FORGET_MAX } as const
-  for (let count = 1; ; count = FORGETS_AT_ONCE) {
+  // One at a time, since the shard's writes wait behind them.
+  do {
     if (isStopped()) throw stopped()
-    const results = await Promise.all(
-      Array.from({ length: count }, () => router.propose(command, route, CALL)),
-    )
-    if (results.some(({ succeeded }) => succeeded)) break
-  }
+  } while (!(await router.propose(command, route, CALL)).succeeded)
   await change({ type: 'forgotten', shard, handover })
 }
 

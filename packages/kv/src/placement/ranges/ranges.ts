@@ -4,13 +4,12 @@ import type { ShardMap } from '@quorate/cluster'
 import { isBusy } from '@quorate/cluster/internal'
 import { decodeUtf8 } from '@quorate/core'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
-import { rawKey } from '../../key.ts'
 import type { KvStatus } from '../../kv.ts'
 import { kvLimits } from '../../limits.ts'
-import { hexOf, rangeBytes, rangeFromJson } from '../../machine/key-range.ts'
 import type { RangeJson } from '../../machine/key-range.ts'
 import type { Store } from '../../replica/store.ts'
 import { encodeAdmin } from '../../protocol/admin.ts'
+import { MiddleKeys } from './middle-keys.ts'
 import { blockingShard, notAsMapped } from './ownership-checks.ts'
 import type { RangeChange, ShardMapChange } from '../../protocol/map-changes.ts'
 import { partingKey, planRanges } from './range-planner.ts'
@@ -20,10 +19,6 @@ import { rowBoundary } from './row-boundary.ts'
 const CALL: CallOptions = { timeoutMs: 5_000 }
 /** The weight of the last check: after three others half of it is left. */
 const WEIGHT = 0.2
-/** A shard finds the middle of its bytes in one scan, which takes too long above this many keys. */
-const SCANNED_KEYS_MAX = 32_768
-/** The keys of a larger shard are counted in pages. If that takes longer, less than half is split off. */
-const COUNT_MS_MAX = 2_000
 
 interface Seen {
   /** The request count of each replica at its host's last answer, and the time of that answer. */
@@ -51,8 +46,10 @@ export class Ranges {
   readonly #seen = new Map<ShardId, Seen>()
   /** When a shard without keys was first seen. */
   readonly #empty = new Map<ShardId, number>()
+  readonly #middles: MiddleKeys
 
   constructor(context: RangesContext) {
+    this.#middles = new MiddleKeys(context.store.router)
     this.#context = context
   }
 
@@ -122,7 +119,9 @@ export class Ranges {
     if (type === 'merge') return this.#begin({ type, shard, epoch }, map)
     const range = map.shards[shard]?.range as RangeJson
     const key =
-      by === 'bytes' ? await this.#middle(shard, range) : await this.#busiest(shard, range)
+      by === 'bytes'
+        ? await this.#middles.find(shard, epoch, range)
+        : await this.#busiest(shard, range)
     const at = key === undefined ? undefined : this.#betweenRows(shard, key, range)
     if (at !== undefined) await this.#begin({ type, shard, epoch, at }, map)
   }
@@ -143,47 +142,6 @@ export class Ranges {
       store.host.logger.warn({ shard, error }, 'rowPrefixBytes has failed; the range is not split')
       return undefined
     }
-  }
-
-  async #middle(shard: ShardId, range: RangeJson): Promise<string | undefined> {
-    const { router } = this.#context.store
-    const { keys } = await router.query(shard, { type: 'info' }, CALL, 'the size of a range')
-    if (keys > SCANNED_KEYS_MAX) return this.#countFromEnd(shard, range, keys >> 1)
-    const { key } = await router.query(shard, { type: 'middle' }, CALL, 'the middle of a range')
-    return key && hexOf(rawKey(key))
-  }
-
-  /** The first of the last `count` keys of a range, or of as many as are counted in time. */
-  async #countFromEnd(
-    shard: ShardId,
-    range: RangeJson,
-    count: number,
-  ): Promise<string | undefined> {
-    const { router } = this.#context.store
-    const untilMs = router.clock.now() + COUNT_MS_MAX
-    const { start, end } = rangeBytes(rangeFromJson(range))
-    const query = {
-      type: 'range',
-      start,
-      reverse: true,
-      keysOnly: true,
-      countOnly: true,
-      bytesMax: 65_536,
-    } as const
-    let found: Uint8Array | undefined
-    for (let left = count; left > 0 && router.clock.now() < untilMs;) {
-      const limit = Math.min(left, kvLimits.pageEntriesMax)
-      const page = await router.query(
-        shard,
-        { ...query, end: found ?? end, limit },
-        CALL,
-        'the middle of a range',
-      )
-      if (!page.more) break
-      found = page.entries.at(-1)?.key
-      left -= page.entries.length + (page.omitted ?? 0)
-    }
-    return found && hexOf(rawKey(found))
   }
 
   /** The key that divides the requested ones; some of them may be in another range by now. */
