@@ -41,7 +41,6 @@ export function forkQuorate(
   at: number,
   { consensus, shards, state = 'memory', execArgv = [] }: QuorateSetup,
 ): ChildProcess {
-  const cli = fileURLToPath(new URL('bin/quorate.mjs', import.meta.resolve('quorate/package.json')))
   const peers = HOSTS.map((host, of) => `${host}=ws://127.0.0.1:${port + 10 + of}`)
   const options = {
     id: HOSTS[at] as string,
@@ -54,6 +53,15 @@ export function forkQuorate(
     state,
     cluster: 'bench',
   }
+  return forkNode(options, execArgv)
+}
+
+/** Runs `quorate node` with these flags. */
+export function forkNode(
+  options: Record<string, string>,
+  execArgv: readonly string[] = [],
+): ChildProcess {
+  const cli = fileURLToPath(new URL('bin/quorate.mjs', import.meta.resolve('quorate/package.json')))
   const set = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value])
   return fork(cli, ['node', ...set], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

@@ -1,0 +1,79 @@
+// Writers of new keys whose values can be verified, and what they observe.
+import { createHash } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { KvClient } from '@quorate/kv'
+import { round } from '../record.ts'
+
+/** The figures of one phase. */
+export type Observed = Record<
+  'seconds' | 'perSecond' | 'failed' | 'longestPutMs' | 'largestShardMiB' | 'shards',
+  number
+>
+
+const hashOf = (text: string, outputLength: number): Buffer =>
+  createHash('shake128', { outputLength }).update(text).digest()
+
+/** Puts numbered keys. */
+export class Load {
+  /** The number of puts that have begun. */
+  count = 0
+  readonly #failed = new Set<string>()
+  readonly #kv: KvClient
+  readonly #isRandom: boolean
+  readonly #valueBytes: number
+
+  constructor(kv: KvClient, isRandom: boolean, valueBytes: number) {
+    this.#kv = kv
+    this.#isRandom = isRandom
+    this.#valueBytes = valueBytes
+  }
+
+  /** Writes until `isDone`, and samples the sizes of the shards every second. */
+  async run(writers: number, isDone: () => boolean): Promise<Observed> {
+    const seen = { failed: 0, longestPutMs: 0, largestShardMiB: 0, shards: 0 }
+    const [began, first] = [performance.now(), this.count]
+    const write = async (): Promise<void> => {
+      while (!isDone()) {
+        const [key, before] = [this.#nextKey(), performance.now()]
+        await this.#kv.put(key, hashOf(key, this.#valueBytes)).catch((error: unknown) => {
+          this.#failed.add(key)
+          if (seen.failed++ === 0) console.error(error)
+        })
+        seen.longestPutMs = Math.max(seen.longestPutMs, Math.round(performance.now() - before))
+      }
+    }
+    const watch = async (): Promise<void> => {
+      for (let second = 0; !isDone(); second++, await sleep(1_000)) {
+        const { shards } = await this.#kv.status()
+        const sizes = shards.map(({ bytes }) => Math.round(bytes / 2 ** 20))
+        seen.largestShardMiB = Math.max(seen.largestShardMiB, ...sizes)
+        seen.shards = sizes.length
+        if (second % 5 > 0) continue
+        const progress = `${Math.round((performance.now() - began) / 1_000)} s, ${this.count} keys`
+        console.log(`${progress}, longest put ${seen.longestPutMs} ms, MiB: ${sizes.join(' ')}`)
+      }
+    }
+    const watching = watch()
+    await Promise.all(Array.from({ length: writers }, write))
+    const seconds = (performance.now() - began) / 1_000
+    await watching
+    return { ...seen, seconds: round(seconds), perSecond: round((this.count - first) / seconds) }
+  }
+
+  /** Returns the number of acknowledged keys, or throws unless all have their value. */
+  async readBack(): Promise<number> {
+    let intact = 0
+    for await (const entry of this.#kv.scan()) {
+      const key = Buffer.from(entry.key).toString()
+      if (!this.#failed.has(key) && hashOf(key, this.#valueBytes).equals(entry.value)) intact++
+    }
+    const acknowledged = this.count - this.#failed.size
+    if (intact !== acknowledged) throw new Error(`read ${intact} of ${acknowledged} keys`)
+    return intact
+  }
+
+  #nextKey(): string {
+    const number = `${this.count++}`
+    return this.#isRandom ? hashOf(number, 8).toString('hex') : `k${number.padStart(15, '0')}`
+  }
+}
