@@ -6,7 +6,13 @@ tests:
     input_series:
       - series: kv_moves_stuck{instance="a"}
         values: 2x8 0x4
+      - { series: 'quorate_blobs_moves_stuck{instance="a"}', values: 1x8 }
     alert_rule_test:
+      - eval_time: 6m
+        alertname: QuorateBlobMovesStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: 'Blob blocks are not being copied: run quorate status' }
       - { eval_time: 4m, alertname: QuorateMoveStuck }
       - eval_time: 6m
         alertname: QuorateMoveStuck

@@ -100,6 +100,13 @@ groups:
         annotations:
           summary: 'Blob garbage collection is suspended after a restore or recovery'
 
+      - alert: QuorateBlobMovesStuck
+        expr: quorate_blobs_moves_stuck > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Blob blocks are not being copied: run quorate status'
+
       - alert: QuorateMoveStuck
         expr: kv_moves_stuck > 0
         for: 5m

@@ -46,6 +46,11 @@ async function statusOf(world: World): Promise<unknown> {
   return services.find(({ name }) => name === 'blobs')?.health
 }
 
+async function jobOf(world: World): Promise<unknown> {
+const { jobs } = await world.run(world.kv('b').status())
+return jobs?.find(({ subject }) => subject === 'blobs')
+}
+
 it('replacing every host by drain and leave keeps three replicas of every block', async () => {
   using world = await start('abcdef')
   for (const [old, next] of [
@@ -197,6 +202,7 @@ it.each(['cordoned', 'full'])(
     await world.put('g', content(2, BLOCKS * 1024))
     expect([world.files(['c']), world.files(['d'])]).toEqual([[], before])
     expect(world.files()).toHaveLength(6 * BLOCKS)
+expect(await jobOf(world)).toBeUndefined()
   },
 )
 
@@ -227,6 +233,7 @@ it('blocks move at the move rate, over several passes', async () => {
   await world.until(() => world.files(['d']).length > 0)
   await world.pass(34_000)
   expect([world.files(['d']).length, world.on('d').isCaughtUp]).toEqual([9, true])
+expect(await jobOf(world)).toMatchObject({ kind: 'move', step: expect.stringMatching(/^\d of 12 items left/) })
   await world.pass(14_000)
   expect([world.files(['c']).length, world.files(['d']).length]).toEqual([0, BLOCKS])
 })
@@ -256,4 +263,17 @@ it('a restarted host does not wait for blocks that its full disk cannot take', a
   await world.reopen('c')
   await world.pass(3000)
   expect([world.files(['c']).length, world.on('c').isCaughtUp]).toEqual([BLOCKS, true])
+})
+
+it('reports copies without progress after ten minutes, but not during a pause', async () => {
+  using world = await start('abc', { intervalMs: 10_000 })
+  const { admin } = world.kv()
+  await world.run(admin.drain('c'))
+  await world.pass(590_000)
+  expect(await jobOf(world)).not.toHaveProperty('stuck')
+  await world.pass(80_000)
+  expect(await jobOf(world)).toMatchObject({ stuck: expect.stringContaining('12 blocks') })
+  await world.run(admin.pause())
+  await world.pass(5000)
+  expect(await jobOf(world)).not.toHaveProperty('stuck')
 })

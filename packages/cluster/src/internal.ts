@@ -61,13 +61,14 @@ export {
 } from './compose/managed.ts'
 export type { ManagedPlacement, PlacementParts } from './compose/managed.ts'
 export { StartingAdministration } from './hosts/administration.ts'
-export type { Administration } from './hosts/administration.ts'
+export type { Administration, JobReport } from './hosts/administration.ts'
 export type { PlacedStore } from './hosts/placed-store.ts'
 export { createStoreReplica } from './hosts/store-groups.ts'
 export { conflictingSpans } from './identity/commit-history.ts'
 export { checkBootstrapQuorum } from './identity/decide.ts'
 export { HostIdentity } from './identity/host-identity.ts'
 export type { Layout } from './identity/layout.ts'
+export { jobsOf } from './sets/jobs.ts'
 export { LocalSets } from './sets/local-sets.ts'
 
 // Shard map: its state machine, which a store extends with its own commands, and queries on a map.

@@ -32,6 +32,7 @@ export function serveCluster(context: BlobsContext, census: Census): Unsubscribe
         await registry.followCluster(signal)
         return objectionTo(context, id, () => recent(options), signal)
       }),
+stuck: () => census.deadline.stuck,
     verify: (options) =>
       tasks.run(options.signal, (signal) => verifyBlocks(context, options, signal)),
   }
@@ -48,7 +49,7 @@ async function statusOf(
 ): Promise<ServiceHealth> {
   if (count === undefined)
     throw new QuorateError('UNAVAILABLE', 'the blocks are still being counted: retry')
-  const { blocks: total, underReplicated, unavailable, copiesMin } = count
+  const { blocks: total, underReplicated, unavailable, copiesMin, pending } = count
   const { layout } = context.registry
   const hosts = await Promise.all(
     layout.hosts.map(async ({ id, weight }) => {
@@ -65,6 +66,7 @@ async function statusOf(
     total,
     underReplicated,
     unavailable,
+...(pending > 0 && { pending }),
     hosts: Object.fromEntries(hosts),
     failuresTolerated,
   }

@@ -2,6 +2,7 @@
 import type { BlobsHealth } from '../blobs.ts'
 import type { BlobsContext } from '../context.ts'
 import { checkHealth } from './health.ts'
+import { CopyDeadline, pendingTest } from './pending-copies.ts'
 
 /** A result is reused for this multiple of the time that it took, which bounds the load from polling. */
 const REUSE_FACTOR = 10
@@ -10,12 +11,15 @@ const REUSE_FACTOR = 10
 export interface BlockCount extends BlobsHealth {
   /** The fewest replicas of any block; `Infinity` without blocks. */
   readonly copiesMin: number
+  /** Blocks that have yet to be moved or repaired. */
+  readonly pending: number
 }
 
 /** The recent health checks of one host. */
 export class Census {
   /** The last result, of any age. */
   last: BlockCount | undefined
+readonly deadline: CopyDeadline
   readonly #context: BlobsContext
   #topology = ''
   #validUntilMs = 0
@@ -23,6 +27,7 @@ export class Census {
 
   constructor(context: BlobsContext) {
     this.#context = context
+this.deadline = new CopyDeadline(context)
   }
 
   /** A result from the current hosts and connections. */
@@ -46,10 +51,13 @@ export class Census {
     const { topology } = this.#context.registry
     const startMs = clock.now()
     let copiesMin = Infinity
-    const health = await checkHealth(this.#context, signal, (_, holders) => {
+let pending = 0
+const isPending = pendingTest(this.#context, signal)
+    const health = await checkHealth(this.#context, signal, async ({ hash }, holders, reachable) => {
+if (await isPending(hash, holders, reachable)) pending++
       copiesMin = Math.min(copiesMin, holders.length)
     })
-    this.last = { ...health, copiesMin }
+    this.last = { ...health, copiesMin, pending }
     this.#topology = topology
     this.#validUntilMs = clock.now() + REUSE_FACTOR * (clock.now() - startMs)
   }

@@ -34,6 +34,7 @@ const GAUGES = {
     'Blocks with too few replicas; reported by one host.',
   ],
   unavailable: ['quorate_blobs_unavailable', 'Blocks without a replica; reported by one host.'],
+  stuck: ['quorate_blobs_moves_stuck', '1 while block copies make no progress; reported by one host.'],
   suspended: [
     'quorate_blobs_gc_suspended',
     '1 while garbage collection is suspended because the metadata may be older than the blocks.',
@@ -178,7 +179,7 @@ export class Maintenance {
     this.#wakeOthers()
     while (!signal.aborted && host.status === 'open') {
       const { topology } = registry
-      if (topology !== known) this.#wake.abort()
+      if (topology !== known || this.#census.deadline.expires()) this.#wake.abort()
       known = topology
       await exchange
         .requestPasses(signal)
@@ -209,11 +210,13 @@ export class Maintenance {
   /** Returns whether nothing is left to wait for. */
   async #backgroundPass(signal: AbortSignal): Promise<boolean> {
     const [pass] = await Promise.allSettled([this.#enqueuePass(false, signal)])
-    const { underReplicated = 0, unavailable = 0 } = this.#isCoordinator
+    const { underReplicated = 0, unavailable = 0, pending = 0 } = this.#isCoordinator
       ? await this.#census.recent()
       : {}
     this.#set('underReplicated', underReplicated)
     this.#set('unavailable', unavailable)
+this.#census.deadline.update(pending)
+this.#set('stuck', Number(this.#census.deadline.stuck !== undefined))
     if (pass.status === 'rejected') throw pass.reason
     const { copied, missing, surplus, error } = pass.value
     if (missing > 0) this.#report({ missing }, signal)
@@ -226,7 +229,7 @@ export class Maintenance {
     if (error !== undefined) throw error
     // While a host is down, uploads can become under-replicated at any time.
     const isDegraded = this.#isCoordinator && this.#downSinceMs.size > 0
-    return missing + surplus + underReplicated === 0 && !isDegraded
+    return missing + surplus + underReplicated + pending === 0 && !isDegraded
   }
 
   #wakeOthers(): void {

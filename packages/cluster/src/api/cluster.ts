@@ -43,6 +43,8 @@ export interface ClusterService {
   status(options: CallOptions): Promise<ServiceHealth>
   /** Why a host must not leave yet, with the remedy; `undefined` if no data depends on it. */
   leaveObjection(host: NodeId, options: CallOptions): Promise<string | undefined>
+  /** The cause and remedy, if this host has found that its pending items are not being copied. */
+  stuck?(): string | undefined
   /** Checks its data. */
   verify?(options: VerifyOptions): Promise<VerifyResult>
 }

@@ -83,6 +83,8 @@ export interface ServiceHealth {
   readonly underReplicated: number
   /** Items without an available copy. */
   readonly unavailable: number
+  /** Items that have yet to be moved or repaired. They appear as a job in the status. */
+  readonly pending?: number | undefined
   /** The number of items that depend on each host. A drain is complete at 0. */
   readonly hosts: Readonly<Record<NodeId, number>>
   /** How many more hosts can fail without an outage, if known. */
@@ -97,6 +99,22 @@ export interface ServiceStatus {
   readonly health?: ServiceHealth | undefined
   /** Why no host has reported it. */
   readonly error?: string | undefined
+}
+
+/** Long-running work that copies data between hosts or shards. */
+export interface JobStatus {
+  /** A `repair` restores missing copies. */
+  readonly kind: 'move' | 'repair' | 'split' | 'merge'
+  /** What is copied, such as `shard 3`, `shard map` or `blobs`. Unique among the jobs. */
+  readonly subject: string
+  /** The destination and the reason, in words; may be empty. */
+  readonly detail: string
+  /** The current step, in words. */
+  readonly step: string
+  /** An estimate from 0 to 1. It can fall, for example after a retry. */
+  readonly progress: number
+  /** The cause, if the job has missed its deadline. It is still retried. */
+  readonly stuck?: string | undefined
 }
 
 /** The status of all sets and services. */

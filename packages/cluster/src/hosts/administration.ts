@@ -1,8 +1,20 @@
 // What a store does about its placement, from the moment that other hosts can ask for it.
 import { QuorateError } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
+import type { CallOptions, LogIndex, ShardId } from '@quorate/core'
 import type { ClusterStatus } from '../api/status.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
+
+/** What one host knows of the running jobs. */
+export interface JobReport {
+  /** The applied index of each local replica whose group is being moved, by the id of the move. */
+  readonly applied: readonly (readonly [number, LogIndex])[]
+  /** The number of groups of which the host is a voter, and of those in which it cannot vote yet. */
+  readonly replicas: number
+  readonly rebuilding: number
+  /** The bytes that running splits and merges have copied, by source shard. */
+  readonly copied: readonly (readonly [ShardId, number])[]
+  readonly stuck: readonly (readonly [subject: string, cause: string])[]
+}
 
 /** Answers for the placement of a store on this host. */
 export interface Administration {
@@ -13,6 +25,7 @@ export interface Administration {
   answer(payload: Uint8Array, timeoutMs: number): Promise<Uint8Array>
   /** The status of sets and services; `undefined` if the map records none. */
   setStatus?(options: CallOptions): Promise<ClusterStatus> | undefined
+  jobReport?(): JobReport | undefined
   /** The routes seem to be outdated. */
   refresh(): void
   /** Called before the map is sent to others, which may know of a newer one. */
@@ -50,6 +63,10 @@ export class StartingAdministration implements Administration {
   setStatus(options: CallOptions): Promise<ClusterStatus> | undefined {
     return this.#started?.setStatus?.(options)
   }
+
+  jobReport(): JobReport | undefined {
+ return this.#started?.jobReport?.()
+}
 
   refresh(): void {
     this.#started?.refresh()

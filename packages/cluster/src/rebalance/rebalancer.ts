@@ -12,6 +12,7 @@ import type {
   Timer,
 } from '@quorate/core'
 import { renamedGauge } from '../gauges.ts'
+import type { JobReport } from '../hosts/administration.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { NO_CHANGE, encodeChange } from '../map/map-machine.ts'
 import type { MapMachine } from '../map/map-machine.ts'
@@ -125,6 +126,7 @@ export interface RebalancerHooks {
   addObstacles(placement: ShardMap, obstacles: Map<string, Obstacle>): void
   /** One of its own shards has its new voters, and is about to get its next epoch. */
   beforeComplete(shard: ShardId, held: ShardPlacement): Promise<void>
+  copied?(): JobReport['copied']
   /** Waits for its background work. */
   idle(): Promise<void>
 }
@@ -203,6 +205,10 @@ export class Rebalancer {
 
   get weights(): ShardWeights | undefined {
     return this.#hooks?.weights?.()
+  }
+
+  get jobs(): Pick<JobReport, 'copied' | 'stuck'> {
+    return { copied: this.#hooks?.copied?.() ?? [], stuck: this.#stuck.causes }
   }
 
   /** Stops the checks and waits for current work, which ends soon. */

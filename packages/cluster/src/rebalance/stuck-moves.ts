@@ -33,7 +33,7 @@ export class StuckMoves {
   readonly #host: PlacedStore['host']
   readonly #store: string
   readonly #gauge: Gauge
-  readonly #waiting = new Map<string, { readonly sinceMs: number; isStuck: boolean }>()
+  readonly #waiting = new Map<string, { readonly sinceMs: number; isStuck: boolean; cause: string }>()
 
   constructor({ host, name }: Pick<PlacedStore, 'host' | 'name'>) {
     this.#host = host
@@ -47,6 +47,11 @@ export class StuckMoves {
     )
   }
 
+  /** The stuck moves, each with its latest obstacle. */
+  get causes(): readonly (readonly [string, string])[] {
+    return [...this.#waiting].filter(([, { isStuck }]) => isStuck).map(([move, { cause }]) => [move, cause])
+  }
+
   /** Takes all obstacles of one check, by what is being moved, such as `shard 3`. */
   update(obstacles: ReadonlyMap<string, Obstacle>): void {
     const { clock, logger } = this.#host
@@ -58,7 +63,8 @@ export class StuckMoves {
       if (isStuck) logger.warn({ store, move }, 'move is no longer stuck')
     }
     for (const [move, { cause, isCopying }] of obstacles) {
-      const wait = this.#waiting.get(move) ?? { sinceMs: clock.now(), isStuck: false }
+      const wait = this.#waiting.get(move) ?? { sinceMs: clock.now(), isStuck: false, cause }
+ wait.cause = cause
       this.#waiting.set(move, wait)
       const limitMs = isCopying === true ? COPY_STUCK_AFTER_MS : STUCK_AFTER_MS
       if (wait.isStuck || clock.now() - wait.sinceMs < limitMs) continue

@@ -1,5 +1,6 @@
 // The dependencies that the parts of the reconciler share.
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
+import type { JobReport } from '../hosts/administration.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { MapMachine } from '../map/map-machine.ts'
 import type { PlacementRequest, ShardWeights } from '../protocol/admin.ts'
@@ -11,9 +12,13 @@ import type { Loss } from './loss.ts'
 export interface LocalMap {
   readonly replica: Replica
   readonly machine: MapMachine
-  /** Knows the lost hosts and the sizes of shards, while this replica leads. */
+  /** Knows the lost hosts, the jobs and the sizes of shards, while this replica leads. */
   readonly rebalancer?:
-    | { readonly lostHosts: ReadonlySet<NodeId>; readonly weights?: ShardWeights | undefined }
+    | {
+        readonly lostHosts: ReadonlySet<NodeId>
+        readonly weights?: ShardWeights | undefined
+        readonly jobs?: Pick<JobReport, 'copied' | 'stuck'>
+      }
     | undefined
 }
 

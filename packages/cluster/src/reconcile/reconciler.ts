@@ -5,7 +5,7 @@ import type { ClusterStatus } from '../api/status.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { PlacementRequest } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import type { Administration } from '../hosts/administration.ts'
+import type { Administration, JobReport } from '../hosts/administration.ts'
 import { isMapHost } from '../map/map-group.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import { clusterStatus } from '../sets/status.ts'
@@ -14,6 +14,7 @@ import type { ReconcilerContext, ReconcilerHooks } from './context.ts'
 import { MapFollower } from './map-follower.ts'
 import type { MapListener } from './map-follower.ts'
 import { MapReplica } from './map-replica.ts'
+import { jobReport } from './replica-progress.ts'
 import { SetRecords } from './set-records.ts'
 import { SetReplicas } from './set-replicas.ts'
 import { SetRequests } from './set-requests.ts'
@@ -119,6 +120,10 @@ export class Reconciler implements Administration {
       ? clusterStatus(this.#context.store, this.sets, this.placement, options)
       : undefined
   }
+
+  jobReport(): JobReport {
+ return jobReport(this.#context, this.placement)
+}
 
   /** Brings the sets of this host in line with the map and with the registered kinds. */
   reconcileSets(): void {

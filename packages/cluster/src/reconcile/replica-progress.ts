@@ -1,10 +1,12 @@
 // Tells the leader of the shard map whether this host's replicas make progress, so that no move relies on one that does not.
 import { sleep } from '@quorate/core'
 import type { LogIndex, Replica, ShardId } from '@quorate/core'
+import type { JobReport } from '../hosts/administration.ts'
 import { isSetShard, placementOf } from '../map/shards.ts'
 import { THE_MAP } from '../protocol/admin.ts'
 import type { FailedReplicas, PlacementRequest, ReplicaProgress } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
+import { placedGroups } from '../sets/jobs.ts'
 import { isVoting } from '../sets/status.ts'
 import type { ReconcilerContext } from './context.ts'
 
@@ -22,6 +24,25 @@ export function hostProgress(
   const indexOf = (shard: ShardId): LogIndex =>
     replicaOf(context, shard)?.consensus().appliedIndex ?? 0
   return { verdict, applied: incoming().map((shard) => [shard, indexOf(shard)]) }
+}
+
+/** This host's part in the running jobs, for the status. */
+export function jobReport(context: ReconcilerContext, placement: ShardMap): JobReport {
+  const applied: [number, LogIndex][] = []
+  const counts = { replicas: 0, rebuilding: 0 }
+  for (const [shard, { voters, move }] of placedGroups(placement)) {
+    const status = replicaOf(context, shard)?.consensus()
+    if (move && status) applied.push([move.id, status.appliedIndex])
+    if (!voters.includes(context.store.host.id)) continue
+    counts.replicas++
+    if (status?.isJoining === true || status?.membership.voters.length === 0) counts.rebuilding++
+  }
+  const { copied = [], stuck = [] } = context.map()?.rebalancer?.jobs ?? {}
+  const services = [...context.sets.services.values()].flatMap((service) => {
+    const cause = service.stuck?.()
+    return cause === undefined ? [] : [[service.name, cause] as const]
+  })
+  return { applied, ...counts, copied, stuck: [...stuck, ...services] }
 }
 
 /** Whether a replica would count in the next membership of its group. */

@@ -1,8 +1,11 @@
 // When a host starts and drops replicas to follow the shard map, and how it responds to the map leader.
-import { sleep } from '@quorate/core'
+import { QuorateError, sleep } from '@quorate/core'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { encodeChange } from '../../src/map/map-machine.ts'
+import { MapMachine, encodeChange } from '../../src/map/map-machine.ts'
+import { encodeRequest } from '../../src/protocol/admin.ts'
 import type { PlacementRequest } from '../../src/protocol/admin.ts'
+import { AdminHandler } from '../../src/reconcile/admin-handler.ts'
+import type { AdminParts } from '../../src/reconcile/admin-handler.ts'
 import type { ReconcilerContext } from '../../src/reconcile/context.ts'
 import { Follower, MOVED, mapOf } from '../support/follower.ts'
 import { outcomeOf, settled } from '../support/outcome.ts'
@@ -159,4 +162,20 @@ describe('the reconciler', () => {
     await expect(prepared).rejects.toMatchObject({ code: 'UNAVAILABLE' })
     expect(await new Follower('a').answer({ op: 'prepare-map' })).toBe(true)
   })
+})
+
+test.each([
+  ['down', /^host c is down .* if it is lost, drain it/],
+  ['up', /^upgrade c$/],
+])('setReplicas names the remedy for a host of unknown release that is %s', async (state, message) => {
+  const details = { host: 'c' }
+  const store = {
+    host: { limits: { membersMax: 9 }, reachable: () => state === 'up' },
+    features: { refusal: async () => new QuorateError('NOT_SUPPORTED', 'upgrade c', { details }) },
+  }
+  const replica = { readBarrier: async () => {}, consensus: () => ({ role: 'leader' }) }
+  const mapReplica = { require: () => ({ replica, machine: new MapMachine(mapOf(1)) }) }
+  const handler = new AdminHandler({ store } as unknown as ReconcilerContext, { mapReplica, hooks: {} } as unknown as AdminParts)
+  const request = encodeRequest({ op: 'set-replicas', replicas: 2, operation: 'o' })
+  await expect(handler.answer(request, 1_000)).rejects.toMatchObject({ code: 'NOT_SUPPORTED', message: expect.stringMatching(message), details })
 })

@@ -45,8 +45,8 @@ export function rebalancerHooks(
     measure: async (placement) => weights?.update(placement, await store.keyStatus(tools.step)),
     weights: () => weights?.current,
     addObstacles(placement, obstacles) {
-      for (const [shard, { handover }] of placement.shards.entries()) {
-        const error = handover && transfers.lastError(shard)
+      for (const [shard, { handover, forgetting }] of placement.shards.entries()) {
+        const error = (handover ?? forgetting) && transfers.lastError(shard)
         if (error !== undefined)
           obstacles.set(`shard ${shard}`, { ...obstacleOf(error), isCopying: true })
       }
@@ -56,6 +56,7 @@ export function rebalancerHooks(
       const fence = encodeAdmin({ op: 'fence', shard, epoch: held.epoch + 1 })
       await router.admin(routes.route(shard), fence, tools.step, `fence of shard ${shard}`)
     },
+copied: () => [...transfers.copied],
     idle: () => transfers.idle(),
   }
 }

@@ -1,6 +1,7 @@
 // The report of one host about its replicas, and the status that is built from the reports of all
 // hosts. Reports are JSON, for readers and dashboards.
 import { firstGroups } from '@quorate/cluster/internal'
+import type { JobReport } from '@quorate/cluster/internal'
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { dataBytes } from '../machine/growth.ts'
@@ -46,6 +47,8 @@ export interface HostReport {
   readonly quotaBytes?: number | undefined
   readonly stores?: HostStatus['stores']
   readonly omittedGroups?: KvStatus['omittedGroups']
+  readonly notStarted?: HostStatus['notStarted']
+  readonly jobs?: JobReport | undefined
   /** Set if it keeps its keys on disk. */
   readonly onDisk?: boolean | undefined
   /** How far its clock is ahead of the median of all hosts, in milliseconds, if known. */
@@ -142,6 +145,7 @@ export function statusOf(parts: StatusParts): KvStatus {
       reachable: report !== undefined,
       suspect: parts.suspects.has(id),
       ...(parts.hasNeverJoined?.(id) === true && { neverJoined: true }),
+...(report?.notStarted !== undefined && { notStarted: report.notStarted }),
       address: report?.address,
       leads: shards.filter(({ leader }) => leader === id).length,
       replicas: report?.replicas.length ?? 0,

@@ -1,5 +1,5 @@
 // Describes a store to clients and peers: this host's report, the cluster status, and the shard map.
-import { localOmittedGroups, zoneStatus } from '@quorate/cluster/internal'
+import { jobsOf, localOmittedGroups, zoneStatus } from '@quorate/cluster/internal'
 import type { Administration, ClusterTime, PlacedStore } from '@quorate/cluster/internal'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type { KvStatus } from '../kv.ts'
@@ -60,6 +60,8 @@ export class StoreReports {
     return {
       host: this.#store.host.id,
       votesInMap,
+notStarted: replicas.length === 0 ? reasons.find(({ code }) => code === 'NOT_OPEN')?.message : undefined,
+jobs: this.#context.administration.jobReport?.(),
       address,
       quotaBytes,
       stores: this.#store.quota.stores?.usage(),
@@ -81,18 +83,27 @@ export class StoreReports {
 
   /** The status of the whole store, from all hosts that respond. */
   async status(options: CallOptions = {}): Promise<KvStatus> {
-    const [keys, others] = await Promise.all([
-      this.keyStatus(options),
+    const [reports, others] = await Promise.all([
+      this.#reports(options),
       this.#context.administration.setStatus?.(options),
     ])
-    if (others === undefined)
-      return { ...keys, ...zoneStatus(this.#context.administration.placement) }
+const { placement } = this.#context.administration
+const own = this.#statusOf(reports)
+const byHost = new Map(reports.map((report) => [report.host, report.jobs]))
+const facts = { reports: byHost, shards: own.shards, services: others?.services }
+const jobs = placement === undefined ? [] : jobsOf(placement, facts)
+const keys = { ...own, ...(jobs.length > 0 && { jobs }) }
+if (others === undefined) return { ...keys, ...zoneStatus(placement) }
     const failuresTolerated = Math.min(keys.failuresTolerated ?? Infinity, others.failuresTolerated)
     return { ...keys, ...others, failuresTolerated }
   }
 
   /** The status without sets and services. */
   async keyStatus(options: CallOptions): Promise<KvStatus> {
+return this.#statusOf(await this.#reports(options))
+}
+
+async #reports(options: CallOptions): Promise<readonly HostReport[]> {
     const timeoutMs = Math.min(options.timeoutMs ?? REPORT_TIMEOUT_MS, REPORT_TIMEOUT_MS)
     const mapVoters = this.#context.administration.placement?.map?.hosts
     const reports = await Promise.all(
@@ -101,6 +112,10 @@ export class StoreReports {
         return this.reportOf(host, timeoutMs)
       }),
     )
+return reports.filter((report) => report !== undefined)
+}
+
+#statusOf(reports: readonly HostReport[]): KvStatus {
     return statusOf({
       name: this.#store.name,
       cluster: this.#store.host.cluster,
@@ -108,9 +123,9 @@ export class StoreReports {
       hosts: this.#store.hosts,
       hasNeverJoined: this.#store.hasNeverJoined,
       suspects: this.#store.suspects(),
-      reports: reports.filter((report) => report !== undefined),
+      reports,
       replicas: this.#store.replicationFactor,
-      mapVoters,
+mapVoters: this.#context.administration.placement?.map?.hosts,
       versionOf: (host) => this.#store.features.versionOf(host),
       shards: this.#store.routes.all,
       ranged: this.#store.routes.ranged,

@@ -1,6 +1,6 @@
 // What a replica asks of its core for each request, what it waits for, and the bounds of its answers.
 import { QuorateError } from '@quorate/core'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { encodeCommand } from '../../src/machine/command.ts'
 import { ALL_KEYS } from '../../src/machine/key-range.ts'
 import { encodeQuery } from '../../src/machine/query.ts'
@@ -362,4 +362,16 @@ test('requests are counted, and a bounded sample of their keys is kept for range
   expect(ranges.served.sampledKeys()).toEqual(['77', '6b'])
   for (let count = 0; count < 4_096; count++) ranges.ask(get('local', 0, { epoch: 0 }, 'z'))
   expect(ranges.served.sampledKeys()).toEqual(Array.from({ length: 64 }, () => '7a'))
+})
+
+test('a command that a split has delayed gets its refusal, and later commands still run', async () => {
+  const shard = new ServedShard()
+  vi.spyOn(shard.served.feed, 'isBehind', 'get').mockReturnValue(true)
+  vi.spyOn(shard.log.machine, 'epoch', 'get').mockImplementationOnce(() => {
+    throw new QuorateError('STORAGE_FAILED', 'unreadable')
+  })
+  const replies = [shard.ask(open()), shard.ask(open())]
+  expect(replies).toEqual([[], []])
+  await pass(shard.clock, 1_000)
+  expect(replies.map(codes)).toEqual([['STORAGE_FAILED'], ['ok']])
 })

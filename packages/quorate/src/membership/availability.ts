@@ -37,6 +37,12 @@ export function missingQuorums(
   return `no quorum in ${shards}: ${silent.join(', ')} ${hasStalled ? 'stalled or ' : ''}did not answer`
 }
 
+/** What the hosts wait for, if none that responds has started, as before the bootstrap. That is no loss of a quorum. */
+export function awaitedStart({ hosts }: KvStatus): string | undefined {
+  const reasons = hosts.filter(({ reachable }) => reachable).map(({ notStarted }) => notStarted)
+  return reasons.includes(undefined) ? undefined : reasons[0]
+}
+
 /** `shard 1`, or `shards 1, 2`. */
 export function shardList(shards: readonly number[]): string {
   return `${shards.length === 1 ? 'shard' : 'shards'} ${shards.join(', ')}`

@@ -1,4 +1,5 @@
 // The types of a cluster overview; the dashboard page shares them, so there is no code here.
+import type { JobStatus } from '@quorate/cluster'
 
 /** One host. */
 export interface MemberOverview {
@@ -41,6 +42,8 @@ export interface RangeChangeOverview {
 export interface ClusterOverview {
   /** Absent if there are none. */
   readonly rangeChanges?: readonly RangeChangeOverview[] | undefined
+  /** All long-running work, with progress. */
+  readonly jobs?: readonly JobStatus[] | undefined
   /** The hosts, in order. */
   readonly hosts: readonly MemberOverview[]
   /** The shards with fewer replicas that answer than they should have. */

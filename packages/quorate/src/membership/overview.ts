@@ -1,5 +1,6 @@
 // The state of hosts and shards for the commands and the dashboard: from the shard map, and from
 // the hosts that answer.
+import { jobsOf } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import type { KvClient, KvStatus, ShardMap } from '@quorate/kv'
 import { lacksQuorum, votersOf } from './availability.ts'
@@ -39,12 +40,21 @@ export function overviewOf(
     underReplicated: shards.filter((one) => one.underReplicated).map(({ shard }) => shard),
     leaderless: shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard),
     moves,
+jobs: allJobs(status, placement),
     rangeChanges: placement && rangeChangesOf(placement),
     paused: placement?.paused ?? false,
     mapHosts: placement?.map?.hosts ?? status.map?.voters,
     mapMove: placement?.map?.move,
     mapError,
   }
+}
+
+/** The host that returned the status can be behind the map, or run a release that reports no jobs. */
+function allJobs({ jobs = [], hosts, shards }: KvStatus, placement: ShardMap | undefined): ClusterOverview['jobs'] {
+  if (placement === undefined) return jobs
+  const reports = new Map(hosts.filter(({ reachable }) => reachable).map(({ id }) => [id, undefined]))
+  const reported = new Set(jobs.map(({ subject }) => subject))
+  return [...jobs, ...jobsOf(placement, { reports, shards }).filter(({ subject }) => !reported.has(subject))]
 }
 
 function rangeChangesOf({ shards }: ShardMap): ClusterOverview['rangeChanges'] {

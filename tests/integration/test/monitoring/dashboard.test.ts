@@ -146,8 +146,8 @@ describe.skipIf(lacksBrowser)('the page', () => {
       // A move to a host that is not there goes on until it is back.
       await cluster.kill('d')
       expect(await cluster.run('move', '2', '--to', 'd', '--from', 'a')).toMatchObject({ code: 0 })
-      await see('Waiting for host d')
-      expect(await page.locator('[data-move]').textContent()).toContain('Shard 2 a → d asked for')
+      await page.locator('[data-move]').getByText('waiting for host d').waitFor()
+      expect(await page.locator('[data-move]').textContent()).toContain('Move: shard 2 a → d: asked for')
       await cluster.join('d')
       await page.locator('[data-move]').waitFor({ state: 'detached' })
       await health('Healthy')

@@ -92,12 +92,19 @@ export function planRanges(
     const bytes = before.bytes + one.bytes
     // Together they must be far from where they would be split again.
     if (bytes > mergeBytes || before.requests + one.requests > splitRequestsPerSecond / 4) continue
+if (!mayReceive(placement, one.shard, before.shard)) continue
     const { epoch } = placement.shards[one.shard] as { epoch: number }
     const reason = `it and shard ${before.shard} before it have ${bytes} bytes`
     planned.push({ type: 'merge', shard: one.shard, epoch, by: 'bytes', reason })
     at++
   }
   return planned
+}
+
+/** A merge must not bring new keys to a cordoned or draining host. */
+function mayReceive({ hosts, shards }: ShardMap, from: ShardId, to: ShardId): boolean {
+  const gaining = shards[to]?.voters.filter((id) => !shards[from]?.voters.includes(id)) ?? []
+  return gaining.every((id) => hosts[id] === 'active')
 }
 
 function hasSpareHost({ hosts }: ShardMap, voters: readonly string[]): boolean {

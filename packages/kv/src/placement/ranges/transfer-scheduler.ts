@@ -9,6 +9,8 @@ const RANGE_TRANSFERS_MAX = 2
 
 /** The range transfers on the leader of the map. */
 export class RangeTransfers {
+  /** The bytes that the running attempt of each source shard has copied. */
+  readonly copied: Map<ShardId, number> = new Map()
   readonly #context: RangeTransferContext
   readonly #logger: Logger
   /** Current range transfers, by the source shard; they take longer than a check. */
@@ -76,9 +78,14 @@ export class RangeTransfers {
     const { handover, forgetting } = held
     const receiver = shards[handover?.to ?? shard] as ShardPlacement
     const failures = this.#transferFailures.get(shard)?.count ?? 0
+this.copied.set(shard, 0)
+const limitRate = async (bytes: number, isUrgent: boolean): Promise<void> => {
+await context.limitRate(bytes, isUrgent)
+this.copied.set(shard, (this.copied.get(shard) ?? 0) + bytes)
+}
     const run =
       forgetting === undefined
-        ? transferRange(context, shard, held, receiver, failures)
+        ? transferRange({ ...context, limitRate }, shard, held, receiver, failures)
         : forgetGiven(context, shard, forgetting)
     const ended = run
       .then(() => void this.#transferFailures.delete(shard))
@@ -94,6 +101,7 @@ export class RangeTransfers {
       .finally(() => {
         this.#rangeTransfers.delete(shard)
         this.#counted.delete(shard)
+this.copied.delete(shard)
       })
     this.#rangeTransfers.set(shard, ended)
   }

@@ -7,6 +7,7 @@ import { CommandEnd } from '../../process/exit-codes.ts'
 import { printResult, table } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, refuseUnknown, withClient, withConnection } from '../options/options.ts'
+import { jobLines } from './status.ts'
 import type { Pending, WaitOptions } from './wait.ts'
 import { untilMoved, withWait } from './wait.ts'
 
@@ -126,31 +127,19 @@ async function show(options: ClientOptions): Promise<void> {
       client.admin.placement({ timeoutMs: options.timeout }),
     ]),
   )
-  const { moves, mapMove, rangeChanges, paused, hosts } = overview
+  const { jobs, moves, mapMove, rangeChanges, paused, hosts } = overview
   const silent = hosts.filter(({ reachable }) => !reachable).map(({ id }) => id)
   const setMoves = setShards(placement).flatMap(([shard, { move: current }]) =>
     current ? { shard: shardName(placement, shard), to: current.to, reason: current.reason } : [],
   )
   printResult(
     options,
-    { paused, moves, mapMove, rangeChanges, planned, silent, setMoves: placement.sets && setMoves },
+    { paused, jobs, moves, mapMove, rangeChanges, planned, silent, setMoves: placement.sets && setMoves },
     () => {
-      const lines: string[] = []
-      if (moves.length > 0) {
-        const rows = moves.map(({ shard, from, to, reason }) => [
-          `shard ${shard}`,
-          `${from.join(' ') || '–'} → ${to.join(' ') || '–'}`,
-          reason,
-        ])
-        lines.push('current', ...table(rows), '')
-      }
+const lines = jobLines('current', jobs)
       if (planned.length > 0) {
         lines.push('next', ...table(planned.map(planRow)), '')
       }
-      for (const { shard, to, reason } of setMoves)
-        lines.push(`${shard} to ${to.join(' ')}: ${reason}`)
-      for (const { shard, step } of rangeChanges ?? []) lines.push(`shard ${shard}: ${step}`)
-      if (mapMove) lines.push(`shard map to ${mapMove.to.join(' ')}: ${mapMove.reason}`)
       if (lines.length === 0) lines.push('no moves')
       if (silent.length > 0) {
         lines.push(

@@ -46,10 +46,10 @@ export function clusterViewOf(
       stores: known && storeLimitShare(known) !== undefined ? known.stores : undefined,
     }
   })
-  const { underReplicated, moves, paused, mapError } = overview
+  const { underReplicated, moves, jobs, paused, mapError } = overview
   const { cluster, replicationFactor, failuresTolerated } = status
   const leaderless = shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard)
   const redundancy = { replicationFactor, failuresTolerated, underReplicated, leaderless }
-  const view = { cluster, ...choice, hosts, shards, stores, ...redundancy, moves, paused, mapError }
+  const view = { cluster, ...choice, hosts, shards, stores, ...redundancy, moves, jobs, paused, mapError }
   return { ...view, findings: findingsOf(view, status) }
 }

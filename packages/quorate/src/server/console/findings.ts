@@ -1,5 +1,6 @@
 // The console's diagnosis: what is wrong with a cluster, and what an operator should do about it.
 import type { KvStatus } from '@quorate/kv'
+import { awaitedStart } from '../../membership/availability.ts'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
 import { storeLimitShare, storesOf } from '../../membership/stores.ts'
 import { zoneRisks } from '../../membership/zones.ts'
@@ -15,6 +16,8 @@ type Found = Generator<readonly [level: Finding['level'], text: string, advice: 
 
 /** All findings, the most severe first. */
 export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
+const awaited = awaitedStart(status)
+if (awaited !== undefined) return [{ level: 'unavailable', text: 'Waiting to bootstrap or join the cluster', advice: `The ${awaited}.` }]
   return [
     ...availability(view, status),
     ...slowHosts(status),
@@ -132,7 +135,9 @@ function* stores(status: KvStatus): Found {
   }
 }
 
-function* placement({ hosts, mapError, paused }: Facts): Found {
+function* placement({ hosts, mapError, paused, jobs = [] }: Facts): Found {
+const stuck = jobs.filter((job) => job.stuck !== undefined).map(({ subject }) => subject)
+if (stuck.length > 0) yield ['degraded', `Stuck jobs: ${someOf(stuck)}`, '`quorate plan` shows the causes.']
   // A store with a fixed placement has no shard map.
   if (mapError !== undefined && !mapError.startsWith('NOT_SUPPORTED'))
     yield [

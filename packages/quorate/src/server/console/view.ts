@@ -43,7 +43,7 @@ export interface HostView
 /** The whole cluster. */
 export interface ClusterView extends Pick<
   ClusterOverview,
-  'underReplicated' | 'leaderless' | 'moves' | 'paused' | 'mapError'
+  'underReplicated' | 'leaderless' | 'moves' | 'jobs' | 'paused' | 'mapError'
 > {
   readonly cluster: string
   readonly consensus: string

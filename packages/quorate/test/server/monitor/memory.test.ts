@@ -1,0 +1,24 @@
+// The memory metric that the alert uses leaves out mapped files.
+import { expect, it, onTestFinished, vi } from 'vitest'
+import type { Kv } from '@quorate/kv'
+import type { Host } from '@quorate/runtime'
+import { hostMetrics } from '../../../src/server/monitor/metrics.ts'
+
+const readFileSync = vi.hoisted(() => vi.fn<() => string>())
+vi.mock('node:fs', async (original) => ({ ...(await original<object>()), readFileSync }))
+
+it.each([
+  ['subtracts mapped files', 'RssAnon:\t  100 kB\nRssFile:\t  300 kB\n', 102_400],
+  ['is the resident memory without /proc', undefined, 409_600],
+])('quorate_memory_used_bytes %s', (_, status, used) => {
+  readFileSync.mockImplementation(() => {
+    if (status === undefined) throw new Error('ENOENT')
+    return status
+  })
+  const rss = vi.spyOn(process.memoryUsage, 'rss').mockReturnValue(409_600)
+  onTestFinished(() => rss.mockRestore())
+  const host = { replicas: () => [], health: () => ({ reasons: [] }) } as unknown as Host
+  const lines = hostMetrics().text(host, { access: {} } as Kv).split('\n')
+  expect(lines).toContain(`quorate_memory_used_bytes ${used}`)
+  expect(lines).toContain('process_resident_memory_bytes 409600')
+})
