@@ -47,8 +47,8 @@ async function statusOf(world: World): Promise<unknown> {
 }
 
 async function jobOf(world: World): Promise<unknown> {
-const { jobs } = await world.run(world.kv('b').status())
-return jobs?.find(({ subject }) => subject === 'blobs')
+  const { jobs } = await world.run(world.kv('b').status())
+  return jobs?.find(({ subject }) => subject === 'blobs')
 }
 
 it('replacing every host by drain and leave keeps three replicas of every block', async () => {
@@ -202,7 +202,7 @@ it.each(['cordoned', 'full'])(
     await world.put('g', content(2, BLOCKS * 1024))
     expect([world.files(['c']), world.files(['d'])]).toEqual([[], before])
     expect(world.files()).toHaveLength(6 * BLOCKS)
-expect(await jobOf(world)).toBeUndefined()
+    expect(await jobOf(world)).toBeUndefined()
   },
 )
 
@@ -233,7 +233,10 @@ it('blocks move at the move rate, over several passes', async () => {
   await world.until(() => world.files(['d']).length > 0)
   await world.pass(34_000)
   expect([world.files(['d']).length, world.on('d').isCaughtUp]).toEqual([9, true])
-expect(await jobOf(world)).toMatchObject({ kind: 'move', step: expect.stringMatching(/^\d of 12 items left/) })
+  expect(await jobOf(world)).toMatchObject({
+    kind: 'move',
+    step: expect.stringMatching(/^\d of 12 items left/),
+  })
   await world.pass(14_000)
   expect([world.files(['c']).length, world.files(['d']).length]).toEqual([0, BLOCKS])
 })

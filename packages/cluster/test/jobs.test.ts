@@ -27,7 +27,9 @@ test('lists the map, sets, rebuilding hosts and stuck drains', () => {
   const sets = [{ id: 1, kind: 'topics', name: 't', group: '', shards }]
   const stuck = Object.entries({ 'shard map': 'slow', 'drain of host b': 'no host' })
   const reports = new Map([['a', { ...idle, rebuilding: 1, stuck }]])
-  expect(jobsOf({ ...mapOf(1), sets, map: { hosts: voters, move } }, { reports, shards: [] })).toMatchObject([
+  expect(
+    jobsOf({ ...mapOf(1), sets, map: { hosts: voters, move } }, { reports, shards: [] }),
+  ).toMatchObject([
     { kind: 'move', subject: 'shard map', stuck: 'slow' },
     { kind: 'repair', subject: 'shard 0 of topics "t"' },
     { kind: 'repair', subject: 'host a', progress: 0.75 },

@@ -32,7 +32,7 @@ export function serveCluster(context: BlobsContext, census: Census): Unsubscribe
         await registry.followCluster(signal)
         return objectionTo(context, id, () => recent(options), signal)
       }),
-stuck: () => census.deadline.stuck,
+    stuck: () => census.deadline.stuck,
     verify: (options) =>
       tasks.run(options.signal, (signal) => verifyBlocks(context, options, signal)),
   }
@@ -66,7 +66,7 @@ async function statusOf(
     total,
     underReplicated,
     unavailable,
-...(pending > 0 && { pending }),
+    ...(pending > 0 && { pending }),
     hosts: Object.fromEntries(hosts),
     failuresTolerated,
   }

@@ -19,7 +19,7 @@ export interface BlockCount extends BlobsHealth {
 export class Census {
   /** The last result, of any age. */
   last: BlockCount | undefined
-readonly deadline: CopyDeadline
+  readonly deadline: CopyDeadline
   readonly #context: BlobsContext
   #topology = ''
   #validUntilMs = 0
@@ -27,7 +27,7 @@ readonly deadline: CopyDeadline
 
   constructor(context: BlobsContext) {
     this.#context = context
-this.deadline = new CopyDeadline(context)
+    this.deadline = new CopyDeadline(context)
   }
 
   /** A result from the current hosts and connections. */
@@ -51,12 +51,16 @@ this.deadline = new CopyDeadline(context)
     const { topology } = this.#context.registry
     const startMs = clock.now()
     let copiesMin = Infinity
-let pending = 0
-const isPending = pendingTest(this.#context, signal)
-    const health = await checkHealth(this.#context, signal, async ({ hash }, holders, reachable) => {
-if (await isPending(hash, holders, reachable)) pending++
-      copiesMin = Math.min(copiesMin, holders.length)
-    })
+    let pending = 0
+    const isPending = pendingTest(this.#context, signal)
+    const health = await checkHealth(
+      this.#context,
+      signal,
+      async ({ hash }, holders, reachable) => {
+        if (await isPending(hash, holders, reachable)) pending++
+        copiesMin = Math.min(copiesMin, holders.length)
+      },
+    )
     this.last = { ...health, copiesMin, pending }
     this.#topology = topology
     this.#validUntilMs = clock.now() + REUSE_FACTOR * (clock.now() - startMs)

@@ -34,7 +34,10 @@ const GAUGES = {
     'Blocks with too few replicas; reported by one host.',
   ],
   unavailable: ['quorate_blobs_unavailable', 'Blocks without a replica; reported by one host.'],
-  stuck: ['quorate_blobs_moves_stuck', '1 while block copies make no progress; reported by one host.'],
+  stuck: [
+    'quorate_blobs_moves_stuck',
+    '1 while block copies make no progress; reported by one host.',
+  ],
   suspended: [
     'quorate_blobs_gc_suspended',
     '1 while garbage collection is suspended because the metadata may be older than the blocks.',
@@ -210,13 +213,15 @@ export class Maintenance {
   /** Returns whether nothing is left to wait for. */
   async #backgroundPass(signal: AbortSignal): Promise<boolean> {
     const [pass] = await Promise.allSettled([this.#enqueuePass(false, signal)])
-    const { underReplicated = 0, unavailable = 0, pending = 0 } = this.#isCoordinator
-      ? await this.#census.recent()
-      : {}
+    const {
+      underReplicated = 0,
+      unavailable = 0,
+      pending = 0,
+    } = this.#isCoordinator ? await this.#census.recent() : {}
     this.#set('underReplicated', underReplicated)
     this.#set('unavailable', unavailable)
-this.#census.deadline.update(pending)
-this.#set('stuck', Number(this.#census.deadline.stuck !== undefined))
+    this.#census.deadline.update(pending)
+    this.#set('stuck', Number(this.#census.deadline.stuck !== undefined))
     if (pass.status === 'rejected') throw pass.reason
     const { copied, missing, surplus, error } = pass.value
     if (missing > 0) this.#report({ missing }, signal)

@@ -16,7 +16,8 @@ export function pendingTest(
     if (holders.length === 0) return false
     if (layout.hosts.some(({ id, weight }) => weight === 0 && holders.includes(id))) return true
     const lacks = (id: NodeId): boolean => reachable.includes(id) && !holders.includes(id)
-    if (!layout.suffices(holders)) return layout.hosts.some(({ id, weight }) => weight > 0 && lacks(id))
+    if (!layout.suffices(holders))
+      return layout.hosts.some(({ id, weight }) => weight > 0 && lacks(id))
     if (!layout.owners(hash).some(lacks)) return false
     for (const id of reachable) if (!full.has(id)) full.set(id, await exchange.isFull(id, signal))
     const avoided = reachable.filter((id) => full.get(id) === true || layout.cordoned.includes(id))
@@ -31,7 +32,7 @@ export class CopyDeadline {
   readonly #context: BlobsContext
   #pending = 0
   #sinceMs = 0
-#hasExpired = false
+  #hasExpired = false
 
   constructor(context: BlobsContext) {
     this.#context = context
@@ -51,7 +52,7 @@ export class CopyDeadline {
     this.#pending = pending
     const wasStuck = this.stuck !== undefined
     const isStuck = host.clock.now() - this.#sinceMs >= STUCK_AFTER_MS
-this.#hasExpired = isStuck
+    this.#hasExpired = isStuck
     this.stuck = isStuck
       ? `${pending} blocks are not being copied: start, add or uncordon a host, or free disk space`
       : undefined

@@ -65,8 +65,8 @@ export class StartingAdministration implements Administration {
   }
 
   jobReport(): JobReport | undefined {
- return this.#started?.jobReport?.()
-}
+    return this.#started?.jobReport?.()
+  }
 
   refresh(): void {
     this.#started?.refresh()

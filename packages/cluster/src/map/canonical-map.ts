@@ -1,6 +1,6 @@
 // Gives the fields of a shard map one order, so that equal maps have equal snapshots. Insertion order differs between
 // replicas: a field set to `undefined` keeps its position in memory, but loses it when a snapshot is restored.
-import type { ShardMap } from '../protocol/shard-map.ts'
+import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
 
 /** The fields of an initial map, in the order that every release writes them. */
 const LEADING_FIELDS: readonly (keyof ShardMap)[] = [
@@ -14,10 +14,12 @@ const LEADING_FIELDS: readonly (keyof ShardMap)[] = [
 
 /** A shallow copy for serialisation. The contents of `settings` keep their order, because they are compared as JSON text. */
 export function canonicalMap(map: ShardMap): object {
-  return sortFields(
-    { ...map, sets: map.sets?.map((set) => sortFields({ ...set })) },
-    LEADING_FIELDS,
-  )
+  return sortFields({ ...map, sets: map.sets?.map(canonicalSet) }, LEADING_FIELDS)
+}
+
+/** The same for one set. */
+export function canonicalSet(set: PlacedSet): object {
+  return sortFields({ ...set })
 }
 
 function sortFields(

@@ -4,7 +4,7 @@ import type { NodeId } from '@quorate/core'
 import type { SetChange } from '../protocol/map-changes.ts'
 import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
 import {
-  groupOfShard,
+  groupsOf,
   isHolder,
   isSetShard,
   liveSets,
@@ -166,11 +166,12 @@ function created(
   if (gone !== undefined) return `host ${gone} has left the cluster meanwhile: retry`
   const shards = voters.map((ids) => ({ epoch: 1, voters: [...new Set(ids)].sort(compareIds) }))
   const placed = { ...set, id, group: set.group.replace('{set}', String(id)), shards }
-  const groups = new Set(shards.map((_, shard) => groupOfShard(placed, shard)))
+  const groups = groupsOf(placed)
   const { sets = [] } = map
-  const other = sets.find((each) =>
-    each.shards.some((_, shard) => groups.has(groupOfShard(each, shard))),
-  )
+  const other = sets.find((each) => {
+    for (const group of groupsOf(each)) if (groups.has(group)) return true
+    return false
+  })
   if (other !== undefined)
     return `set ${JSON.stringify(other.name)} uses the groups "${other.group}": choose other names`
   return shardLimitError(map, shards.length) ?? { ...map, sets: [...sets, placed] }

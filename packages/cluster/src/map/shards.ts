@@ -17,10 +17,16 @@ export const shardsOfSet: (set: PlacedSet) => readonly NumberedShard[] = memoize
     shards.map((held, shard) => [shardNumber(id, shard), held] as const),
 )
 
+const shardsOfSets = memoized((sets: readonly PlacedSet[]) => {
+  const all: NumberedShard[] = []
+  for (const set of sets) for (const shard of shardsOfSet(set)) all.push(shard)
+  return all
+})
+
 /** The shards of all sets, in order of number. Those of deleted sets have no voters. */
-export const setShards: (map: ShardMap) => readonly NumberedShard[] = memoized(
-  ({ sets = [] }: ShardMap) => sets.flatMap(shardsOfSet),
-)
+export function setShards({ sets }: ShardMap): readonly NumberedShard[] {
+  return sets === undefined ? [] : shardsOfSets(sets)
+}
 
 /** The store's own shards, then those of all sets. */
 export function allShards(map: ShardMap): readonly NumberedShard[] {
@@ -84,6 +90,11 @@ export function shardName(map: ShardMap, shard: ShardId): string {
 export function groupOfShard({ group }: Pick<PlacedSet, 'group'>, shard: ShardId): GroupId {
   return group.replace('{shard}', String(indexInSet(shard)))
 }
+
+/** The consensus groups of a set. */
+export const groupsOf: (set: PlacedSet) => ReadonlySet<GroupId> = memoized(
+  (set: PlacedSet) => new Set(set.shards.map((_, shard) => groupOfShard(set, shard))),
+)
 
 /** Whether a host has a replica of a shard, or is receiving one. */
 export function isHolder(held: ShardPlacement | undefined, id: NodeId): boolean {

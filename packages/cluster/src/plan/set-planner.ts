@@ -90,7 +90,7 @@ export function placeSet(
   const count = (voters: readonly NodeId[]): void => {
     for (const id of voters) loads.set(id, loadOf(id) + 1)
   }
-  for (const { voters } of partOfKind(map, kind).map.shards) count(voters)
+  for (const set of liveSets(map, kind)) for (const { voters } of set.shards) count(voters)
   return Array.from({ length: shards }, () => {
     const voters = spreadByRank(
       zones,

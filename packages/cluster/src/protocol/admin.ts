@@ -12,6 +12,8 @@ export type PlacementRequest<Change = PlacementChange> =
       readonly op: 'placement'
       /** Whether a tag may stand for a large map; a leader of the first release answers with the map in any case. */
       readonly isBrief?: boolean | undefined
+      /** The sets that a brief answer may omit. Earlier releases ignore this. */
+      readonly known?: KnownSets | undefined
     }
   | {
       readonly op: 'change'
@@ -231,4 +233,10 @@ export function decodeWithData(bytes: Uint8Array): unknown {
     ...(JSON.parse(decodeUtf8(bytes.subarray(0, end))) as object),
     data: bytes.subarray(end + 1),
   }
+}
+
+/** Identifies the sets in a host's copy of the shard map. */
+export interface KnownSets {
+  readonly count: number
+  readonly digest: string
 }

@@ -33,7 +33,10 @@ export class StuckMoves {
   readonly #host: PlacedStore['host']
   readonly #store: string
   readonly #gauge: Gauge
-  readonly #waiting = new Map<string, { readonly sinceMs: number; isStuck: boolean; cause: string }>()
+  readonly #waiting = new Map<
+    string,
+    { readonly sinceMs: number; isStuck: boolean; cause: string }
+  >()
 
   constructor({ host, name }: Pick<PlacedStore, 'host' | 'name'>) {
     this.#host = host
@@ -49,7 +52,9 @@ export class StuckMoves {
 
   /** The stuck moves, each with its latest obstacle. */
   get causes(): readonly (readonly [string, string])[] {
-    return [...this.#waiting].filter(([, { isStuck }]) => isStuck).map(([move, { cause }]) => [move, cause])
+    return [...this.#waiting]
+      .filter(([, { isStuck }]) => isStuck)
+      .map(([move, { cause }]) => [move, cause])
   }
 
   /** Takes all obstacles of one check, by what is being moved, such as `shard 3`. */
@@ -64,7 +69,7 @@ export class StuckMoves {
     }
     for (const [move, { cause, isCopying }] of obstacles) {
       const wait = this.#waiting.get(move) ?? { sinceMs: clock.now(), isStuck: false, cause }
- wait.cause = cause
+      wait.cause = cause
       this.#waiting.set(move, wait)
       const limitMs = isCopying === true ? COPY_STUCK_AFTER_MS : STUCK_AFTER_MS
       if (wait.isStuck || clock.now() - wait.sinceMs < limitMs) continue

@@ -65,8 +65,9 @@ export class AdminHandler {
       case 'placement': {
         const { replica, machine } = mapReplica.require()
         await replica.readBarrier('quorum', { timeoutMs })
-        const bytes = machine.query(new Uint8Array(0))
-        return request.isBrief === true ? briefAnswer(machine.placement, bytes) : bytes
+        return request.isBrief === true
+          ? briefAnswer(machine, request.known)
+          : machine.query(new Uint8Array(0))
       }
       case 'change': {
         // The checks for a new command may fail by now.

@@ -92,7 +92,7 @@ export class MapFollower {
   /** Reads the map from a quorum. `retries`: replicas are reconciled also if it is the known one. */
   async fetch(options: CallOptions, retries = true): Promise<ShardMap> {
     const askedMs = this.#context.store.host.clock.now()
-    const placement = await this.reader.read(options)
+    const placement = await this.reader.read(options, this.#placement.sets)
     this.#context.loss.confirmed(placement)
     this.install(placement, retries || placement.version !== this.#placement.version)
     if (this.#state === 'unconfirmed') this.#state = 'confirmed'

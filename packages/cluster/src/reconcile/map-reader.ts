@@ -11,12 +11,15 @@ import {
 } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
 import { decodeShardMap } from '../map/map-machine.ts'
+import type { MapMachine } from '../map/map-machine.ts'
+import { memoized } from '../memoized.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
-import type { PlacementRequest } from '../protocol/admin.ts'
-import type { ShardMap } from '../protocol/shard-map.ts'
+import type { KnownSets, PlacementRequest } from '../protocol/admin.ts'
+import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import type { AdminCallOptions } from '../rpc/call-spec.ts'
 import { LONG_ANSWER_MS } from '../rpc/slow-line.ts'
+import { addedSets, knownSets } from './known-sets.ts'
 
 /** So many bytes take a fifth of a second on a line of 4 Mbit/s; a host may make several reads at a time. */
 const BRIEF_BYTES_MAX = 100_000
@@ -31,9 +34,18 @@ export type AskLeader = (
   options: AdminCallOptions,
 ) => Promise<Uint8Array>
 
-/** The answer to a brief read: the bytes of a small map, or the tag of a large one. */
-export function briefAnswer({ version }: ShardMap, bytes: Uint8Array): Uint8Array {
-  return bytes.length > BRIEF_BYTES_MAX ? encodeAnswerJson(tagOf(version, bytes)) : bytes
+const sizeWithoutSets = memoized((map: ShardMap) => encodeAnswerJson({ ...map, sets: [] }).length)
+
+/** The answer to a brief read: the map without the known sets, a small map, or the tag of a large one. */
+export function briefAnswer(machine: MapMachine, known: KnownSets | undefined): Uint8Array {
+  const { placement } = machine
+  const added = known && placement.sets && addedSets(placement.sets, known)
+  if (added && sizeWithoutSets(placement) <= BRIEF_BYTES_MAX) {
+    const partial = encodeAnswerJson({ ...placement, sets: undefined, added })
+    if (partial.length <= BRIEF_BYTES_MAX) return partial
+  }
+  const bytes = machine.query(new Uint8Array(0))
+  return bytes.length > BRIEF_BYTES_MAX ? encodeAnswerJson(tagOf(placement.version, bytes)) : bytes
 }
 
 /** Reads the map from a quorum. */
@@ -48,9 +60,14 @@ export class MapReader {
   }
 
   /** The map of a quorum at some time during the call. The transfer of a large map has a time limit of its own. */
-  async read(options: CallOptions): Promise<ShardMap> {
-    const answer = await this.#askLeader({ op: 'placement', isBrief: true }, options)
-    return answer[0] === QUOTE ? this.#tagged(answer) : decodeShardMap(answer)
+  async read(options: CallOptions, sets: readonly PlacedSet[] = []): Promise<ShardMap> {
+    const known = sets.length > 0 ? knownSets(sets) : undefined
+    const answer = await this.#askLeader({ op: 'placement', isBrief: true, known }, options)
+    if (answer[0] === QUOTE) return this.#tagged(answer)
+    const { added, ...map }: ShardMap & { added?: readonly PlacedSet[] } = decodeShardMap(answer)
+    return added === undefined
+      ? map
+      : { ...map, sets: added.length === 0 ? sets : [...sets, ...added] }
   }
 
   /**

@@ -122,8 +122,8 @@ export class Reconciler implements Administration {
   }
 
   jobReport(): JobReport {
- return jobReport(this.#context, this.placement)
-}
+    return jobReport(this.#context, this.placement)
+  }
 
   /** Brings the sets of this host in line with the map and with the registered kinds. */
   reconcileSets(): void {

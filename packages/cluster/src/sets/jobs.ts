@@ -38,10 +38,16 @@ export function jobsOf(map: ShardMap, facts: JobFacts): readonly JobStatus[] {
   for (const subject of stuck.keys())
     if (!jobs.some((job) => job.subject === subject))
       jobs.push({ kind: 'move', subject, detail: '', step: 'waiting', progress: 0 })
-  return jobs.map((job) => (stuck.has(job.subject) ? { ...job, stuck: stuck.get(job.subject) } : job))
+  return jobs.map((job) =>
+    stuck.has(job.subject) ? { ...job, stuck: stuck.get(job.subject) } : job,
+  )
 }
 
-function moveJob(map: ShardMap, [shard, { voters, move }]: Group, facts: JobFacts): JobStatus | undefined {
+function moveJob(
+  map: ShardMap,
+  [shard, { voters, move }]: Group,
+  facts: JobFacts,
+): JobStatus | undefined {
   if (move === undefined) return undefined
   const to = move.to.filter((id) => !voters.includes(id))
   const from = voters.filter((id) => !move.to.includes(id))
@@ -53,7 +59,11 @@ function moveJob(map: ShardMap, [shard, { voters, move }]: Group, facts: JobFact
   }
 }
 
-function moveStep({ id }: ShardMove, to: readonly NodeId[], { reports }: JobFacts): Pick<JobStatus, 'step' | 'progress'> {
+function moveStep(
+  { id }: ShardMove,
+  to: readonly NodeId[],
+  { reports }: JobFacts,
+): Pick<JobStatus, 'step' | 'progress'> {
   const down = to.find((host) => !reports.has(host))
   if (down !== undefined) return { step: `waiting for host ${down}`, progress: 0 }
   if (to.some((host) => reports.get(host) === undefined)) return { step: 'running', progress: 0 }
@@ -83,7 +93,8 @@ function rangeJob(
   const kind = map.shards[handover.to]?.range === undefined ? 'split' : 'merge'
   const copied = new Map([...reports.values()].flatMap((report) => report?.copied ?? [])).get(shard)
   // An automatic split moves about half of a shard.
-  const expected = (shards.find((one) => one.shard === shard)?.bytes ?? 0) / (kind === 'split' ? 2 : 1)
+  const expected =
+    (shards.find((one) => one.shard === shard)?.bytes ?? 0) / (kind === 'split' ? 2 : 1)
   return {
     kind,
     subject,
@@ -110,6 +121,10 @@ function serviceJob({ name, health }: ServiceStatus, paused: boolean): JobStatus
   return { kind, subject: name, detail, ...countedStep(health.pending, health.total, 'items') }
 }
 
-function countedStep(left: number, total: number, unit: string): Pick<JobStatus, 'step' | 'progress'> {
+function countedStep(
+  left: number,
+  total: number,
+  unit: string,
+): Pick<JobStatus, 'step' | 'progress'> {
   return { step: `${left} of ${total} ${unit} left`, progress: Math.max(0, 1 - left / total) }
 }

@@ -5,14 +5,7 @@ import type { Emitter, GroupId, NodeId, ShardId } from '@quorate/core'
 import type { ClusterService } from '../api/cluster.ts'
 import type { OpenShard, ShardKind, ShardSet } from '../api/sets.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
-import {
-  groupOfShard,
-  holdersOf,
-  indexInSet,
-  placementOf,
-  setOf,
-  setShards,
-} from '../map/shards.ts'
+import { groupsOf, holdersOf, indexInSet, placementOf, setOf, setShards } from '../map/shards.ts'
 import { memoized } from '../memoized.ts'
 import type { PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
@@ -37,10 +30,6 @@ export const describeSet: (set: PlacedSet) => ShardSet = memoized(
     replicas,
     settings,
   }),
-)
-
-const groupsOf = memoized(
-  (set: PlacedSet) => new Set(set.shards.map((_, shard) => groupOfShard(set, shard))),
 )
 
 /** The sets of one host. */

@@ -626,7 +626,9 @@ describe('kv_moves_stuck', () => {
     await world.check()
     await world.check()
     expect([await stuckAfter(world, 599_000), await stuckAfter(world, 1_000)]).toEqual([0, 1])
-expect(world.rebalancer.jobs.stuck).toEqual([['shard 0', 'the replica on host d has not caught up']])
+    expect(world.rebalancer.jobs.stuck).toEqual([
+      ['shard 0', 'the replica on host d has not caught up'],
+    ])
     world.group.behind['d'] = 0
     expect(await stuckAfter(world, 1_000)).toBe(0)
   })

@@ -167,15 +167,27 @@ describe('the reconciler', () => {
 test.each([
   ['down', /^host c is down .* if it is lost, drain it/],
   ['up', /^upgrade c$/],
-])('setReplicas names the remedy for a host of unknown release that is %s', async (state, message) => {
-  const details = { host: 'c' }
-  const store = {
-    host: { limits: { membersMax: 9 }, reachable: () => state === 'up' },
-    features: { refusal: async () => new QuorateError('NOT_SUPPORTED', 'upgrade c', { details }) },
-  }
-  const replica = { readBarrier: async () => {}, consensus: () => ({ role: 'leader' }) }
-  const mapReplica = { require: () => ({ replica, machine: new MapMachine(mapOf(1)) }) }
-  const handler = new AdminHandler({ store } as unknown as ReconcilerContext, { mapReplica, hooks: {} } as unknown as AdminParts)
-  const request = encodeRequest({ op: 'set-replicas', replicas: 2, operation: 'o' })
-  await expect(handler.answer(request, 1_000)).rejects.toMatchObject({ code: 'NOT_SUPPORTED', message: expect.stringMatching(message), details })
-})
+])(
+  'setReplicas names the remedy for a host of unknown release that is %s',
+  async (state, message) => {
+    const details = { host: 'c' }
+    const store = {
+      host: { limits: { membersMax: 9 }, reachable: () => state === 'up' },
+      features: {
+        refusal: async () => new QuorateError('NOT_SUPPORTED', 'upgrade c', { details }),
+      },
+    }
+    const replica = { readBarrier: async () => {}, consensus: () => ({ role: 'leader' }) }
+    const mapReplica = { require: () => ({ replica, machine: new MapMachine(mapOf(1)) }) }
+    const handler = new AdminHandler(
+      { store } as unknown as ReconcilerContext,
+      { mapReplica, hooks: {} } as unknown as AdminParts,
+    )
+    const request = encodeRequest({ op: 'set-replicas', replicas: 2, operation: 'o' })
+    await expect(handler.answer(request, 1_000)).rejects.toMatchObject({
+      code: 'NOT_SUPPORTED',
+      message: expect.stringMatching(message),
+      details,
+    })
+  },
+)

@@ -56,7 +56,7 @@ export function rebalancerHooks(
       const fence = encodeAdmin({ op: 'fence', shard, epoch: held.epoch + 1 })
       await router.admin(routes.route(shard), fence, tools.step, `fence of shard ${shard}`)
     },
-copied: () => [...transfers.copied],
+    copied: () => [...transfers.copied],
     idle: () => transfers.idle(),
   }
 }

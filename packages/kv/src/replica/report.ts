@@ -145,7 +145,7 @@ export function statusOf(parts: StatusParts): KvStatus {
       reachable: report !== undefined,
       suspect: parts.suspects.has(id),
       ...(parts.hasNeverJoined?.(id) === true && { neverJoined: true }),
-...(report?.notStarted !== undefined && { notStarted: report.notStarted }),
+      ...(report?.notStarted !== undefined && { notStarted: report.notStarted }),
       address: report?.address,
       leads: shards.filter(({ leader }) => leader === id).length,
       replicas: report?.replicas.length ?? 0,

@@ -60,8 +60,11 @@ export class StoreReports {
     return {
       host: this.#store.host.id,
       votesInMap,
-notStarted: replicas.length === 0 ? reasons.find(({ code }) => code === 'NOT_OPEN')?.message : undefined,
-jobs: this.#context.administration.jobReport?.(),
+      notStarted:
+        replicas.length === 0
+          ? reasons.find(({ code }) => code === 'NOT_OPEN')?.message
+          : undefined,
+      jobs: this.#context.administration.jobReport?.(),
       address,
       quotaBytes,
       stores: this.#store.quota.stores?.usage(),
@@ -87,23 +90,23 @@ jobs: this.#context.administration.jobReport?.(),
       this.#reports(options),
       this.#context.administration.setStatus?.(options),
     ])
-const { placement } = this.#context.administration
-const own = this.#statusOf(reports)
-const byHost = new Map(reports.map((report) => [report.host, report.jobs]))
-const facts = { reports: byHost, shards: own.shards, services: others?.services }
-const jobs = placement === undefined ? [] : jobsOf(placement, facts)
-const keys = { ...own, ...(jobs.length > 0 && { jobs }) }
-if (others === undefined) return { ...keys, ...zoneStatus(placement) }
+    const { placement } = this.#context.administration
+    const own = this.#statusOf(reports)
+    const byHost = new Map(reports.map((report) => [report.host, report.jobs]))
+    const facts = { reports: byHost, shards: own.shards, services: others?.services }
+    const jobs = placement === undefined ? [] : jobsOf(placement, facts)
+    const keys = { ...own, ...(jobs.length > 0 && { jobs }) }
+    if (others === undefined) return { ...keys, ...zoneStatus(placement) }
     const failuresTolerated = Math.min(keys.failuresTolerated ?? Infinity, others.failuresTolerated)
     return { ...keys, ...others, failuresTolerated }
   }
 
   /** The status without sets and services. */
   async keyStatus(options: CallOptions): Promise<KvStatus> {
-return this.#statusOf(await this.#reports(options))
-}
+    return this.#statusOf(await this.#reports(options))
+  }
 
-async #reports(options: CallOptions): Promise<readonly HostReport[]> {
+  async #reports(options: CallOptions): Promise<readonly HostReport[]> {
     const timeoutMs = Math.min(options.timeoutMs ?? REPORT_TIMEOUT_MS, REPORT_TIMEOUT_MS)
     const mapVoters = this.#context.administration.placement?.map?.hosts
     const reports = await Promise.all(
@@ -112,10 +115,10 @@ async #reports(options: CallOptions): Promise<readonly HostReport[]> {
         return this.reportOf(host, timeoutMs)
       }),
     )
-return reports.filter((report) => report !== undefined)
-}
+    return reports.filter((report) => report !== undefined)
+  }
 
-#statusOf(reports: readonly HostReport[]): KvStatus {
+  #statusOf(reports: readonly HostReport[]): KvStatus {
     return statusOf({
       name: this.#store.name,
       cluster: this.#store.host.cluster,
@@ -125,7 +128,7 @@ return reports.filter((report) => report !== undefined)
       suspects: this.#store.suspects(),
       reports,
       replicas: this.#store.replicationFactor,
-mapVoters: this.#context.administration.placement?.map?.hosts,
+      mapVoters: this.#context.administration.placement?.map?.hosts,
       versionOf: (host) => this.#store.features.versionOf(host),
       shards: this.#store.routes.all,
       ranged: this.#store.routes.ranged,

@@ -41,6 +41,8 @@ export class TopicSets implements TopicList {
   readonly #context: HostContext
   readonly #cluster: Cluster
   readonly #handle: KindHandle
+  /** A set is a new object after any change, including a move. */
+  readonly #described = new WeakMap<ShardSet, Topic>()
   #topics: ReadonlyMap<number, Topic> | undefined
 
   constructor(context: HostContext, cluster: Cluster, handle: KindHandle) {
@@ -50,9 +52,11 @@ export class TopicSets implements TopicList {
   }
 
   get topics(): ReadonlyMap<number, Topic> {
-    return (this.#topics ??= new Map(
-      this.#handle.sets().map((set) => [settingsOf(set).id, this.#topicOf(set)]),
-    ))
+    if (this.#topics !== undefined) return this.#topics
+    const view = this.#cluster.view()
+    const topics = new Map<number, Topic>()
+    for (const set of this.#handle.sets()) topics.set(settingsOf(set).id, this.#topicOf(set, view))
+    return (this.#topics = topics)
   }
 
   get generation(): string | undefined {
@@ -182,16 +186,20 @@ export class TopicSets implements TopicList {
     return CATALOG_IDS_END + murmur3.hash(unique) * 65_536 + (murmur3.hash(`/${unique}`) % 65_536)
   }
 
-  #topicOf(set: ShardSet): Topic {
-    const view = this.#cluster.view()
-    return {
+  #topicOf(set: ShardSet, view = this.#cluster.view()): Topic {
+    const replicas = set.replicas ?? Math.min(view.replicas, view.hosts.length)
+    const known = this.#described.get(set)
+    if (known?.replicas === replicas) return known
+    const topic = {
       name: set.name,
       ...settingsOf(set),
-      replicas: set.replicas ?? Math.min(view.replicas, view.hosts.length),
+      replicas,
       hosts: Array.from(
         { length: set.shards },
         (_, shard) => this.#handle.locate(set.id, shard)?.voters ?? [],
       ),
     }
+    this.#described.set(set, topic)
+    return topic
   }
 }

@@ -40,7 +40,7 @@ export function overviewOf(
     underReplicated: shards.filter((one) => one.underReplicated).map(({ shard }) => shard),
     leaderless: shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard),
     moves,
-jobs: allJobs(status, placement),
+    jobs: allJobs(status, placement),
     rangeChanges: placement && rangeChangesOf(placement),
     paused: placement?.paused ?? false,
     mapHosts: placement?.map?.hosts ?? status.map?.voters,
@@ -50,11 +50,19 @@ jobs: allJobs(status, placement),
 }
 
 /** The host that returned the status can be behind the map, or run a release that reports no jobs. */
-function allJobs({ jobs = [], hosts, shards }: KvStatus, placement: ShardMap | undefined): ClusterOverview['jobs'] {
+function allJobs(
+  { jobs = [], hosts, shards }: KvStatus,
+  placement: ShardMap | undefined,
+): ClusterOverview['jobs'] {
   if (placement === undefined) return jobs
-  const reports = new Map(hosts.filter(({ reachable }) => reachable).map(({ id }) => [id, undefined]))
+  const reports = new Map(
+    hosts.filter(({ reachable }) => reachable).map(({ id }) => [id, undefined]),
+  )
   const reported = new Set(jobs.map(({ subject }) => subject))
-  return [...jobs, ...jobsOf(placement, { reports, shards }).filter(({ subject }) => !reported.has(subject))]
+  return [
+    ...jobs,
+    ...jobsOf(placement, { reports, shards }).filter(({ subject }) => !reported.has(subject)),
+  ]
 }
 
 function rangeChangesOf({ shards }: ShardMap): ClusterOverview['rangeChanges'] {

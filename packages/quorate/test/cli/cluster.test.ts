@@ -278,14 +278,24 @@ describe('an overview', () => {
     ])
   })
 
-it('prints reported jobs, and adds those that only the map knows', () => {
-const job = { kind: 'move', subject: 'shard 0', detail: 'b → a', step: '', progress: 0.5, stuck: 'why' } as const
-const held = { voters: ['b'], move: { id: 1, to: ['a'], reason: '' } }
-const placement = { shards: [held, held], hosts: {} } as unknown as Placement
-const busy = { ...status, jobs: [job] }
-expect(overviewOf(busy, placement).jobs).toMatchObject([job, { subject: 'shard 1', step: 'running' }])
-expect(statusLines(busy).join('\n')).toMatch(/^jobs\nshard 0 +move +50% +stuck: why +b → a$/m)
-})
+  it('prints reported jobs, and adds those that only the map knows', () => {
+    const job = {
+      kind: 'move',
+      subject: 'shard 0',
+      detail: 'b → a',
+      step: '',
+      progress: 0.5,
+      stuck: 'why',
+    } as const
+    const held = { voters: ['b'], move: { id: 1, to: ['a'], reason: '' } }
+    const placement = { shards: [held, held], hosts: {} } as unknown as Placement
+    const busy = { ...status, jobs: [job] }
+    expect(overviewOf(busy, placement).jobs).toMatchObject([
+      job,
+      { subject: 'shard 1', step: 'running' },
+    ])
+    expect(statusLines(busy).join('\n')).toMatch(/^jobs\nshard 0 +move +50% +stuck: why +b → a$/m)
+  })
 
   it('has the hosts of the map, also where the status is older than that', () => {
     const placement = { version: 3, shards: [], hosts: { a: 'active', c: 'active' } }

@@ -16,7 +16,10 @@ export function Moves({ view }: { view: ClusterView }): JSX.Element | null {
         {jobs.map(({ kind, subject, detail, step, progress, stuck }) => (
           <li key={subject} data-move={subject}>
             <p>
-              <b>{TITLES[kind]}: {subject}</b> <span class="soft">{detail}</span>
+              <b>
+                {TITLES[kind]}: {subject}
+              </b>{' '}
+              <span class="soft">{detail}</span>
             </p>
             <p class="soft">
               {percent(progress)}, {stuck === undefined ? step : `stuck: ${stuck}`}

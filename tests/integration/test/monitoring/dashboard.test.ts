@@ -147,7 +147,9 @@ describe.skipIf(lacksBrowser)('the page', () => {
       await cluster.kill('d')
       expect(await cluster.run('move', '2', '--to', 'd', '--from', 'a')).toMatchObject({ code: 0 })
       await page.locator('[data-move]').getByText('waiting for host d').waitFor()
-      expect(await page.locator('[data-move]').textContent()).toContain('Move: shard 2 a → d: asked for')
+      expect(await page.locator('[data-move]').textContent()).toContain(
+        'Move: shard 2 a → d: asked for',
+      )
       await cluster.join('d')
       await page.locator('[data-move]').waitFor({ state: 'detached' })
       await health('Healthy')

@@ -92,7 +92,7 @@ export function planRanges(
     const bytes = before.bytes + one.bytes
     // Together they must be far from where they would be split again.
     if (bytes > mergeBytes || before.requests + one.requests > splitRequestsPerSecond / 4) continue
-if (!mayReceive(placement, one.shard, before.shard)) continue
+    if (!mayReceive(placement, one.shard, before.shard)) continue
     const { epoch } = placement.shards[one.shard] as { epoch: number }
     const reason = `it and shard ${before.shard} before it have ${bytes} bytes`
     planned.push({ type: 'merge', shard: one.shard, epoch, by: 'bytes', reason })

@@ -78,11 +78,11 @@ export class RangeTransfers {
     const { handover, forgetting } = held
     const receiver = shards[handover?.to ?? shard] as ShardPlacement
     const failures = this.#transferFailures.get(shard)?.count ?? 0
-this.copied.set(shard, 0)
-const limitRate = async (bytes: number, isUrgent: boolean): Promise<void> => {
-await context.limitRate(bytes, isUrgent)
-this.copied.set(shard, (this.copied.get(shard) ?? 0) + bytes)
-}
+    this.copied.set(shard, 0)
+    const limitRate = async (bytes: number, isUrgent: boolean): Promise<void> => {
+      await context.limitRate(bytes, isUrgent)
+      this.copied.set(shard, (this.copied.get(shard) ?? 0) + bytes)
+    }
     const run =
       forgetting === undefined
         ? transferRange({ ...context, limitRate }, shard, held, receiver, failures)
@@ -101,7 +101,7 @@ this.copied.set(shard, (this.copied.get(shard) ?? 0) + bytes)
       .finally(() => {
         this.#rangeTransfers.delete(shard)
         this.#counted.delete(shard)
-this.copied.delete(shard)
+        this.copied.delete(shard)
       })
     this.#rangeTransfers.set(shard, ended)
   }

@@ -405,12 +405,16 @@ describe('the range planner', () => {
     expect(plan.map(({ type, shard, by }) => `${type} ${shard} ${by}`).join()).toBe(expected)
   })
 
-test.each([['active', 1], ['cordoned', 0], ['draining', 0]] as const)('a merge onto a host that is %s is planned %d times', (state, count) => {
-const idle = { bytes: 0, requestsPerSecond: 0, unchangedMs: 3_600_000 }
-const map = placed({ ...RANGES[0], voters: ['a', 'b'] }, { ...RANGES[1], voters: ['a', 'c'] })
-const hosts = { a: 'cordoned', b: state, c: 'active' } as const
-expect(planRanges({ ...map, hosts }, new Map([idle, idle].entries()), {})).toHaveLength(count)
-})
+  test.each([
+    ['active', 1],
+    ['cordoned', 0],
+    ['draining', 0],
+  ] as const)('a merge onto a host that is %s is planned %d times', (state, count) => {
+    const idle = { bytes: 0, requestsPerSecond: 0, unchangedMs: 3_600_000 }
+    const map = placed({ ...RANGES[0], voters: ['a', 'b'] }, { ...RANGES[1], voters: ['a', 'c'] })
+    const hosts = { a: 'cordoned', b: state, c: 'active' } as const
+    expect(planRanges({ ...map, hosts }, new Map([idle, idle].entries()), {})).toHaveLength(count)
+  })
 
   test('merges only adjacent idle ranges, in pairs', () => {
     const idle = { bytes: 0, requestsPerSecond: 0, unchangedMs: 3_600_000 }

@@ -134,9 +134,18 @@ async function show(options: ClientOptions): Promise<void> {
   )
   printResult(
     options,
-    { paused, jobs, moves, mapMove, rangeChanges, planned, silent, setMoves: placement.sets && setMoves },
+    {
+      paused,
+      jobs,
+      moves,
+      mapMove,
+      rangeChanges,
+      planned,
+      silent,
+      setMoves: placement.sets && setMoves,
+    },
     () => {
-const lines = jobLines('current', jobs)
+      const lines = jobLines('current', jobs)
       if (planned.length > 0) {
         lines.push('next', ...table(planned.map(planRow)), '')
       }

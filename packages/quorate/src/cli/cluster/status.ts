@@ -1,7 +1,12 @@
 // status: the state of the cluster, and an exit code for monitors.
 import type { Command } from 'commander'
 import type { KvStatus } from '@quorate/kv'
-import { awaitedStart, lacksQuorum, missingQuorums, votersOf } from '../../membership/availability.ts'
+import {
+  awaitedStart,
+  lacksQuorum,
+  missingQuorums,
+  votersOf,
+} from '../../membership/availability.ts'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
 import { stateVersions, storeLimitShare, storeProblems, storesOf } from '../../membership/stores.ts'
 import { zoneLines } from '../../membership/zones.ts'
@@ -31,7 +36,7 @@ export function addStatus(program: Command): void {
     )
     printResult(options, status, () => statusLines(status))
     const missing =
-awaitedStart(status) ??
+      awaitedStart(status) ??
       missingLeaders(status) ??
       missingQuorums(status) ??
       unavailableSets(status) ??
@@ -66,8 +71,14 @@ function missingSpace({ hosts, shards }: KvStatus): string | undefined {
   return `${refusing.length} of ${shards.length} shards refuse puts: disk space is low on ${low.join(', ')}; delete data or enlarge the volumes`
 }
 
-function standing({ neverJoined, reachable, suspect, spaceLow, progress }: KvStatus['hosts'][number]): string {
-if (neverJoined === true) return 'missing: has never joined'
+function standing({
+  neverJoined,
+  reachable,
+  suspect,
+  spaceLow,
+  progress,
+}: KvStatus['hosts'][number]): string {
+  if (neverJoined === true) return 'missing: has never joined'
   if (reachable) return (progress?.verdict ?? 'up') + (spaceLow === true ? ', disk space low' : '')
   return suspect ? 'suspect: does not answer' : 'does not answer'
 }
@@ -111,9 +122,9 @@ function clockOf({ clockOffsetMs = 0 }: KvStatus['hosts'][number]): string {
 
 /** The hosts of the shard map and the fault tolerance; hosts of release 0.1.0 report neither. */
 export function redundancyLines(status: KvStatus): readonly string[] {
-const { map, replicationFactor, failuresTolerated } = status
-const awaited = awaitedStart(status)
-if (awaited !== undefined) return [awaited]
+  const { map, replicationFactor, failuresTolerated } = status
+  const awaited = awaitedStart(status)
+  if (awaited !== undefined) return [awaited]
   if (failuresTolerated === undefined) return []
   const voters = map?.voters.map((id) => (map.available.includes(id) ? id : `${id} (unavailable)`))
   const tolerance =
@@ -210,7 +221,11 @@ export function omittedGroupLines({
 /** The table of jobs under a title, and an empty line; nothing if there are none. */
 export function jobLines(title: string, jobs: KvStatus['jobs'] = []): string[] {
   const rows = jobs.map(({ kind, subject, detail, step, progress, stuck }) => [
-    subject, kind, `${Math.floor(100 * progress)}%`, stuck === undefined ? step : `stuck: ${stuck}`, detail,
+    subject,
+    kind,
+    `${Math.floor(100 * progress)}%`,
+    stuck === undefined ? step : `stuck: ${stuck}`,
+    detail,
   ])
   return rows.length === 0 ? [] : [title, ...table(rows), '']
 }
@@ -224,9 +239,15 @@ export function statusLines(status: KvStatus): string[] {
       ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), stateOf(host), clockOf(host)]
       : []),
   ])
-const waits = status.hosts.flatMap(({ notStarted }) => notStarted ?? [])
-if (awaitedStart(status) !== undefined)
-return [`cluster ${status.cluster}, waiting to bootstrap or join`, '', ...table(hosts), '', ...waits]
+  const waits = status.hosts.flatMap(({ notStarted }) => notStarted ?? [])
+  if (awaitedStart(status) !== undefined)
+    return [
+      `cluster ${status.cluster}, waiting to bootstrap or join`,
+      '',
+      ...table(hosts),
+      '',
+      ...waits,
+    ]
   const lacking = status.hosts.every(({ reachable }) => reachable) ? 'none' : 'unknown'
   const shards = status.shards.map((shard) => {
     const known = (figure: number): string => (shard.replicas.length > 0 ? String(figure) : '?')
@@ -257,13 +278,13 @@ return [`cluster ${status.cluster}, waiting to bootstrap or join`, '', ...table(
     ...status.hosts.flatMap(({ id, progress }) =>
       progress ? `host ${id} is ${progress.verdict}: ${progress.reason}` : [],
     ),
-...waits,
+    ...waits,
     missing,
     ...redundancyLines(status),
     ...versionLines(status),
     ...zoneLines(status),
     '',
-...jobLines('jobs', status.jobs),
+    ...jobLines('jobs', status.jobs),
     ...table([
       ['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied', ...range],
       ...shards,

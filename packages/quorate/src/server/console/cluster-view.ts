@@ -50,6 +50,17 @@ export function clusterViewOf(
   const { cluster, replicationFactor, failuresTolerated } = status
   const leaderless = shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard)
   const redundancy = { replicationFactor, failuresTolerated, underReplicated, leaderless }
-  const view = { cluster, ...choice, hosts, shards, stores, ...redundancy, moves, jobs, paused, mapError }
+  const view = {
+    cluster,
+    ...choice,
+    hosts,
+    shards,
+    stores,
+    ...redundancy,
+    moves,
+    jobs,
+    paused,
+    mapError,
+  }
   return { ...view, findings: findingsOf(view, status) }
 }

@@ -115,7 +115,8 @@ function stateRoute(host: Host, recorder: Recorder, read: () => Promise<ClusterV
     return (last = { view: await pacer.measure(read), id: randomUUID(), atMs })
   }
   const isCurrent = ({ atMs, view }: NonNullable<typeof last>): boolean => {
-    const isUrgent = Boolean(view.jobs?.length) || view.findings.some(({ level }) => level !== 'notice')
+    const isUrgent =
+      Boolean(view.jobs?.length) || view.findings.some(({ level }) => level !== 'notice')
     const restMs = atMs < recorder.changedMs + SETTLE_MS ? 0 : pacer.restMs / (isUrgent ? 3 : 1)
     return host.clock.now() - atMs < Math.max(VIEW_MS_MIN, restMs)
   }

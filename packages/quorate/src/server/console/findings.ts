@@ -16,8 +16,15 @@ type Found = Generator<readonly [level: Finding['level'], text: string, advice: 
 
 /** All findings, the most severe first. */
 export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
-const awaited = awaitedStart(status)
-if (awaited !== undefined) return [{ level: 'unavailable', text: 'Waiting to bootstrap or join the cluster', advice: `The ${awaited}.` }]
+  const awaited = awaitedStart(status)
+  if (awaited !== undefined)
+    return [
+      {
+        level: 'unavailable',
+        text: 'Waiting to bootstrap or join the cluster',
+        advice: `The ${awaited}.`,
+      },
+    ]
   return [
     ...availability(view, status),
     ...slowHosts(status),
@@ -136,8 +143,9 @@ function* stores(status: KvStatus): Found {
 }
 
 function* placement({ hosts, mapError, paused, jobs = [] }: Facts): Found {
-const stuck = jobs.filter((job) => job.stuck !== undefined).map(({ subject }) => subject)
-if (stuck.length > 0) yield ['degraded', `Stuck jobs: ${someOf(stuck)}`, '`quorate plan` shows the causes.']
+  const stuck = jobs.filter((job) => job.stuck !== undefined).map(({ subject }) => subject)
+  if (stuck.length > 0)
+    yield ['degraded', `Stuck jobs: ${someOf(stuck)}`, '`quorate plan` shows the causes.']
   // A store with a fixed placement has no shard map.
   if (mapError !== undefined && !mapError.startsWith('NOT_SUPPORTED'))
     yield [

@@ -60,7 +60,7 @@ it('serves status, metrics and the overview, but no data, after a restart withou
   await using client = await connect({ addresses: [alone.clientAddress as string], dialer })
   const status = await client.status()
   expect(status.hosts.map(({ reachable }) => reachable)).toEqual([true, false, false])
-expect(statusLines(status)).toContain('fault tolerance: none, a quorum is already lost')
+  expect(statusLines(status)).toContain('fault tolerance: none, a quorum is already lost')
   expect(statusLines(status).join('\n')).toMatch(/^version: \d\S+ \(a, b, c\)$/m)
   await expect(client.get('k', { consistency: 'local', timeoutMs: 300 })).rejects.toMatchObject({
     code: expect.stringMatching(/TIMEOUT|UNAVAILABLE/),
@@ -71,7 +71,12 @@ it('reports a cluster that waits to bootstrap, without a quorum loss', async () 
   const data = await mkdtemp(join(tmpdir(), 'quorate-diagnosis-'))
   onTestFinished(() => rm(data, { recursive: true }))
   const partitioner = hashRing({ members: ['a', 'b', 'c'], shards: 1, replicas: 3 })
-  await using store = await openStore({ id: 'a', data, partitioner, transport: memoryNetwork().transport() })
+  await using store = await openStore({
+    id: 'a',
+    data,
+    partitioner,
+    transport: memoryNetwork().transport(),
+  })
   const text = statusLines(await store.kv.status()).join('\n')
   expect(text).toMatch(/waiting to bootstrap.*initial members b, c/s)
   expect(text).not.toContain('quorum')

@@ -18,7 +18,9 @@ it.each([
   const rss = vi.spyOn(process.memoryUsage, 'rss').mockReturnValue(409_600)
   onTestFinished(() => rss.mockRestore())
   const host = { replicas: () => [], health: () => ({ reasons: [] }) } as unknown as Host
-  const lines = hostMetrics().text(host, { access: {} } as Kv).split('\n')
+  const lines = hostMetrics()
+    .text(host, { access: {} } as Kv)
+    .split('\n')
   expect(lines).toContain(`quorate_memory_used_bytes ${used}`)
   expect(lines).toContain('process_resident_memory_bytes 409600')
 })
