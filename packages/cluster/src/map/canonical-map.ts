@@ -18,8 +18,8 @@ export function canonicalMap(map: ShardMap): object {
 }
 
 /** The same for one set. */
-export function canonicalSet(set: PlacedSet): object {
-  return sortFields({ ...set })
+export function canonicalSet(set: PlacedSet): PlacedSet {
+  return sortFields({ ...set }) as PlacedSet
 }
 
 function sortFields(

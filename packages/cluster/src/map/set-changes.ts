@@ -3,6 +3,7 @@ import { compareIds, isId } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { SetChange } from '../protocol/map-changes.ts'
 import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
+import { canonicalSet } from './canonical-map.ts'
 import {
   groupsOf,
   isHolder,
@@ -165,7 +166,8 @@ function created(
     : voters.flat().find((host) => map.hosts[host] === undefined)
   if (gone !== undefined) return `host ${gone} has left the cluster meanwhile: retry`
   const shards = voters.map((ids) => ({ epoch: 1, voters: [...new Set(ids)].sort(compareIds) }))
-  const placed = { ...set, id, group: set.group.replace('{set}', String(id)), shards }
+  // A spread alone gives each set its own hidden class in V8, which slows every scan of the sets.
+  const placed = canonicalSet({ ...set, id, group: set.group.replace('{set}', String(id)), shards })
   const groups = groupsOf(placed)
   const { sets = [] } = map
   const other = sets.find((each) => {
