@@ -1,5 +1,4 @@
 // The types of a cluster overview; the dashboard page shares them, so there is no code here.
-import type { JobStatus } from '@quorate/cluster'
 
 /** One host. */
 export interface MemberOverview {
@@ -38,12 +37,22 @@ export interface RangeChangeOverview {
   readonly step: string
 }
 
+/** A `JobStatus`, which the console page cannot import. */
+export interface JobOverview {
+  readonly kind: 'move' | 'repair' | 'split' | 'merge'
+  readonly subject: string
+  readonly detail: string
+  readonly step: string
+  readonly progress: number
+  readonly stuck?: string | undefined
+}
+
 /** The whole cluster. */
 export interface ClusterOverview {
   /** Absent if there are none. */
   readonly rangeChanges?: readonly RangeChangeOverview[] | undefined
   /** All long-running work, with progress. */
-  readonly jobs?: readonly JobStatus[] | undefined
+  readonly jobs?: readonly JobOverview[] | undefined
   /** The hosts, in order. */
   readonly hosts: readonly MemberOverview[]
   /** The shards with fewer replicas that answer than they should have. */
