@@ -137,6 +137,8 @@ export interface FailedReplicas {
   readonly isUnsound: boolean
   /** Whether its disk is full or nearly full: it gets no further replicas, and `shards` has those that it is about to get. */
   readonly isFull?: boolean | undefined
+  /** The number of its replicas that cannot vote until they are rebuilt; absent if 0. */
+  readonly rebuilding?: number | undefined
   /** The verdict on its progress, unless it is well. */
   readonly verdict?: 'slow' | 'stalled' | undefined
   /** While it is stalled, the applied index of each replica that is moving to it. */

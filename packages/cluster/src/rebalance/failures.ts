@@ -22,6 +22,8 @@ interface Stall {
 
 /** The last reports of the hosts. */
 export class Failures {
+  /** The number of replicas that each host has yet to rebuild. */
+  readonly rebuilding: Map<NodeId, number> = new Map()
   readonly #clock: Pick<Clock, 'now'>
   readonly #store: Pick<PlacedStore, 'ask'>
   /** The time since which each host's replicas are known to have failed, on the monotonic clock. */
@@ -81,6 +83,7 @@ export class Failures {
     this.#unsound.clear()
     this.#full.clear()
     this.#slow.clear()
+    this.rebuilding.clear()
     this.#stalls.clear()
     this.#closed.clear()
     this.#kinds.clear()
@@ -127,8 +130,10 @@ export class Failures {
       isFull,
       kinds,
       leads = [],
+      rebuilding = 0,
     } = report === 'closed' ? allFailed(all) : report
     this.#kinds.set(host, kinds)
+    this.rebuilding.set(host, rebuilding)
     for (const shard of leads) onLeader?.(shard, host)
     if (isUnsound) this.#unsound.add(host)
     else this.#unsound.delete(host)

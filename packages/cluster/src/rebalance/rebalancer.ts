@@ -429,6 +429,9 @@ export class Rebalancer {
         'no host can take over its replicas: add a host, or lower the replication factor'
       obstacles.set(`drain of host ${id}`, { cause })
     }
+    for (const [id, left] of this.#failures.rebuilding)
+      if (left > 0 && id in placement.hosts && this.#reachable(id))
+        obstacles.set(`host ${id}`, { ...catchingUp(id), left })
     this.#stuck.update(obstacles)
     obstacles.clear()
   }

@@ -13,6 +13,8 @@ export interface Obstacle {
   readonly cause: string
   /** Whether data may be flowing meanwhile. */
   readonly isCopying?: boolean
+  /** The work that remains, if known. The deadline begins again when it changes. */
+  readonly left?: number
 }
 
 /** The obstacle while a group has not committed its last membership change. */
@@ -35,7 +37,7 @@ export class StuckMoves {
   readonly #gauge: Gauge
   readonly #waiting = new Map<
     string,
-    { readonly sinceMs: number; isStuck: boolean; cause: string }
+    { readonly sinceMs: number; isStuck: boolean; cause: string; left: number | undefined }
   >()
 
   constructor({ host, name }: Pick<PlacedStore, 'host' | 'name'>) {
@@ -61,14 +63,14 @@ export class StuckMoves {
   update(obstacles: ReadonlyMap<string, Obstacle>): void {
     const { clock, logger } = this.#host
     const store = this.#store
-    for (const [move, { isStuck }] of this.#waiting) {
-      if (obstacles.has(move)) continue
+    for (const [move, { isStuck, left }] of this.#waiting) {
+      if (obstacles.has(move) && obstacles.get(move)?.left === left) continue
       this.#waiting.delete(move)
       // At the level of the first line, so that a log that shows the problem shows its end.
       if (isStuck) logger.warn({ store, move }, 'move is no longer stuck')
     }
-    for (const [move, { cause, isCopying }] of obstacles) {
-      const wait = this.#waiting.get(move) ?? { sinceMs: clock.now(), isStuck: false, cause }
+    for (const [move, { cause, isCopying, left }] of obstacles) {
+      const wait = this.#waiting.get(move) ?? { sinceMs: clock.now(), isStuck: false, cause, left }
       wait.cause = cause
       this.#waiting.set(move, wait)
       const limitMs = isCopying === true ? COPY_STUCK_AFTER_MS : STUCK_AFTER_MS

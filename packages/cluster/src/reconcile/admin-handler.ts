@@ -24,7 +24,7 @@ import type { LocalReplicas } from './local-replicas.ts'
 import type { MapFollower } from './map-follower.ts'
 import { briefAnswer } from './map-reader.ts'
 import type { MapReplica } from './map-replica.ts'
-import { hostProgress, isReady, replicaProgress } from './replica-progress.ts'
+import { hostProgress, isReady, jobReport, replicaProgress } from './replica-progress.ts'
 import type { SetRequests } from './set-requests.ts'
 import { proposeZone } from './zone-record.ts'
 
@@ -190,10 +190,12 @@ export class AdminHandler {
     const { store, sets } = this.#context
     const { refused = [], isFull = false } = hooks.room?.() ?? {}
     const stores = sets.quota.room()
+    const { rebuilding } = jobReport(this.#context, follower.placement)
     const report = {
       shards: [...shards, ...refused, ...stores.refused, ...setReplicas.failed()],
       ...(follower.placement.kinds && { kinds: [...sets.kinds.keys()], leads: sets.led() }),
       isUnsound: this.#isUnsound,
+      ...(rebuilding > 0 && { rebuilding }),
       ...hostProgress(this.#context, () => incomingGroups(store.host.id, follower.placement)),
       ...((isFull || stores.isFull) && { isFull: true }),
     }

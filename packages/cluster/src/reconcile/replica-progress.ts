@@ -31,7 +31,8 @@ export function jobReport(context: ReconcilerContext, placement: ShardMap): JobR
   const applied: [number, LogIndex][] = []
   const counts = { replicas: 0, rebuilding: 0 }
   for (const [shard, { voters, move }] of placedGroups(placement)) {
-    const status = replicaOf(context, shard)?.consensus()
+    const replica = replicaOf(context, shard)
+    const status = replica?.status === 'open' ? replica.consensus() : undefined
     if (move && status) applied.push([move.id, status.appliedIndex])
     if (!voters.includes(context.store.host.id)) continue
     counts.replicas++

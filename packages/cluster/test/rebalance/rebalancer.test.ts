@@ -633,6 +633,16 @@ describe('kv_moves_stuck', () => {
     expect(await stuckAfter(world, 1_000)).toBe(0)
   })
 
+  test('counts a host that has rebuilt no replica for ten minutes', async () => {
+    const world = new World({}).submit(PAUSE)
+    for (const rebuilding of [2, 1]) {
+      world.failed['b'] = { shards: [], isUnsound: false, rebuilding }
+      // Each check asks one host.
+      for (let check = 0; check < 6; check++) await world.check()
+      expect([await stuckAfter(world, 590_000), await stuckAfter(world, 10_000)]).toEqual([0, 1])
+    }
+  })
+
   test('counts a drain without a destination after a minute, on the leader only', async () => {
     const world = new World({}, { hosts: 'abc' }).submit({
       type: 'host',
