@@ -69,5 +69,5 @@ export interface RestoreOptions extends Omit<BackupOptions, 'deferRecord'> {
   readonly confirm?: ((plan: BackupProgress) => MaybePromise<boolean>) | undefined
 }
 
-/** Opens a backup for reading. It is called twice: to verify the backup, then to restore it. */
+/** Opens a backup for reading. It is called to verify the backup, to restore it, and again for each interrupted section. */
 export type BackupSource = () => AsyncIterable<Uint8Array>

@@ -8,7 +8,12 @@ import type { BackupSection } from './section.ts'
 
 /** Enough for a rolling restart of three hosts. */
 const ATTEMPTS_MAX = 4
-const INTERRUPTIONS = new Set(['UNAVAILABLE', 'CLOSED', 'ABORTED'])
+const INTERRUPTIONS = new Set(['UNAVAILABLE', 'CLOSED', 'ABORTED', 'OUTCOME_UNKNOWN'])
+
+/** Whether the export or import of a section begins again after attempt number `attempt`, from 1, has failed. */
+export function mayRetrySection(error: unknown, attempt: number): boolean {
+  return isQuorateError(error) && INTERRUPTIONS.has(error.code) && attempt < ATTEMPTS_MAX
+}
 
 /** What a backup is taken of. */
 export interface BackupPlan {
@@ -70,8 +75,7 @@ async function* writeSection(
     try {
       return yield* writeAttempt(writer, section, job)
     } catch (error) {
-      if (!isQuorateError(error) || !INTERRUPTIONS.has(error.code) || attempt === ATTEMPTS_MAX)
-        throw error
+      if (!mayRetrySection(error, attempt)) throw error
       job.checkSignal('the backup')
     }
   }

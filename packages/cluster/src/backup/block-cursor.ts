@@ -28,6 +28,14 @@ export class BlockCursor {
     this.block = next.done === true ? undefined : next.value
   }
 
+  /** Moves past the next `count` blocks that begin a section. */
+  async skipHeadings(count: number): Promise<void> {
+    for (let left = count; left > 0; await this.advance()) {
+      if (this.block?.type === 'begin') this.#state++
+      if (this.block?.type === 'section') left--
+    }
+  }
+
   async *entries(whole: ReadonlySet<number>): AsyncGenerator<Uint8Array> {
     for (
       ;

@@ -1,6 +1,7 @@
 // Restores a verified backup. Every check and the caller's confirmation come before the first write.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { BackupProgress, BackupSource, Discarded, SectionContents } from './api.ts'
+import { mayRetrySection } from './backup.ts'
 import { BlockCursor } from './block-cursor.ts'
 import { unknownDiscards } from './discards.ts'
 import type { BackupJob } from './job.ts'
@@ -46,7 +47,7 @@ export async function restoreBackup(
   }
   job.checkSignal('the restore')
   await target.prepare?.()
-  const cursor = new BlockCursor(source, job)
+  let cursor = new BlockCursor(source, job)
   let position = 0
   try {
     while (cursor.block?.type !== 'complete') {
@@ -59,9 +60,20 @@ export async function restoreBackup(
       if (block?.type !== 'section' || !contents.finished.has(position++)) continue
       if (!job.includes(block.name)) continue
       const { name } = block
-      await sections
-        .get(name)
-        ?.import(recordsOf(cursor.records()), { ...job.call, overwrite: job.overwrite })
+      const section = sections.get(name)
+      for (let attempt = 1; ; attempt++) {
+        // The check has passed, so a retry replaces only what the interrupted attempt has written. Only users pass it although they exist.
+        const overwrite = job.overwrite || (attempt > 1 && name !== 'users')
+        try {
+          await section?.import(recordsOf(cursor.records()), { ...job.call, overwrite })
+          break
+        } catch (error) {
+          if (!mayRetrySection(error, attempt)) throw error
+        }
+        await cursor.close()
+        cursor = new BlockCursor(source, job)
+        await cursor.skipHeadings(position)
+      }
       job.completed({ name, counts: contents.sections.get(name)?.counts ?? {} })
     }
   } finally {

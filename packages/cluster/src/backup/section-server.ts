@@ -33,7 +33,11 @@ export class SectionServer {
   /** The latest import of each section. */
   readonly #imports = new Map<
     string,
-    { readonly stream: string; readonly ended: Promise<unknown> }
+    {
+      readonly stream: string
+      readonly replaced: string | undefined
+      readonly ended: Promise<unknown>
+    }
   >()
   readonly #slots: FairPool
   #opened = 0
@@ -59,6 +63,15 @@ export class SectionServer {
       return response(STATUS.done)
     } catch (error) {
       slot?.close()
+      // Its caller must not retry, which would end the newer restore in turn.
+      if (
+        'stream' in request &&
+        [...this.#imports.values()].some(({ replaced }) => replaced === request.stream)
+      )
+        return response(
+          STATUS.failed,
+          toJson({ code: 'CONFLICT', message: 'another restore has begun' }),
+        )
       const code = isQuorateError(error) ? error.code : 'STATE_MACHINE_FAILED'
       return response(
         STATUS.failed,
@@ -130,7 +143,11 @@ export class SectionServer {
     const done = Promise.resolve(previous?.ended).then(async () => {
       await section.import(records, options)
     })
-    this.#imports.set(section.name, { stream, ended: done.catch(() => {}) })
+    this.#imports.set(section.name, {
+      stream,
+      replaced: previous?.stream,
+      ended: done.catch(() => {}),
+    })
     return done
   }
 
@@ -142,7 +159,7 @@ export class SectionServer {
     const { id: host, clock } = this.#host
     const stream = this.#streams.get(id)
     if (stream === undefined || (step !== stream.step && step !== stream.step + 1)) {
-      const message = `host ${host} has restarted, was idle for ${IDLE_MS / 60_000} minutes or has begun another restore: retry`
+      const message = `host ${host} has restarted or was idle for ${IDLE_MS / 60_000} minutes: retry`
       throw new QuorateError('UNAVAILABLE', message)
     }
     stream.idle.cancel()

@@ -44,6 +44,15 @@ export async function clusterSections(
   }
   const sections = inventory.sections.map((section): BackupSection => {
     let attempts = 0
+    /** The section for one export or import. After an interruption, any host that runs it takes over. */
+    async function attempt(call: CallOptions): Promise<BackupSection> {
+      const host = attempts++ === 0 ? section.host : await findHost(router, section.name, call)
+      return remoteSection(
+        section,
+        (request, own) => askWhileUp(router, host, request, own),
+        commandBytesMax,
+      )
+    }
     return {
       ...remoteSection(
         section,
@@ -51,14 +60,9 @@ export async function clusterSections(
         commandBytesMax,
       ),
       async *export(call) {
-        const host = attempts++ === 0 ? section.host : await findHost(router, section.name, call)
-        const remote = remoteSection(
-          section,
-          (request, own) => askExporter(router, host, request, own),
-          commandBytesMax,
-        )
-        return yield* remote.export(call)
+        return yield* (await attempt(call)).export(call)
       },
+      import: async (records, call) => (await attempt(call)).import(records, call),
     }
   })
   return { ...inventory, sections }
@@ -76,12 +80,12 @@ async function findHost(router: Router, name: string, options: CallOptions): Pro
     const found = (await readInventory(router, options)).sections.find((one) => one.name === name)
     if (found !== undefined) return found.host
   } while (router.clock.now() < untilMs)
-  const message = `no reachable host provides ${name} any more: start its hosts, and repeat the backup`
+  const message = `no reachable host provides ${name} any more: start its hosts, and repeat the backup or restore`
   throw new QuorateError('TIMEOUT', message)
 }
 
 /** Gives up before the timeout only if other hosts cannot reach `host` either, because a page may be slow to arrive. */
-async function askExporter(
+async function askWhileUp(
   router: Router,
   host: NodeId,
   request: AdminRequest,
@@ -101,7 +105,7 @@ async function askExporter(
     return await askHosts(router, request, { ...options, stays: () => isReachable }, [host])
   } catch (cause) {
     if (isReachable && !isQuorateError(cause, 'TIMEOUT')) throw cause
-    const message = `host ${host} stopped responding during the backup: start it, and repeat the backup`
+    const message = `host ${host} stopped responding: start it, and repeat the backup or restore`
     throw new QuorateError('UNAVAILABLE', message, { cause })
   } finally {
     ended.abort()

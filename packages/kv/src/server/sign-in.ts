@@ -15,6 +15,7 @@ const IDLE_MS = 300_000
 const RESTORE_OPERATIONS = new Set([
   'map',
   'where',
+  'inventory',
   'user-restore',
   'section-import',
   'section-step',

@@ -188,6 +188,39 @@ describe('backup', () => {
 })
 
 describe('restore', () => {
+  test.each(['store', 'host'])(
+    'continues on another host when the %s that imports a section closes',
+    async (what) => {
+      const { all, source } = await backedUp()
+      await all.start('xyz')
+      await all.serve('x', 'x')
+      const stopping = await notesOn(all, 'y')
+      const next = new Notes()
+      const imported = vi.spyOn(next, 'import')
+      stopping.onRecord = async () => {
+        if (stopping.texts.length > 1) return
+        registerBackupSection(await all.host('z'), next)
+        await (what === 'store' ? all.kv('y') : await all.host('y')).close()
+      }
+      await all.run((await all.client('x')).restore(source))
+      expect(next.texts).toEqual(TEXTS)
+      expect(imported.mock.calls).toMatchObject([[{}, { overwrite: true }]])
+    },
+  )
+
+  test('is not retried when a newer restore replaces it', async () => {
+    const { all, source, original } = await backedUp()
+    const restore = () => all.kv('a').restore(source, { overwrite: true, skip: ['users'] })
+    let newer: Promise<unknown> | undefined
+    original.onRecord = () => {
+      newer ??= restore()
+      return sleep(all.clock, 1_000)
+    }
+    await expect(all.run(restore())).rejects.toMatchObject({ code: 'CONFLICT' })
+    await all.run(Promise.resolve(newer))
+    expect(original.texts).toEqual(TEXTS)
+  })
+
   test('reports the data of a section without a preview as unknown', async () => {
     const { all, source, original } = await backedUp()
     const dryRun = () => all.run(all.kv('a').restore(source, { overwrite: true, dryRun: true }))
