@@ -51,7 +51,7 @@ export function handlePulled(r: PaxosState, from: NodeId, m: Pulled): void {
 export function snapshotFetched(r: PaxosState, snapshot: SnapshotMeta): void {
   const { fetch } = r
   // If a later request has replaced this one, the promise of its donor is not known any more.
-  if (fetch?.snapshot.id !== snapshot.id) return r.mark('paxos/snapshot/not-wished')
+  if (fetch?.snapshot.index !== snapshot.index) return r.mark('paxos/snapshot/not-wished')
   const { ballot } = fetch
   r.fetch = undefined
   sealedWithout(r, snapshot.membership.version)

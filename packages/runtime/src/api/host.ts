@@ -96,8 +96,8 @@ export interface ReplicaOptions {
    */
   readonly stateBytes?: (() => number) | undefined
   /**
-   * Whether a command may grow the state. Other commands, such as deletes, are accepted while disk space is low.
-   * Default: every command may.
+   * Whether a command may grow the state. Such commands are refused while any connected member is low on disk space, and
+   * others, such as deletes, are accepted. Default: all commands are refused, but only while a quorum needs such a member.
    */
   readonly mayGrow?: ((command: Uint8Array) => boolean) | undefined
   /** Lowers the host's limit `logWindowBytesMax` for this replica, so that many groups can share a budget. */
@@ -238,6 +238,10 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   readonly mayLackGroups?: boolean | undefined
   /** The random id of its storage, if that has one. It survives restarts. */
   readonly diskId?: string | undefined
+  /** The bytes that its disk can take before it is low on space; `Infinity` if the storage does not report its space. */
+  spareDiskBytes?(): number
+  /** Throws `NO_SPACE` if any of these hosts is connected and low on disk space. */
+  checkDiskSpace?(hosts: readonly NodeId[]): void
   /** Lets a service keep a host record and choose which peers reach its groups. `createKv` calls it. */
   guard?(guard: GroupGuard): GuardHandle
   /** A further record of a service in this host's storage. It is not replicated. `createKv` calls it. */

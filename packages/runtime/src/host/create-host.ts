@@ -65,11 +65,16 @@ import { openReplica } from '../replica/open-replica.ts'
 import { messageSender } from './message-sender.ts'
 import type { Outbox } from '../rpc/outbox.ts'
 import { createOutbox } from '../rpc/outbox.ts'
+import { STREAM_SERVICE, streamUnavailable } from '../snapshot/state-stream.ts'
 import { Compactor } from '../space/compactor.ts'
-import { PeerSpace, SPACE_SERVICE } from '../space/peer-space.ts'
+import { lowOnSpace, PeerSpace, SPACE_SERVICE } from '../space/peer-space.ts'
 import { ServedChunks } from '../snapshot/served-chunks.ts'
 import type { SnapshotServer } from '../snapshot/snapshot-exchange.ts'
-import { createSnapshotServer, SNAPSHOT_SERVICE } from '../snapshot/snapshot-exchange.ts'
+import {
+  createSnapshotServer,
+  decodeChunkRequest,
+  SNAPSHOT_SERVICE,
+} from '../snapshot/snapshot-exchange.ts'
 import type { Ticker } from '../time/ticker.ts'
 import { createTicker } from '../time/ticker.ts'
 import { watchSuspensions } from '../time/suspensions.ts'
@@ -294,6 +299,7 @@ class RunningHost implements Host {
       (request, { from }) => this.#snapshots.answer(from, request),
       'bulk',
     )
+    this.#calls.serve(STREAM_SERVICE, (bytes, { from }) => this.#readStream(from, bytes), 'bulk')
     this.#calls.serve(SUCCESSOR_SERVICE, (request) =>
       answerReadiness(request, (group) => this.#canLead(group)),
     )
@@ -436,6 +442,23 @@ class RunningHost implements Host {
     if (!this.reachable(to))
       throw new Failure('UNAVAILABLE', `host ${to} is not reachable from ${this.id}`)
     return this.#calls.call(to, service, request, options)
+  }
+
+  async #readStream(from: NodeId, bytes: Uint8Array): Promise<Uint8Array> {
+    const request = decodeChunkRequest(bytes, this.limits)
+    const response = this.#replicas.get(request.group)?.readStream(from, request)
+    if (response === undefined) throw streamUnavailable()
+    this.#context.served.add(request.group)
+    return response
+  }
+
+  spareDiskBytes(): number {
+    return this.#context.compactor.roomBytes()
+  }
+
+  checkDiskSpace(hosts: readonly NodeId[]): void {
+    const low = this.#context.peerSpace.lowAmong(hosts)
+    if (low.length > 0) throw lowOnSpace(low, true)
   }
 
   health(): HostHealth {
@@ -602,6 +625,7 @@ class RunningHost implements Host {
     const replica = this.#replicas.get(record.group)
     if (replica === undefined || replica.tag !== record.tag) return this.#meters.strays.add()
     if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
+    if (replica.lacksSpaceFor(record.body.length)) return
     let message: unknown
     try {
       const body = new ByteReader(record.body)

@@ -283,8 +283,11 @@ export class CoreDriver
     const { clock, compactor } = this.#context
     const orderedAt = clock.now()
     if (orderedAt < (this.#pausedUntil ?? orderedAt)) return
-    const take = (): Promise<unknown> => this.#taker.take()
+    const replacesCheckpoint = !this.#taker.isTaking && this.checkpointer?.isCurrent === true
+    const take = (): Promise<unknown> =>
+      replacesCheckpoint ? this.#taker.retake() : this.#taker.take()
     const bytes = this.#taker.isTaking ? 0 : this.space.copyBytes
+    if (bytes > 0 && !compactor.fits(bytes)) return this.checkpointer?.orderStream()
     const taken = bytes > 0 ? compactor.copy(bytes, take) : take()
     taken.catch((error: unknown) => {
       // Each attempt fills the disk, on which the logs of all groups need room.
@@ -294,6 +297,12 @@ export class CoreDriver
       }
       this.onSnapshotFailed(error)
     })
+  }
+
+  /** A peer that cannot read streams asks its core for another snapshot, which then calls {@link orderSnapshot}. */
+  get prefersStream(): boolean {
+    const { copyBytes } = this.space
+    return copyBytes > 0 && !this.#taker.isTaking && copyBytes > this.#context.compactor.roomBytes()
   }
 
   /** A snapshot could not be read for a peer. */
@@ -363,6 +372,7 @@ export class CoreDriver
 
   #install(snapshot: SnapshotMeta): void {
     this.observer?.installed(snapshot)
+    this.space.restoringBytes = this.space.restoreCost(snapshot.sizeBytes)
     this.#apply.install(snapshot, this.#storage.lastSeq, () => {
       this.#chunkAtMs = this.#context.clock.now()
       return this.#timed(this.log.readSnapshot(snapshot.id))
@@ -393,6 +403,8 @@ export class CoreDriver
       ...this.#context,
       group: this.group,
       log: this.log,
+      space: this.space,
+      reserve: (sizeBytes, offset) => this.#context.compactor.admit(this.space, sizeBytes, offset),
       random: this.#random.fork('fetch'),
       membership: () => this.status().membership,
       exclusive: (job) => this.exclusive(job),
@@ -448,6 +460,7 @@ export class CoreDriver
   /** The apply lane: the state machine was restored. */
   onInstalled({ index }: SnapshotMeta): void {
     this.installedIndex = index
+    this.space.restoringBytes = 0
     this.drive({ type: 'applied', index })
     this.#owner.onApplied(index)
     this.#owner.onSnapshot({ index, cause: 'installed' })

@@ -26,6 +26,7 @@ import type { InWindow } from '../snapshot/chunk-windows.ts'
 import type { Readiness } from './successor.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { ServedChunks } from '../snapshot/served-chunks.ts'
+import type { ChunkRequest } from '../snapshot/snapshot-exchange.ts'
 import type { Compactor } from '../space/compactor.ts'
 import type { GroupSpace } from '../space/group-space.ts'
 import type { PeerSpace } from '../space/peer-space.ts'
@@ -126,10 +127,14 @@ export interface HostedReplica extends Replica, MonitoredReplica {
   firstWrites(): Promise<void>
   /** A peer requests a chunk of a snapshot; throws `SNAPSHOT_UNAVAILABLE` for one that is not to be sent. */
   snapshotRequested(from: NodeId, id: string, offset: number): void
+  /** A peer reads the state at a checkpoint; `undefined` unless the state machine is durable. */
+  readStream(from: NodeId, request: ChunkRequest): Promise<Uint8Array> | undefined
   /** Its log could not read a snapshot that a peer has requested. */
   snapshotUnreadable(id: string): void
   /** Its log begins to read a chunk of a snapshot for a peer. The result is to be called when the read has ended. */
   readBegun(): () => void
+  /** Whether to drop a message of this size, as if it were lost, because its entries could fill the disk. */
+  lacksSpaceFor(messageBytes: number): boolean
   /** Handles a message from a member's host. */
   receive(from: NodeId, message: unknown): void
   /** A connection to a host was made or lost. */

@@ -120,9 +120,9 @@ function checkDurable(
       `the state of group "${group}" is in the files of a durable state machine; start with that one, and call takeSnapshot() before changing to another`,
     )
   }
-  if (machine.appliedIndex > snapshot.index) return
+  if (machine.appliedIndex >= snapshot.index) return
   throw new QuorateError(
     'STORAGE_CORRUPT',
-    `the state machine of group "${group}" is at index ${machine.appliedIndex}, but had flushed beyond ${snapshot.index}; put its files back, or delete all data of this host and let it rejoin`,
+    `the state machine of group "${group}" is at index ${machine.appliedIndex}, but had flushed up to ${snapshot.index}; put its files back, or delete all data of this host and let it rejoin`,
   )
 }

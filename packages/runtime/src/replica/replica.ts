@@ -46,6 +46,7 @@ import type { LeavingOwner } from './leaving.ts'
 import { Leaving } from './leaving.ts'
 import { Proposals } from './proposals.ts'
 import type { GroupSpace } from '../space/group-space.ts'
+import type { ChunkRequest } from '../snapshot/snapshot-exchange.ts'
 import { lowOnSpace } from '../space/peer-space.ts'
 import { ignore, isPromise, timeoutOf, within } from '../time/waiting.ts'
 import { ResultPacer } from './result-pacer.ts'
@@ -151,12 +152,22 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#driver.checkpointer?.requested(from, id, offset)
   }
 
+  readStream(from: NodeId, { id, offset, bytes }: ChunkRequest): Promise<Uint8Array> | undefined {
+    this.space.requested()
+    return this.#driver.checkpointer?.readStream(from, id, offset, bytes).finally(this.readBegun())
+  }
+
   snapshotUnreadable(id: string): void {
     this.#driver.snapshotUnreadable(id)
   }
 
   readBegun(): () => void {
     return this.#driver.stalls.readBegun()
+  }
+
+  lacksSpaceFor(messageBytes: number): boolean {
+    if (this.#mayGrow === undefined || this.#leader === undefined || this.leads) return false
+    return this.#context.peerSpace.defersBacklog(messageBytes, this.#membership)
   }
 
   receive(from: NodeId, message: unknown): void {
@@ -212,9 +223,9 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return this.#proposals.add(command, options)
   }
 
-  /** A leader refuses growth if its own disk, or one that a quorum depends on, is low on space. */
+  /** A leader refuses growth if its own disk, or that of another member, is low on space. */
   #checkSpace(command: Uint8Array): void {
-    const blocking = this.#context.peerSpace.blocking(this.#membership.voters)
+    const blocking = this.#context.peerSpace.blocking(this.#membership, this.#mayGrow !== undefined)
     if (blocking === undefined && !this.cramped) return
     if (!this.full && this.#mayGrow?.(command) === false) return
     this.reconsiderLeading()

@@ -1,4 +1,4 @@
-// A checkpoint is a snapshot without state: it records that a durable state machine has flushed beyond its index.
+// A checkpoint is a snapshot without state: it records that a durable state machine has flushed up to its index.
 // Cores and storages treat it like any other snapshot. It is never restored and never sent.
 import type { MaybePromise, SnapshotMeta, StateMachine } from '@quorate/core'
 import { isDurableStateMachine } from '@quorate/core'

@@ -1,5 +1,5 @@
-// Truncates the log of a durable state machine by flushes and checkpoints, and orders a full snapshot when another
-// replica asks for a checkpoint.
+// Truncates the log of a durable state machine by flushes and checkpoints, and orders a full snapshot or streams the
+// state when another replica asks for a checkpoint.
 import type {
   Clock,
   DurableStateMachine,
@@ -7,17 +7,23 @@ import type {
   SnapshotMeta,
   SnapshotPosition,
 } from '@quorate/core'
-import { encodeUtf8, isQuorateError, QuorateError } from '@quorate/core'
+import { encodeUtf8, finishesWithin, isQuorateError, QuorateError } from '@quorate/core'
 import { CHECKPOINT_TEXT, isCheckpoint } from './checkpoint.ts'
 import type { SnapshotPolicy } from '../api/host.ts'
 import type { ServedChunks } from './served-chunks.ts'
 import type { SnapshotTakerContext } from './snapshot-taker.ts'
 import { isSnapshotDue } from './snapshot-taker.ts'
+import { inTurns } from './in-turns.ts'
+import { StateStream, streamOffer, streamUnavailable } from './state-stream.ts'
 
 /** What a checkpointer needs of its replica. */
 export interface CheckpointerContext extends SnapshotTakerContext {
   /** Takes a full snapshot, unless one is being taken. */
   orderSnapshot(): void
+  /** Whether a full snapshot would leave the host low on disk space. */
+  readonly prefersStream: boolean
+  /** The estimated size of a full snapshot. */
+  readonly space: { readonly copyBytes: number }
   /** A flush failed: the replica must stop. */
   onFailed(error: QuorateError): void
 }
@@ -29,7 +35,7 @@ export interface CheckpointerHost {
   readonly served: ServedChunks
 }
 
-/** A full snapshot that other replicas are expected to fetch; it is kept with the log after it. */
+/** A full snapshot or a stream that other replicas are expected to fetch; it is kept with the log after it. */
 interface Hold {
   since: number
   until: number
@@ -55,6 +61,8 @@ export class Checkpointer {
   /** The position of the next checkpoint. */
   #position: SnapshotPosition | undefined
   #hold: Hold | undefined
+  /** The state at the newest checkpoint, while a peer can read it. */
+  #stream: StateStream | undefined
   #running: Promise<void> | undefined
   /** Ends the wait for the apply lane, which runs no jobs once it has stopped. */
   #cancel: (() => void) | undefined
@@ -83,19 +91,75 @@ export class Checkpointer {
     if (this.#stopped || this.#running !== undefined || this.#isHeld()) return
     if (!this.#hasFull() && !isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince))
       return
-    this.#begin(() => this.#flushIfAdvanced())
+    this.#begin(() => this.#write(() => this.#flushIfAdvanced()))
   }
 
   /** Writes a checkpoint without waiting for another entry, unless a full snapshot is held for a peer. */
   async compact(): Promise<void> {
+    if (this.#stream !== undefined) return
     while (this.#running !== undefined) await this.#running
-    if (!this.#stopped) this.#begin(() => this.#flushNow())
+    if (!this.#stopped) this.#begin(() => this.#write(() => this.#flushNow()))
     return this.#running
   }
 
-  #begin(flush: Flush): void {
+  /** Writes a checkpoint of the current state, and keeps that state for one peer to read. */
+  orderStream(): void {
+    if (this.#stopped || this.#running !== undefined) return
+    // A checkpoint at the same index removes no entry that an earlier peer needs.
+    if (this.isCurrent) this.#hold = undefined
+    this.#begin(() => this.#serveStream())
+  }
+
+  /** Whether the group's snapshot is a checkpoint of the current state. */
+  get isCurrent(): boolean {
+    return !this.#hasFull() && this.#newest?.index === this.#context.appliedIndex
+  }
+
+  /** A peer reads the state at the checkpoint `id`. */
+  readStream(from: NodeId, id: string, offset: number, bytes: number): Promise<Uint8Array> {
+    if (this.#stream === undefined || id !== this.#newest?.id) throw streamUnavailable()
+    const response = this.#stream.read(from, offset, bytes)
+    this.#extendHold(from, offset)
+    return response
+  }
+
+  async #serveStream(): Promise<void> {
+    const context = this.#context
+    let stream: StateStream | undefined
+    let index: number | undefined
+    try {
+      await this.#write(async () => {
+        const current = context.position()
+        // The state machine may be ahead of a damaged log.
+        if (current.index !== context.appliedIndex) return undefined
+        const flushed = this.#flush(current)
+        try {
+          stream = new StateStream(inTurns(this.#clock, this.#machine.snapshot()))
+        } finally {
+          if (await flushed) index = current.index
+        }
+        return index === undefined ? undefined : current
+      })
+      if (stream === undefined || this.#stopped || this.#hasFull()) return
+      // The core may have ignored the checkpoint.
+      if (index === undefined || this.#newest?.index !== index) return
+      // Releases up to 0.2.0 start only on a state that is beyond its checkpoint, so the next one is due at once.
+      this.#entriesSince = Infinity
+      this.#stream = stream
+      this.#hold = this.#newHold()
+      const ended = stream.ended.then(() => undefined)
+      while (this.#isHeld())
+        if (await finishesWithin(this.#clock, ended, this.#served.silenceMs)) break
+    } finally {
+      this.#stream = undefined
+      stream?.close()
+      if ((await stream?.ended) === false) this.#hold = undefined
+    }
+  }
+
+  #begin(job: () => Promise<void>): void {
     this.#running = this.#context
-      .exclusive(() => this.#write(flush))
+      .exclusive(job)
       .catch((error: unknown) => this.#context.onSnapshotFailed(error))
       .finally(() => (this.#running = undefined))
   }
@@ -114,10 +178,20 @@ export class Checkpointer {
    */
   requested(from: NodeId, id: string, offset: number): void {
     if (isCheckpoint(id)) {
-      if (!this.#hasFull()) this.#context.orderSnapshot()
+      const stream = this.#stream
+      if (stream !== undefined) {
+        if (id === this.#newest?.id && (stream.reader ?? from) === from)
+          throw streamOffer(this.#context.space.copyBytes)
+      } else if (!this.#hasFull()) {
+        if (this.#context.prefersStream) this.orderStream()
+        else this.#context.orderSnapshot()
+      }
       throw new QuorateError('SNAPSHOT_UNAVAILABLE', 'a full snapshot is being prepared')
     }
-    if (id !== this.#newest?.id) return
+    if (id === this.#newest?.id) this.#extendHold(from, offset)
+  }
+
+  #extendHold(from: NodeId, offset: number): void {
     const hold = (this.#hold ??= this.#newHold())
     // A peer that starts again and again must not keep the log from being truncated.
     if (offset <= (hold.offsets.get(from) ?? -1)) return
@@ -139,6 +213,7 @@ export class Checkpointer {
   stop(): void {
     this.#stopped = true
     this.#cancel?.()
+    this.#stream?.close()
   }
 
   #hasFull(): boolean {

@@ -28,6 +28,7 @@ import type { InWindow } from './chunk-windows.ts'
 import { isCheckpoint } from './checkpoint.ts'
 import type { LeaderlessContext } from './leaderless.ts'
 import { isLeaderless } from './leaderless.ts'
+import { offeredBytes, receiveStream, STREAM_SERVICE } from './state-stream.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import { ignore } from '../time/waiting.ts'
 
@@ -57,7 +58,8 @@ export function chunkTimeoutMs(bytes: number): number {
   return Math.max(CHUNK_TIMEOUT_MS, Math.ceil(bytes / SLOW_BYTES_PER_MS))
 }
 
-interface ChunkRequest {
+/** A request for a part of a snapshot or of a stream. */
+export interface ChunkRequest {
   readonly group: GroupId
   readonly id: string
   readonly offset: number
@@ -73,7 +75,8 @@ function encodeRequest(request: ChunkRequest): Uint8Array {
   return writer.finish()
 }
 
-function decodeRequest(bytes: Uint8Array): ChunkRequest {
+/** Reads a request, and refuses a chunk that is too large. */
+export function decodeChunkRequest(bytes: Uint8Array, limits: Limits): ChunkRequest {
   const reader = new ByteReader(bytes)
   const request = {
     group: reader.text(),
@@ -82,6 +85,9 @@ function decodeRequest(bytes: Uint8Array): ChunkRequest {
     bytes: reader.varint(),
   }
   reader.end()
+  if (request.bytes > limits.snapshotChunkBytes * 4) {
+    throw new QuorateError('LIMIT_EXCEEDED', `a chunk of ${request.bytes} bytes was asked for`)
+  }
   return request
 }
 
@@ -146,10 +152,7 @@ export function createSnapshotServer(
 
   return {
     async answer(from, request) {
-      const { group, id, offset, bytes } = decodeRequest(request)
-      if (bytes > limits.snapshotChunkBytes * 4) {
-        throw new QuorateError('LIMIT_EXCEEDED', `a chunk of ${bytes} bytes was asked for`)
-      }
+      const { group, id, offset, bytes } = decodeChunkRequest(request, limits)
       const log = logOf(from, { group, id, offset, bytes })
       if (log === undefined)
         throw new QuorateError('SNAPSHOT_UNAVAILABLE', `no replica of group "${group}" here`)
@@ -199,6 +202,10 @@ export interface SnapshotFetcherContext extends LeaderlessContext {
   readonly log: LogStorage
   /** The host's storage, for its free space. */
   readonly storage: Pick<HostStorage, 'spaceLow'>
+  /** The disk space that is reserved for the transfer. */
+  readonly space: { fetchingBytes: number }
+  /** Reserves space to restore a snapshot and to fetch it from `offset` on, or throws `NO_SPACE`. */
+  reserve(sizeBytes: number, offset: number): void
   /** Limits the requests for chunks of all groups. */
   readonly inWindow: InWindow
   readonly clock: Clock
@@ -230,6 +237,12 @@ export interface SnapshotFetcher {
   close(): Promise<void>
 }
 
+interface OfferedStream {
+  readonly donor: NodeId
+  /** An estimate. */
+  readonly sizeBytes: number
+}
+
 /** Makes the fetcher of one replica. */
 export function createSnapshotFetcher(context: SnapshotFetcherContext): SnapshotFetcher {
   const { clock, group, limits, logger, random } = context
@@ -238,13 +251,18 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     | { readonly abort: AbortController; readonly id: string; done: Promise<void> }
     | undefined
 
+  const fitting = limits.frameBytesMax - RESULT_OVERHEAD_BYTES
+  const onWritten = (bytes: number): void => {
+    context.meters.snapshotBytesFetched.add(bytes)
+    context.space.fetchingBytes = Math.max(0, context.space.fetchingBytes - bytes)
+  }
+
   const chunk = (
     donor: NodeId,
     meta: SnapshotMeta,
     offset: number,
     signal: AbortSignal,
   ): Promise<Uint8Array> => {
-    const fitting = limits.frameBytesMax - RESULT_OVERHEAD_BYTES
     const bytes = Math.min(limits.snapshotChunkBytes, fitting, meta.sizeBytes - offset)
     const request = encodeRequest({ group, id: meta.id, offset, bytes })
     return context
@@ -279,7 +297,38 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
       next = after < meta.sizeBytes ? chunk(donor, meta, after, signal) : undefined
       next?.catch(ignore)
       await writer.write(body)
-      context.meters.snapshotBytesFetched.add(body.length)
+      onWritten(body.length)
+    }
+  }
+
+  /** Reads the state at a checkpoint from its donor. The result has the checkpoint's position and another id. */
+  const stream = async (
+    { donor, sizeBytes }: OfferedStream,
+    { id, index, epoch, membership }: SnapshotMeta,
+    signal: AbortSignal,
+  ): Promise<SnapshotMeta> => {
+    const bytes = Math.min(limits.snapshotChunkBytes, fitting)
+    const options = { timeoutMs: chunkTimeoutMs(bytes), signal }
+    const read = async (offset: number): Promise<Uint8Array> => {
+      const request = encodeRequest({ group, id, offset, bytes })
+      const call = (): Promise<Uint8Array> =>
+        context.calls.call(donor, STREAM_SERVICE, request, options)
+      for (let round = 0; ; round++) {
+        try {
+          return await context.inWindow(donor, signal, call)
+        } catch (error) {
+          const isOver = signal.aborted || isQuorateError(error, 'SNAPSHOT_UNAVAILABLE')
+          if (isOver || round === ROUNDS_MAX) throw error
+          await sleep(clock, backoffMs(round, 100, 3_200), signal)
+        }
+      }
+    }
+    context.reserve(sizeBytes, 0)
+    const writer = await context.log.snapshotWriter({ index, epoch, membership })
+    try {
+      return await receiveStream(writer, bytes, read, onWritten)
+    } finally {
+      await writer.close()
     }
   }
 
@@ -297,10 +346,11 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     meta: SnapshotMeta,
     signal: AbortSignal,
     onError: (error: unknown, offset: number) => void,
-  ): Promise<boolean> => {
+  ): Promise<boolean | OfferedStream> => {
     const writer = await context.log.snapshotWriter(meta)
     let keep = true
     try {
+      context.reserve(meta.sizeBytes, writer.offset)
       for (let round = 0; round < ROUNDS_MAX && !signal.aborted; round++) {
         const before = writer.offset
         // A request for a checkpoint makes the donor write a full snapshot: one donor is enough.
@@ -314,6 +364,8 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
             return true
           } catch (error) {
             if (signal.aborted || !keep) throw error
+            const sizeBytes = offeredBytes(error)
+            if (sizeBytes !== undefined) return { donor, sizeBytes }
             onError(error, writer.offset)
             if (donor === from[0]) gone = isQuorateError(error, 'SNAPSHOT_UNAVAILABLE')
             logger.info({ group, donor, error }, 'a snapshot transfer was interrupted')
@@ -335,6 +387,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
   const run = async (meta: SnapshotMeta, signal: AbortSignal): Promise<void> => {
     const started = clock.now()
     let fetched = false
+    let stored = meta
     let isFull = false
     let until = 0
     let fullAt = -1
@@ -352,9 +405,15 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
       // The disk is still full if the donor has dropped this snapshot: it would write the next one in vain.
       isFull &&= !signal.aborted && context.storage.spaceLow
       try {
-        fetched = await context.exclusive(
-          async () => !signal.aborted && fetch(meta, signal, onError),
-        )
+        fetched = await context.exclusive(async () => {
+          try {
+            const outcome = !signal.aborted && (await fetch(meta, signal, onError))
+            if (typeof outcome === 'object') stored = await stream(outcome, meta, signal)
+            return outcome !== false
+          } finally {
+            context.space.fetchingBytes = 0
+          }
+        })
       } catch (error) {
         onError(error, 0)
         if (!signal.aborted) logger.warn({ group, error }, 'a snapshot could not be fetched')
@@ -368,10 +427,10 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     }
     if (running?.abort.signal === signal) running = undefined
     if (signal.aborted) {
-      if (fetched) context.onUnwanted(meta)
+      if (fetched) context.onUnwanted(stored)
     } else if (fetched) {
       context.meters.snapshotSecondsFetched.record((clock.now() - started) / 1_000)
-      context.onFetched(meta)
+      context.onFetched(stored)
     } else context.onFailed(meta)
   }
 

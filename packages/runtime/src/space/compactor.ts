@@ -15,7 +15,7 @@ const GARBAGE_FACTOR = 3
 /** Garbage that all groups together may keep beyond that. */
 const SLACK_BYTES = 64 * MIB
 const BUSY_SLACK_BYTES = 256 * MIB
-/** The most of all durable state that is reserved for a copy: one large partition would otherwise halve the capacity. */
+/** The most of all durable state that is reserved for rewriting or copying one state. A state that does not fit is streamed. */
 const COPY_SHARE_MAX = 1 / 8
 /** How long one group may delay the compactions of the others. */
 const PATIENCE_MS = 60_000
@@ -65,6 +65,8 @@ export class Compactor {
   #appliedBytes = 0
   /** The total size of the full snapshots that are being written for peers. */
   #copyingBytes = 0
+  /** The free bytes above the low-water mark that the host needs for its own groups. */
+  #reservedBytes = 0
   #busyUntil = -Infinity
   #isCompacting = false
   #timer: Timer | undefined
@@ -92,23 +94,35 @@ export class Compactor {
     this.#schedule(0)
   }
 
+  /** The bytes that can be added before the host is low on space; infinity if that is unknown. */
+  roomBytes(): number {
+    const lowWaterBytes = this.#context.storage.space?.lowWaterBytes ?? 0
+    return Math.max(0, this.#unclaimedBytes() - lowWaterBytes - this.#reservedBytes)
+  }
+
+  /** Whether a transfer fits beside those in progress. A state machine whose own write finds the disk full stops its replica. */
+  fits(bytes: number): boolean {
+    const marginBytes = (this.#context.storage.space?.lowWaterBytes ?? 0) * FREE.afterCopy
+    // After deletes, a small snapshot may be what frees the disk.
+    return this.#unclaimedBytes() - bytes >= Math.min(bytes, marginBytes)
+  }
+
   /**
-   * Runs `write`, which copies a durable state, if the copy fits beside those in progress. A state machine whose own
-   * write finds the disk full stops its replica.
+   * Reserves the space to fetch a snapshot from `offset` on, and to restore it.
    *
    * @throws QuorateError `NO_SPACE`
    */
-  async copy(bytes: number, write: () => Promise<unknown>): Promise<void> {
-    const { space } = this.#context.storage
-    if (
-      space !== undefined &&
-      space.measure() - this.#copyingBytes - bytes < space.lowWaterBytes * FREE.afterCopy
-    ) {
-      throw new QuorateError(
-        'NO_SPACE',
-        `a snapshot of ${bytes} bytes for a peer does not fit on the disk; delete data or enlarge the volume`,
-      )
+  admit(group: GroupSpace, sizeBytes: number, offset: number): void {
+    const bytes = sizeBytes - offset + group.restoreCost(sizeBytes)
+    if (!this.fits(bytes)) {
+      const message = `receiving a snapshot needs ${bytes} bytes, which do not fit on the disk; delete data or enlarge the volume`
+      throw new QuorateError('NO_SPACE', message)
     }
+    group.fetchingBytes = bytes
+  }
+
+  /** Reserves `bytes` while `write` copies a durable state for a peer. */
+  async copy(bytes: number, write: () => Promise<unknown>): Promise<void> {
     this.#copyingBytes += bytes
     try {
       await write()
@@ -125,6 +139,13 @@ export class Compactor {
 
   get #garbageBytesMin(): number {
     return this.#shareBytes * OF_SHARE.garbageMin
+  }
+
+  #unclaimedBytes(): number {
+    const { space } = this.#context.storage
+    if (space === undefined) return Infinity
+    const incoming = this.#context.groups().reduce((sum, group) => sum + group.incomingBytes, 0)
+    return space.measure() - this.#copyingBytes - incoming
   }
 
   #schedule(delayMs: number): void {
@@ -159,7 +180,8 @@ export class Compactor {
       totalCopies += copyBytes
     }
     const reservedForCopy = Math.min(largestCopy, totalCopies * COPY_SHARE_MAX)
-    space.reserve(Math.max(largest, reservedForCopy))
+    this.#reservedBytes = Math.max(largest, reservedForCopy)
+    space.reserve(this.#reservedBytes)
     const freeBytes = space.measure()
     this.isShort =
       this.#context.storage.spaceLow ||

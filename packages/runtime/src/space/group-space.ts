@@ -32,6 +32,11 @@ export interface GroupSpaceHost {
 export class GroupSpace {
   /** Whether the state machine has its own files, so that a compaction writes no copy of the state. */
   readonly isDurable: boolean
+  /** The bytes that are reserved for the snapshot that is being fetched, and for its restore. */
+  fetchingBytes = 0
+  /** The bytes that are reserved for the running restore. */
+  restoringBytes = 0
+  readonly #restoresBeside: boolean
   readonly #host: GroupSpaceHost
   readonly #owner: GroupSpaceOwner
   readonly #retention: Retention
@@ -51,6 +56,7 @@ export class GroupSpace {
     newest: SnapshotMeta | undefined,
   ) {
     this.isDurable = isDurableStateMachine(options.stateMachine)
+    this.#restoresBeside = options.stateMachine.restoresAtomically === true
     this.#host = host
     this.#owner = owner
     this.#retention = new Retention(owner, options.snapshots ?? {})
@@ -81,6 +87,17 @@ export class GroupSpace {
   /** The bytes of the full snapshot that a durable state machine writes for a peer. */
   get copyBytes(): number {
     return this.isDurable && this.#owner.running ? (this.#estimate?.() ?? 0) : 0
+  }
+
+  /** The bytes that incoming snapshots are still to take. */
+  get incomingBytes(): number {
+    return this.#owner.running ? this.fetchingBytes + this.restoringBytes : 0
+  }
+
+  /** By how much the state machine's own files grow while it restores a snapshot of this size. */
+  restoreCost(sizeBytes: number): number {
+    if (!this.isDurable) return 0
+    return this.#restoresBeside ? sizeBytes : Math.max(0, sizeBytes - this.copyBytes)
   }
 
   /** The bytes that {@link GroupSpace.dropFallback} frees. */

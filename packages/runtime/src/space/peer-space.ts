@@ -1,7 +1,7 @@
 // Hosts tell each other when they are low on disk space. Followers accept all entries, so a leader with a larger disk
-// would otherwise fill the disks of a majority, which then could not commit a delete.
-import type { Clock, HostStorage, NodeId } from '@quorate/core'
-import { majority, QuorateError } from '@quorate/core'
+// would otherwise fill their disks, and they could not store a delete.
+import type { Clock, HostStorage, Membership, NodeId } from '@quorate/core'
+import { majority, membersOf, QuorateError } from '@quorate/core'
 import type { Calls } from '../rpc/calls.ts'
 import { ignore } from '../time/waiting.ts'
 
@@ -10,13 +10,15 @@ export const SPACE_SERVICE = 'quorate-space'
 
 /** A notice expires unless it is repeated: its sender may have restarted on a larger disk. */
 const NOTICE_MS = 5_000
+/** Votes, heartbeats, snapshot offers and most deletes are smaller. */
+const BACKLOG_MESSAGE_BYTES = 65_536
 
 /** What the notices need of their host. */
 export interface PeerSpaceContext {
   readonly id: NodeId
   readonly clock: Clock
   readonly calls: Pick<Calls, 'call'>
-  readonly storage: Pick<HostStorage, 'spaceLow'>
+  readonly storage: Pick<HostStorage, 'space' | 'spaceLow'>
   /** The connected hosts. */
   readonly peers: ReadonlySet<NodeId>
 }
@@ -63,14 +65,46 @@ export class PeerSpace {
     return new Uint8Array(0)
   }
 
-  /** The voters that are low on space, if no quorum can be formed without them. */
-  blocking(voters: readonly NodeId[]): readonly NodeId[] | undefined {
-    const { id, clock, storage, peers } = this.#context
+  /** Those of `hosts` that have announced low space. A host that is down does not count: it receives nothing. */
+  lowAmong(hosts: readonly NodeId[]): readonly NodeId[] {
+    const { id, storage } = this.#context
+    return hosts.filter((host) => this.#isLow(host) && (host !== id || storage.space !== undefined))
+  }
+
+  /**
+   * The members for whose sake every leader refuses growth.
+   *
+   * @param knowsGrowth - whether the group tells growth from deletes. Otherwise all commands are refused, so only hosts count
+   * that a quorum needs.
+   */
+  blocking(membership: Membership, knowsGrowth: boolean): readonly NodeId[] | undefined {
+    const { id, storage, peers } = this.#context
     if (this.#lowUntil.size === 0 && !storage.spaceLow) return undefined
+    const members = knowsGrowth ? this.lowAmong(membersOf(membership)) : []
+    if (members.length > 0) return members
+    const { voters } = membership
     const present = voters.filter((voter) => voter === id || peers.has(voter))
-    const low = present.filter((voter) =>
-      voter === id ? storage.spaceLow : clock.now() < (this.#lowUntil.get(voter) ?? -Infinity),
-    )
+    const low = present.filter((voter) => this.#isLow(voter))
     return low.length > 0 && present.length - low.length < majority(voters.length) ? low : undefined
+  }
+
+  /**
+   * Whether a follower stops catching up, because half of its low-water mark is used. Leaders accept growth while a host is
+   * down, so the backlog may not fit. A follower that its group needs for a quorum continues.
+   */
+  defersBacklog(messageBytes: number, { voters, outgoing }: Membership): boolean {
+    const { storage, peers } = this.#context
+    const { space } = storage
+    if (messageBytes < BACKLOG_MESSAGE_BYTES || space === undefined || !storage.spaceLow)
+      return false
+    const others = voters.filter((voter) => peers.has(voter) && !this.#isLow(voter))
+    if (outgoing.length > 0 || others.length < majority(voters.length)) return false
+    return space.measure() < space.lowWaterBytes / 2
+  }
+
+  #isLow(host: NodeId): boolean {
+    const { id, clock, storage, peers } = this.#context
+    if (host === id) return storage.spaceLow
+    return peers.has(host) && clock.now() < (this.#lowUntil.get(host) ?? -Infinity)
   }
 }

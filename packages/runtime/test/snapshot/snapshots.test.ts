@@ -286,7 +286,8 @@ describe('a start', () => {
 
   it.each<[string, StateMachine, string]>([
     ['one beyond it', durable(8).machine, 'done'],
-    ['one at it', durable(7).machine, 'STORAGE_CORRUPT'],
+    ['one at it', durable(7).machine, 'done'],
+    ['one before it', durable(6).machine, 'STORAGE_CORRUPT'],
     ['an empty one', durable(0).machine, 'STORAGE_CORRUPT'],
     ['one that is not durable', { ...listMachine(), appliedIndex: 8 }, 'INVALID_OPTIONS'],
     ['one without flush', { ...durable(8).machine, flush: undefined } as never, 'TypeError'],

@@ -93,6 +93,7 @@ function cluster(consensus: ConsensusFactory, sizes: number[], groups: number, i
           clock,
           random,
           storage,
+          limits: { snapshotChunkBytes: 65_536 },
           transport: wires.transport(id),
         })
         hosts.push(host)
@@ -158,30 +159,63 @@ describe.each([
     expect(await world.write(INSERT)).toBe('ok')
   })
 
-  test('a donor does not begin a copy of durable state until it fits', async () => {
+  /** Stores 11 segments of durable state, and leaves donor and receiver so many segments free. */
+  async function transfer(donorFree: number, receiverFree: number) {
     const world = cluster(consensus, [12, 12], 1, true)
     await world.start()
     let inserted = 0
     while (inserted < 90) if ((await world.write(INSERT)) === 'ok') inserted++
-    const follower = world.hosts
-      .flatMap((host) => host.replicas())
-      .find((each) => each.consensus().role !== 'leader')
+    const replicas = world.hosts.flatMap((host) => host.replicas())
+    const follower = replicas.find((each) => each.consensus().role !== 'leader') as Replica
     let leastFree = Infinity
-    for (const fs of world.disks)
+    for (const [at, fs] of world.disks.entries()) {
+      fs.freeBytes = (replicas[at] === follower ? receiverFree : donorFree) * SEGMENT
       fs.hook = () => void (leastFree = Math.min(leastFree, fs.freeBytes))
-    const refilled = follower?.refill({ timeoutMs: 100_000 })
-    await world.clock.advance(8_000)
-    expect(leastFree).toBeGreaterThan(SEGMENT)
+    }
+    return { world, follower, leastFree: () => leastFree }
+  }
+
+  test('a donor without space for a copy streams its durable state', async () => {
+    const { world, follower, leastFree } = await transfer(8, 64)
+    const refilled = follower.refill({ timeoutMs: 20_000 })
+    await world.clock.advance(21_000)
+    expect(await refilled).toBeGreaterThan(90)
+    expect(leastFree()).toBeGreaterThan(4 * SEGMENT)
+    await world.start()
+    expect(await world.write(INSERT)).toBe('ok')
+    await world.clock.advance(2_000)
+    for (const replica of world.hosts.flatMap((host) => host.replicas()))
+      expect([...(await replica.query(new Uint8Array(0), { mode: 'local' }))]).toEqual([91])
+  })
+
+  test.each([
+    ['snapshot', 64],
+    ['stream', 8],
+  ])('a receiver does not fetch a %s until it fits', async (_kind, donorFree) => {
+    const { world, follower, leastFree } = await transfer(donorFree, 8)
+    const refilled = follower.refill({ timeoutMs: 100_000 })
+    await world.clock.advance(40_000)
+    expect(leastFree()).toBeGreaterThan(4 * SEGMENT)
     for (const fs of world.disks) fs.freeBytes += 32 * SEGMENT
-    await world.clock.advance(100_000)
+    await world.clock.advance(61_000)
     expect(await refilled).toBeGreaterThan(90)
   })
 
-  test('a leader with a large disk does not fill the disks of a majority', async () => {
-    const world = cluster(consensus, [1_000, 16, 16], 1)
+  test('a full host stops limiting its group once it is down', async () => {
+    const world = cluster(consensus, [1_000, 1_000, 16], 1)
+    await world.start()
+    await world.fill(INSERT)
+    await Promise.all([world.hosts.pop()?.close(), world.clock.advance(6_000)])
+    expect(await world.write(INSERT)).toBe('ok')
+  })
+
+  test('the smallest disk limits growth, and deletes free it', async () => {
+    const world = cluster(consensus, [1_000, 1_000, 16], 1)
     await world.start()
     const inserted = await world.fill(INSERT)
-    expect(await world.write(INSERT)).toMatchObject({ details: { hosts: ['h1', 'h2'] } })
+    expect(await world.write(INSERT)).toMatchObject({ details: { hosts: ['h2'] } })
+    expect(world.disks[2]?.freeBytes).toBeGreaterThan(2 * SEGMENT)
+    expect(() => world.hosts[0]?.checkDiskSpace?.(['h1', 'h2'])).toThrow('disk of host h2')
     for (let count = 0; count < inserted; count++) expect(await world.write(DELETE)).toBe('ok')
     await world.clock.advance(5_000)
     expect(await world.write(INSERT)).toBe('ok')

@@ -100,7 +100,7 @@ test(
   },
 )
 
-test('a host whose smaller volume has filled catches up without a restart once it is enlarged', async (context) => {
+test('a host fills its small volume only for a quorum, and catches up without a restart once it is enlarged', async (context) => {
   const volume = mountVolume(context, VOLUME_MIB)
   const cluster = await processCluster({ ids, consensus: 'raft', shards: 2 })
   context.onTestFinished(() => cluster.remove())
@@ -108,25 +108,61 @@ test('a host whose smaller volume has filled catches up without a restart once i
     ids.map((id) => cluster.start(id, id === 'c' ? ['--state', 'disk', '--data', volume] : [])),
   )
   await using kv = await cluster.client()
-  // A new host does not start on a volume this small.
-  resizeVolume(volume, 128)
   let keys = 0
   const put = async (): Promise<void> => {
     const at = keys++
     // Puts are refused until the small host has transferred its leadership.
     await vi.waitFor(() => kv.put(`k${at}`, new Uint8Array(30_000).fill(at), CALL), PATIENCE)
   }
-  while (!cluster.log('c').includes('the volume of the database is full')) {
-    expect(keys).toBeLessThan(8_000)
-    await Promise.all(Array.from({ length: 32 }, put))
-  }
+  await put()
+  // Leaders stop writing to a host that reports low space, so the volume must fill while it has a backlog.
+  await cluster.stop('c')
+  while (keys < 1_600) await Promise.all(Array.from({ length: 32 }, put))
+  resizeVolume(volume, 128)
+  await cluster.start('c', ['--state', 'disk', '--data', volume])
+  await vi.waitFor(() => expect(kv.put('more', '')).rejects.toThrow('host c is full'), PATIENCE)
+  await kv.delete('more', CALL)
+  for (const { replicas } of (await kv.status()).shards)
+    expect(replicas.find(({ host }) => host === 'c')?.keys).toBeLessThan(100)
+  await cluster.stop('b')
+  await vi.waitUntil(
+    () => cluster.log('c').includes('the volume of the database is full'),
+    PATIENCE,
+  )
   resizeVolume(volume, 1_024)
+  await cluster.start('b')
   for (const shard of [0, 1]) await vi.waitFor(() => kv.admin.transferLeader(shard, 'c'), PATIENCE)
   await cluster.kill('a')
   await Promise.all(Array.from({ length: 32 }, put))
   const entries = await Promise.all(Array.from({ length: keys }, (_, at) => kv.get(`k${at}`, CALL)))
   expect(entries.findIndex((entry, at) => entry?.value.at(-1) !== at % 256)).toBe(-1)
 })
+
+test(
+  'a host with less free space than its only shard can be drained',
+  { tags: 'soak' },
+  async (context) => {
+    const volume = mountVolume(context, VOLUME_MIB)
+    const options = ['--replicas', '1', '--state', 'disk']
+    const cluster = await processCluster({ ids, consensus: 'raft', shards: 1, options })
+    context.onTestFinished(() => cluster.remove())
+    await Promise.all(ids.map((id) => cluster.start(id, id === 'c' ? ['--data', volume] : [])))
+    await using kv = await cluster.client()
+    const holder = async (): Promise<string> =>
+      (await kv.admin.placement(CALL)).shards[0]?.voters.join() ?? ''
+    if ((await holder()) !== 'c') await kv.admin.move(0, await holder(), 'c')
+    await expect.poll(holder, PATIENCE).toBe('c')
+    const keys = 200
+    for (let at = 0; at < keys; at++)
+      await vi.waitFor(() => kv.put(`k${at}`, new Uint8Array(200_000).fill(at), CALL), PATIENCE)
+    resizeVolume(volume, Math.ceil(usedMebibytes(volume)) + 16)
+    await vi.waitFor(() => expect(kv.put('more', '')).rejects.toThrow('host c is full'), PATIENCE)
+    await kv.admin.drain('c')
+    await expect.poll(holder, PATIENCE).not.toBe('c')
+    await kv.put('more', '', CALL)
+    for (let at = 0; at < keys; at++) expect((await kv.get(`k${at}`, CALL))?.value.at(-1)).toBe(at)
+  },
+)
 
 test('topic retention frees a full volume after SIGKILL, and appends resume', async (context) => {
   const volume = mountVolume(context, VOLUME_MIB)

@@ -280,7 +280,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-unwished-snapshot',
     file: `${src}/arrivals.ts`,
-    find: "  if (fetch?.snapshot.id !== snapshot.id) return r.mark('paxos/snapshot/not-wished')\n  const { ballot } = fetch",
+    find: "  if (fetch?.snapshot.index !== snapshot.index) return r.mark('paxos/snapshot/not-wished')\n  const { ballot } = fetch",
     replace: '  const ballot = fetch?.snapshot.id === snapshot.id ? fetch.ballot : 0',
     breaks: 'A snapshot is installed with the promise of its donor, or not at all.',
     killedBy: [edges],

@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-snapshots-replaced-snapshot-stays',
     file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
-    find: 'if (fetched) context.onUnwanted(meta)',
+    find: 'if (fetched) context.onUnwanted(stored)',
     replace: '',
     breaks:
       'A snapshot whose request is replaced while it is synced takes the room of the next one.',

@@ -59,15 +59,11 @@ export function missingLeaders({ hosts, shards }: KvStatus): string | undefined 
     : `no leader is known of ${count} of ${shards.length} shards: ${silent.join(', ')} did not answer`
 }
 
-/** How many shards have no quorum of hosts with disk space; `undefined` if all have one. */
+/** How many shards have a voter that is low on disk space; `undefined` if none has. */
 function missingSpace({ hosts, shards }: KvStatus): string | undefined {
   const low = hosts.filter(({ spaceLow }) => spaceLow).map(({ id }) => id)
-  const hasSpace = (voter: string): boolean =>
-    hosts.some(({ id, reachable, spaceLow }) => id === voter && reachable && spaceLow !== true)
-  const refusing = shards
-    .map(votersOf)
-    .filter((voters) => 2 * voters.filter(hasSpace).length <= voters.length)
-  if (low.length === 0 || refusing.length === 0) return undefined
+  const refusing = shards.filter((shard) => votersOf(shard).some((id) => low.includes(id)))
+  if (refusing.length === 0) return undefined
   return `${refusing.length} of ${shards.length} shards refuse puts: disk space is low on ${low.join(', ')}; delete data or enlarge the volumes`
 }
 
