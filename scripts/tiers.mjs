@@ -17,6 +17,7 @@ export const longTests = [
   'packages/blobs/test/processes.test.ts',
   'packages/blobs/test/repair.test.ts',
   'packages/cluster/test/backup/custom-store.test.ts',
+  'packages/cluster/test/rebalance/disk-room.test.ts',
   'packages/cluster/test/store/',
   'packages/cluster/test/sharded-store.test.ts',
   'packages/conformance/test/clients.test.ts',

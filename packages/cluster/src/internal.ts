@@ -117,6 +117,7 @@ export type { GroupView, PlacementRequest } from './protocol/admin.ts'
 
 // Hosts: their features, health, clocks and memory limits.
 export { FeatureLevel } from './hosts/feature-level.ts'
+export { PeerLimits } from './hosts/peer-limits.ts'
 export { StoredFact } from './hosts/stored-fact.ts'
 export { HostFeatures, notSupported } from './hosts/features.ts'
 export {

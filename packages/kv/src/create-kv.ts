@@ -321,6 +321,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     await shards.open()
     await identity.start(async () => {
       await store.level.load(() => sets.isConfirmed)
+      await Promise.all([store.quota.peers.load(), sets.quota.peers.load()])
       if (options.managed === undefined)
         await startFixedPlacement(store, identity, shards.startReplica)
       else
@@ -556,6 +557,8 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
       this.#managed()?.close(options),
       this.#store.level.close(),
       this.#store.storedUsers.close(),
+      this.#store.quota.peers.close(),
+      this.#store.quota.stores?.peers.close(),
     ])
     await this.#shards.close()
     this.#lifecycle = 'closed'

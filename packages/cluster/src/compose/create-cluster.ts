@@ -149,6 +149,7 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
     await identity.open()
     await identity.start(async () => {
       await store.level.load(() => sets.isConfirmed)
+      await sets.quota.peers.load()
       managed = await managedPlacement({
         ...parts,
         consensus,
@@ -266,6 +267,7 @@ class OwnCluster extends HostCluster implements StandaloneCluster {
     await this.identity.stop()
     await managed()?.stop()
     await store.level.close()
+    await this.#parts.sets.quota.peers.close()
     await managed()?.close(options)
   }
 }

@@ -7,8 +7,8 @@ const MIB = 1_048_576
 export const QUOTA_BYTES_MIN: number = MIB
 /** The part of the quota from which a host warns. */
 export const WARNING_RATIO = 0.8
-/** A full host is above its quota, and an equal host must be able to replace it. The default leaves memory for this. */
-export const REPLACEMENT_RATIO = 1.5
+/** Concurrent writes take a full host slightly above its quota, and an equal host must be able to replace it. */
+export const REPLACEMENT_RATIO = 1.0625
 const LOG_WINDOWS_BYTES = 16 * MIB
 const LOG_WINDOW_BYTES_MIN = 65_536
 

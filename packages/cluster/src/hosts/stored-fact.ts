@@ -17,7 +17,7 @@ export class StoredFact<T> {
   #retry: Timer | undefined
   #isClosed = false
 
-  constructor(host: FactHost, store: string, fact: 'level' | 'users') {
+  constructor(host: FactHost, store: string, fact: 'level' | 'users' | 'quotas' | 'limits') {
     this.#host = host
     this.#name = `${store}--${fact}`
   }

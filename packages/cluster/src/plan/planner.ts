@@ -40,7 +40,7 @@ export interface PlanOptions {
   readonly slow?: ReadonlySet<NodeId> | undefined
   /** Hosts that are unreachable or stalled at the moment: nothing is moved to them. Default none. */
   readonly suspects?: ReadonlySet<NodeId> | undefined
-  /** Whether the leader of a shard does not reach a host: the shard is not moved to it. Default: never. */
+  /** Whether the leader of a shard does not reach a host, or the shard does not fit on its disk: the shard is not moved to it. Default: never. */
   readonly isUnreached?: ((id: NodeId, shard: ShardId) => boolean) | undefined
   /** The zones of hosts that have none in the map. Default none. */
   readonly zones?: HostZones | undefined

@@ -139,6 +139,8 @@ export interface FailedReplicas {
   readonly isFull?: boolean | undefined
   /** The number of its replicas that cannot vote until they are rebuilt; absent if 0. */
   readonly rebuilding?: number | undefined
+  /** The bytes that its disk can take before it is low on space; absent if unknown. */
+  readonly spareBytes?: number | undefined
   /** The verdict on its progress, unless it is well. */
   readonly verdict?: 'slow' | 'stalled' | undefined
   /** While it is stalled, the applied index of each replica that is moving to it. */

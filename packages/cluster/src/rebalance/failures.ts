@@ -8,6 +8,7 @@ import { THE_MAP, encodeRequest } from '../protocol/admin.ts'
 import type { FailedReplicas, GroupView } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { SHORT_ANSWER_MS } from '../rpc/slow-line.ts'
+import type { DiskRoom } from './disk-room.ts'
 
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
 /** A move is abandoned once its new replica has applied nothing on a stalled host for so long. */
@@ -26,6 +27,7 @@ export class Failures {
   readonly rebuilding: Map<NodeId, number> = new Map()
   readonly #clock: Pick<Clock, 'now'>
   readonly #store: Pick<PlacedStore, 'ask'>
+  readonly #room: DiskRoom | undefined
   /** The time since which each host's replicas are known to have failed, on the monotonic clock. */
   readonly #since = new Map<NodeId, ReadonlyMap<ShardId, number>>()
   readonly #unsound = new Set<NodeId>()
@@ -39,7 +41,8 @@ export class Failures {
   /** The number of requests to hosts. */
   #asked = 0
 
-  constructor(clock: Pick<Clock, 'now'>, store: Pick<PlacedStore, 'ask'>) {
+  constructor(clock: Pick<Clock, 'now'>, store: Pick<PlacedStore, 'ask'>, room?: DiskRoom) {
+    this.#room = room
     this.#clock = clock
     this.#store = store
   }
@@ -128,12 +131,14 @@ export class Failures {
       shards,
       isUnsound,
       isFull,
+      spareBytes,
       kinds,
       leads = [],
       rebuilding = 0,
     } = report === 'closed' ? allFailed(all) : report
     this.#kinds.set(host, kinds)
     this.rebuilding.set(host, rebuilding)
+    this.#room?.reported(host, spareBytes)
     for (const shard of leads) onLeader?.(shard, host)
     if (isUnsound) this.#unsound.add(host)
     else this.#unsound.delete(host)

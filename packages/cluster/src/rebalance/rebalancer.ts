@@ -29,6 +29,7 @@ import { nextMoves, planLeaders } from '../plan/planner.ts'
 import type { HostZones } from '../plan/zones.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
+import { DiskRoom } from './disk-room.ts'
 import { Failures, UnreachedHosts } from './failures.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
@@ -107,6 +108,8 @@ export interface RebalancerTools {
   readonly signal: AbortSignal
   /** The options of one step. */
   readonly step: CallOptions
+  /** Whether so much more data fits on the disk of a host. */
+  fits(host: NodeId, bytes: number): boolean
   group(shard: ShardId, options: CallOptions): Promise<GroupView>
   change(command: { readonly type: string }): Promise<void>
 }
@@ -141,6 +144,7 @@ export class Rebalancer {
   readonly #limiter: RateLimiter
   readonly #successors: Successors
   readonly #failures: Failures
+  readonly #room = new DiskRoom(() => this.#context.map.machine.placement)
   readonly #unreached: UnreachedHosts
   #timer: Timer | undefined
   #looking: Promise<void> | undefined
@@ -178,7 +182,7 @@ export class Rebalancer {
     const { options, store } = context
     const { moveBytesPerSecond = Number.POSITIVE_INFINITY } = options
     this.#limiter = rateLimiter(store.host.clock, moveBytesPerSecond)
-    this.#failures = new Failures(store.host.clock, store)
+    this.#failures = new Failures(store.host.clock, store, this.#room)
     const replaceAfterMs = options.replaceAfterMs ?? REPLACE_AFTER_MS
     this.#unreached = new UnreachedHosts(store.host.clock, replaceAfterMs)
     this.#successors = new Successors(
@@ -191,6 +195,7 @@ export class Rebalancer {
       copied: this.#copied,
       signal: this.#stop.signal,
       step: this.#options(),
+      fits: (host, bytes) => this.#room.fits(host, bytes),
       group: (shard, within) => this.#group(shard, within),
       change: (command) => this.#change(command),
     })
@@ -424,6 +429,7 @@ export class Rebalancer {
   #reportStuck(placement: ShardMap): void {
     const obstacles = this.#obstacles
     this.#hooks?.addObstacles(placement, obstacles)
+    this.#room.addObstacles(this.#planOptions(this.#dead(placement)), obstacles)
     for (const id of obstacles.size === 0 ? idleDrains(placement) : []) {
       const cause =
         'no host can take over its replicas: add a host, or lower the replication factor'
@@ -460,7 +466,9 @@ export class Rebalancer {
     const move = { ...planned, to: targetOf(moving, isLost) }
     const missing = move.to.filter((id) => !voters.includes(id))
     const isStuck = (id: NodeId): boolean =>
-      this.#unreached.lasts(group.leader, id) || this.#failures.hangs(id, shard)
+      this.#unreached.lasts(group.leader, id) ||
+      this.#failures.hangs(id, shard) ||
+      (!learners.includes(id) && this.#room.lacks(id, shard))
     const hosts: GroupHosts = {
       isDown: (id) => isLost(id) || !this.#works(id),
       isOut: (id) => isLost(id) || (!named.includes(id) && isStuck(id)),
@@ -468,6 +476,8 @@ export class Rebalancer {
     if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, hosts, epoch))) return
     const stalled = missing.find((id) => !learners.includes(id) && this.#failures.stalled.has(id))
     if (stalled !== undefined) return waitingFor(stalled, 'stalled')
+    const crowded = this.#room.reserve(shard, missing, learners)
+    if (crowded !== undefined) return crowded
     const prepare = (id: NodeId): Promise<unknown> =>
       reconciler.ask(
         id,
@@ -584,7 +594,7 @@ export class Rebalancer {
     const { unsound, full, slow, stalled } = this.#failures
     const suspects = new Set([...store.suspects(), ...stalled])
     const isUnreached = (id: NodeId, shard: ShardId): boolean =>
-      this.#unreached.lasts(this.#leaderOf(shard), id)
+      this.#unreached.lasts(this.#leaderOf(shard), id) || this.#room.lacks(id, shard)
     const away = { dead, failed: this.#failed(), unsound, full, slow, suspects, isUnreached }
     return { ...away, replicas, zones, movesMax, movesPerHostMax }
   }
@@ -673,7 +683,7 @@ export class Rebalancer {
     const next = away.find((shard) => shard >= this.#asked) ?? away[0]
     if (next !== undefined) this.#asked = next + 1
     const due = this.#unreached.leaders.map((id) => resting.find((at) => this.#leaderOf(at) === id))
-    due.push(next)
+    due.push(next, this.#room.nextToMeasure())
     for (const shard of resting) {
       const here = this.#replicaOf(shard)?.consensus()
       if (!due.includes(shard) && !here?.membership.learners.length) continue
@@ -712,6 +722,7 @@ export class Rebalancer {
     const group = JSON.parse(decodeUtf8(bytes)) as GroupView
     const { map } = this.#context
     if (this.#replicaOf(shard) === undefined) this.#routeOf(shard).leader = group.leader
+    this.#room.measured(shard, group.bytes)
     this.#unreached.note(group, shard, map.machine.placement)
     return group
   }

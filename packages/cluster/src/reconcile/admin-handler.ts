@@ -191,11 +191,13 @@ export class AdminHandler {
     const { refused = [], isFull = false } = hooks.room?.() ?? {}
     const stores = sets.quota.room()
     const { rebuilding } = jobReport(this.#context, follower.placement)
+    const spareBytes = store.host.spareDiskBytes?.() ?? Infinity
     const report = {
       shards: [...shards, ...refused, ...stores.refused, ...setReplicas.failed()],
       ...(follower.placement.kinds && { kinds: [...sets.kinds.keys()], leads: sets.led() }),
       isUnsound: this.#isUnsound,
       ...(rebuilding > 0 && { rebuilding }),
+      ...(spareBytes < Infinity && { spareBytes }),
       ...hostProgress(this.#context, () => incomingGroups(store.host.id, follower.placement)),
       ...((isFull || stores.isFull) && { isFull: true }),
     }

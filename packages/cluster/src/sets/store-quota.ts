@@ -9,6 +9,7 @@ import {
   defaultQuotaBytes,
   mebibytes,
 } from '../hosts/memory-limits.ts'
+import { PeerLimits } from '../hosts/peer-limits.ts'
 import { askJson } from '../hosts/placed-store.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
@@ -46,11 +47,10 @@ interface Space {
 /** The limits and the usage of all hosts, as far as this host knows them. Shards have their numbers in the map. */
 export class StoreQuota {
   readonly limits: StoreLimits
+  readonly peers: PeerLimits<StoreLimits>
   readonly #store: PlacedStore
   readonly #keys: StoreQuotaOptions['keys']
   readonly #sizes = new StoreSizes()
-  /** The limits of a host that is down still count: it must be able to catch up. */
-  readonly #peerLimits = new Map<NodeId, StoreLimits>()
   /** The growth of the batch that each shard has in flight. */
   readonly #reserved = new Map<ShardId, number>()
   /** The shards whose size a local replica reports. */
@@ -66,6 +66,7 @@ export class StoreQuota {
   constructor(store: PlacedStore, { quotaBytes, keys }: StoreQuotaOptions) {
     this.#store = store
     this.#keys = keys
+    this.peers = new PeerLimits(store.host, store.name, 'limits')
     this.limits = {
       quotaBytes: finite(keys?.bytes ?? quotaBytes),
       bytesMax: quotaBytes === Infinity ? undefined : finite(defaultQuotaBytes(memoryLimits())),
@@ -109,6 +110,7 @@ export class StoreQuota {
    * @throws QuorateError `NO_SPACE`
    */
   admit(shard: ShardId, bytes: number): void {
+    this.#store.host.checkDiskSpace?.(this.#sizes.votersOf(shard))
     const pending = this.#reservedBytes - (this.#reserved.get(shard) ?? 0) + bytes
     for (const host of this.#sizes.votersOf(shard)) {
       const space = this.#spaceOn(host)
@@ -192,7 +194,7 @@ export class StoreQuota {
   }
 
   #spaceOn(host: NodeId, ratio = 1): Space {
-    const limits = host === this.#store.host.id ? this.limits : this.#peerLimits.get(host)
+    const limits = host === this.#store.host.id ? this.limits : this.peers.get(host)
     const quota = ratio * (limits?.quotaBytes ?? Infinity)
     const heap = ratio * (limits?.bytesMax ?? Infinity)
     const [storeBytes, keyBytes] = [this.bytesOn(host), this.#keys?.bytesOn(host) ?? 0]
@@ -219,7 +221,7 @@ export class StoreQuota {
         { op: 'set-report' },
         POLL_MS.timeout,
       )
-      this.#peerLimits.set(id, report.limits ?? {})
+      this.peers.set(id, report.limits ?? {})
       for (const [shard, bytes] of report.leads)
         if (!this.#measured.has(shard) && this.#sizes.set(shard, bytes) !== 0)
           this.#unpolledBytes ||= 1

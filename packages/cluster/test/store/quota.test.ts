@@ -1,4 +1,5 @@
 // Custom stores at the quota: commands and moves.
+import { QuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'
@@ -66,3 +67,50 @@ test('a shard is not moved to a host that lacks the quota for it', () =>
     'raft',
     { d: MIB },
   ))
+
+test('the quota of a host that is down still counts after the other hosts restart', () =>
+  simulated(
+    open,
+    async ({ sim, on, start, pass }) => {
+      await on('a').part.shard(0).add(MIB)
+      await pass(2_500)
+      for (const id of ['a', 'b', 'c']) sim.crash(id)
+      await start('a', 'b')
+      await on('a').part.all().count()
+      await expect(on('a').part.shard(0).add(1_000)).rejects.toMatchObject(FULL)
+    },
+    'raft',
+    { c: MIB },
+  ))
+
+test('a repair does not fill its target beyond the quota', () =>
+  simulated(
+    open,
+    async ({ sim, on, start, pass, status }) => {
+      for (const shard of [0, 1, 2, 3])
+        await on('a')
+          .part.shard(shard)
+          .add(0.3 * MIB)
+      await start('d')
+      await on('a').cluster.admin.join('d')
+      sim.crash('c')
+      await pass(25_000)
+      const shards = (await status('a'))?.store?.shards
+      expect(shards?.filter(({ voters }) => voters.includes('d'))).toHaveLength(3)
+    },
+    'raft',
+    { d: MIB },
+  ))
+
+test('a replica that is low on disk space stops growth, but not deletes', () =>
+  simulated(open, async ({ on }) => {
+    const shard = on('a').part.shard(0)
+    await shard.add(1_000)
+    for (const id of ['a', 'b', 'c']) {
+      on(id).cluster.host.checkDiskSpace = (hosts) => {
+        if (hosts.includes('c')) throw new QuorateError('NO_SPACE', 'the disk of host c is full')
+      }
+    }
+    await expect(shard.add(1_000)).rejects.toMatchObject({ code: 'NO_SPACE' })
+    expect(await shard.clear()).toBe(0)
+  }))

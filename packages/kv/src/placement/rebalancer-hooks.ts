@@ -30,6 +30,7 @@ export function rebalancerHooks(
     store,
     options: options.ranges ?? {},
     change: tools.change,
+    fits: tools.fits,
     onStatus: (placement, status) => weights?.update(placement, status),
   })
   const stalled = new StalledSplits(host.clock, options.replaceAfterMs ?? REPLACE_AFTER_MS)

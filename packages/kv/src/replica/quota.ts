@@ -1,6 +1,11 @@
 // Limits the data on each host. A leader refuses a write that adds data while any host of its shard is at its
 // quota. It decides before proposing, so replicas apply whatever is committed and cannot diverge over a quota.
-import { QUOTA_BYTES_MIN, REPLACEMENT_RATIO, WARNING_RATIO } from '@quorate/cluster/internal'
+import {
+  PeerLimits,
+  QUOTA_BYTES_MIN,
+  REPLACEMENT_RATIO,
+  WARNING_RATIO,
+} from '@quorate/cluster/internal'
 import type { LocalSets } from '@quorate/cluster/internal'
 import { QuorateError, membersOf } from '@quorate/core'
 import type { NodeId, Replica, ShardId, Timer } from '@quorate/core'
@@ -50,10 +55,10 @@ export interface QuotaContext {
 export class Quota {
   /** The custom stores, which share the quota. */
   stores: LocalSets['quota'] | undefined
+  /** The quotas of other hosts; `null`: none. */
+  readonly peers: PeerLimits<number | null>
   readonly #context: QuotaContext
   readonly #monitor: UsageMonitor
-  /** The quota of a host that is down still counts: it must be able to catch up. */
-  readonly #quotas = new Map<NodeId, number>()
   /** The shards as their leaders on other hosts last reported them. */
   readonly #reported = new Map<ShardId, ShardUsage>()
   /** What each host holds once it has caught up: the sum of its shards in `#counted`. */
@@ -72,13 +77,14 @@ export class Quota {
   #lackedRoom = false
   /** The usage of this host at the last tick. */
   #usedBytes = 0
+  #hasPolled = false
   #timer: Timer
 
   constructor(context: QuotaContext) {
-    const { host, store, quotaBytes } = context
+    const { host, store } = context
     this.#context = context
     this.#monitor = new UsageMonitor(host, store)
-    this.#quotas.set(host.id, quotaBytes)
+    this.peers = new PeerLimits(host, store, 'quotas')
     this.#timer = host.clock.setTimer(TICK_MS, () => this.#tick())
   }
 
@@ -105,8 +111,9 @@ export class Quota {
     if (this.#creditBytes >= 0 || replica.consensus().role !== 'leader') return undefined
     this.changed(machine.shard)
     const usages = this.#usages()
-    const hasPolled = this.#quotas.size > 1 || this.#context.hosts().length === 1
-    const pollBytes = hasPolled ? Math.min(...this.#quotas.values()) / 16 : POLL_FROM_BYTES
+    const hosts = this.#context.hosts()
+    const smallest = Math.min(...hosts.map((id) => this.#quotaOf(id)))
+    const pollBytes = this.#hasPolled || hosts.length === 1 ? smallest / 16 : POLL_FROM_BYTES
     if (this.#unpolledBytes >= pollBytes) this.refresh().catch(() => undefined)
     const headroom = Math.min(...usages.map(freeBytes)) - this.#inflightBytes - payload.length
     this.#creditBytes = Math.min(POLL_FROM_BYTES, headroom * CREDIT_RATIO)
@@ -193,7 +200,8 @@ export class Quota {
   async #poll(peer: NodeId): Promise<void> {
     const report = await this.#context.reportOf(peer)
     if (report === undefined) return
-    this.#quotas.set(peer, report.quotaBytes ?? Infinity)
+    this.#hasPolled = true
+    this.peers.set(peer, report.quotaBytes ?? null)
     for (const replica of report.replicas) {
       if (replica.role !== 'leader') continue
       this.#reported.set(replica.shard, {
@@ -236,6 +244,10 @@ export class Quota {
     for (const host of members) this.#totals.set(host, (this.#totals.get(host) ?? 0) + sign * bytes)
   }
 
+  #quotaOf(host: NodeId): number {
+    return host === this.#context.host.id ? this.bytes : (this.peers.get(host) ?? Infinity)
+  }
+
   #storeBytesOn(host: NodeId): number {
     return this.stores?.bytesOn(host) ?? 0
   }
@@ -257,7 +269,7 @@ export class Quota {
       host,
       usedBytes: keyBytes + this.#storeBytesOn(host),
       storeBytes: this.#storeBytesOn(host),
-      quotaBytes: this.#quotas.get(host) ?? Infinity,
+      quotaBytes: this.#quotaOf(host),
     }))
   }
 

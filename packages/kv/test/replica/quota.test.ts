@@ -113,6 +113,20 @@ test('the smaller quota of a follower counts while it is down, until it restarts
   await eventually(async () => (await accepts(kv, 'new')) || undefined)
 })
 
+test('the quota of a host that is down still counts after the other hosts restart', async () => {
+  await using cluster = await testCluster({
+    shards: 1,
+    kvOf: (id) => ({ quotaBytes: id === 'c' ? MIB : Infinity }),
+  })
+  for (const id of ['a', 'b']) {
+    await cluster.kv(id).admin.transferLeader(0, id)
+    await fill(cluster.kv(id), 20)
+  }
+  for (const id of ['c', 'a', 'b']) await cluster.kill(id)
+  await Promise.all(['a', 'b'].map((id) => cluster.start(id)))
+  expect(await fill(cluster.kv('a'), 100)).toBe(64)
+})
+
 test('a host above its quota opens and applies all committed writes', async () => {
   await using cluster = await testCluster({ shards: 1 })
   const kv = cluster.kv('a')

@@ -370,7 +370,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-moves-unreached-host-awaited',
     file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: 'this.#unreached.lasts(group.leader, id) || ',
+    find: 'this.#unreached.lasts(group.leader, id) ||',
     replace: '',
     breaks: 'A move ends although the leader of the shard does not reach its new host.',
     killedBy: [

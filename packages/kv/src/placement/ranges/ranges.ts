@@ -14,6 +14,7 @@ import { blockingShard, notAsMapped } from './ownership-checks.ts'
 import type { RangeChange, ShardMapChange } from '../../protocol/map-changes.ts'
 import { partingKey, planRanges } from './range-planner.ts'
 import type { PlannedRange, RangeOptions, RangeStats } from './range-planner.ts'
+import { withRoom } from './range-room.ts'
 import { rowBoundary } from './row-boundary.ts'
 
 const CALL: CallOptions = { timeoutMs: 5_000 }
@@ -35,6 +36,8 @@ export interface RangesContext {
   readonly store: Store
   /** When they are split and merged; `false`: only on request. */
   readonly options: RangeOptions | false
+  /** Whether so much more data fits on the disk of a host. Without it, space is not checked. */
+  readonly fits?: (host: NodeId, bytes: number) => boolean
   change(command: ShardMapChange): Promise<void>
   /** Receives each measurement. */
   onStatus?(placement: ShardMap, status: KvStatus): void
@@ -61,13 +64,14 @@ export class Ranges {
 
   /** Plans what should be done now. */
   async look(placement: ShardMap): Promise<void> {
-    const { store, options } = this.#context
+    const { store, options, fits } = this.#context
     if (!store.routes.ranged) return
     if (options !== false) {
       const status = await store.keyStatus(CALL)
       this.#context.onStatus?.(placement, status)
       const stats = this.#measure(placement, status)
-      for (const planned of planRanges(placement, stats, options)) {
+      const wanted = planRanges(placement, stats, options)
+      for (const planned of fits ? withRoom(wanted, placement, status, fits) : wanted) {
         await this.#attempt(planned.shard, () => this.#plan(planned, placement))
       }
     }
