@@ -166,7 +166,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   lacksSpaceFor(messageBytes: number): boolean {
-    if (this.#mayGrow === undefined || this.#leader === undefined || this.leads) return false
+    if (this.#mayGrow === undefined || this.leads) return false
     return this.#context.peerSpace.defersBacklog(messageBytes, this.#membership)
   }
 

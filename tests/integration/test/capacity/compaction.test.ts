@@ -53,6 +53,8 @@ function cluster(consensus: ConsensusFactory, sizes: number[], groups: number, i
     hosts
       .flatMap((host) => host.replicas())
       .find((each) => each.group === `g${group}` && each.consensus().role === 'leader')
+  /** The hosts whose frames are lost. */
+  const cut = new Set<string>()
   let turn = 0
   const write = async (op: number): Promise<unknown> => {
     const command = new Uint8Array(op === DELETE ? 1 : VALUE).fill(op)
@@ -69,11 +71,13 @@ function cluster(consensus: ConsensusFactory, sizes: number[], groups: number, i
     clock,
     disks,
     hosts,
+    cut,
     write,
     /** @param compacts - `false`: like release 0.1.0, which compacts only by policy */
     async start(compacts = true) {
       await Promise.all([...hosts.splice(0).map((host) => host.close()), clock.advance(2_000)])
       const wires = createWires(clock)
+      wires.lose = ({ from, to }) => cut.has(from) || cut.has(to)
       for (const [at, fs] of disks.entries()) {
         const id = `h${at}`
         const platform = {
@@ -199,6 +203,22 @@ describe.each([
     for (const fs of world.disks) fs.freeBytes += 32 * SEGMENT
     await world.clock.advance(61_000)
     expect(await refilled).toBeGreaterThan(90)
+  })
+
+  test('a returning host does not fill its disk with the writes that it has missed', async () => {
+    const world = cluster(consensus, [1_000, 1_000, 16], 1)
+    world.cut.add('h2')
+    await world.start()
+    for (let count = 0; count < 60; count++) expect(await world.write(INSERT)).toBe('ok')
+    const [disk, host] = [world.disks[2]!, world.hosts[2]!]
+    disk.freeBytes = 1.5 * SEGMENT
+    await world.clock.advance(2_000)
+    world.cut.clear()
+    await world.clock.advance(15_000)
+    expect(host.health().reasons.map(({ code }) => code)).toEqual(['SPACE_LOW'])
+    disk.freeBytes = 100 * SEGMENT
+    await world.clock.advance(30_000)
+    expect(host.replica('g0')?.consensus().appliedIndex).toBeGreaterThanOrEqual(60)
   })
 
   test('a full host stops limiting its group once it is down', async () => {

@@ -122,8 +122,7 @@ test('a host fills its small volume only for a quorum, and catches up without a 
   await cluster.start('c', ['--state', 'disk', '--data', volume])
   await vi.waitFor(() => expect(kv.put('more', '')).rejects.toThrow('host c is full'), PATIENCE)
   await kv.delete('more', CALL)
-  for (const { replicas } of (await kv.status()).shards)
-    expect(replicas.find(({ host }) => host === 'c')?.keys).toBeLessThan(100)
+  expect(cluster.log('c')).not.toContain('the volume of the database is full')
   await cluster.stop('b')
   await vi.waitUntil(
     () => cluster.log('c').includes('the volume of the database is full'),
