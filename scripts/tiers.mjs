@@ -5,6 +5,7 @@ import { root } from './setup.mjs'
 
 /** Files and folders that `npm test` leaves to CI: those that take more than about three seconds. */
 export const longTests = [
+  'apps/bench/test/large-cluster.test.ts',
   'apps/lab/test/engine.test.ts',
   'apps/lab/test/faults.test.ts',
   'apps/lab/test/page.test.ts',

@@ -1,10 +1,13 @@
 // Exchanges host records with connected peers, and recognises peers of release 0.1.0, which have none.
-import { backoffMs, decodeUtf8, isQuorateError } from '@quorate/core'
+import { backoffMs, decodeUtf8, isQuorateError, sleep } from '@quorate/core'
 import type { GroupId, NodeId, Unsubscribe } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { decodeHello, encodeIdentity } from './record.ts'
 import type { Hello } from './record.ts'
 
+/** Each change compares the records of all peers, and each record lists all hosts. With more peers, hellos are batched. */
+const UNBATCHED_PEERS_MAX = 8
+const BATCH_MS = 20
 const CALL = { timeoutMs: 30_000 }
 const RETRY_MIN_MS = 50
 const RETRY_MAX_MS = 1_000
@@ -33,6 +36,8 @@ export interface LegacyPeer {
   readonly sharesData?: boolean
 }
 
+type Update = readonly [Contact, Pick<Contact, 'hello' | 'legacy'>]
+
 interface LegacyReport {
   readonly replicas: readonly { readonly lastIndex: number; readonly voters: readonly NodeId[] }[]
 }
@@ -60,6 +65,8 @@ export class Exchange {
   readonly #context: ExchangeContext
   readonly #service: string
   readonly #cleanup: Unsubscribe[] = []
+  readonly #batch: Update[] = []
+  #batchDone: Promise<void> = Promise.resolve()
 
   /** Must be called in the turn that creates the store: a store without this service is taken for release 0.1.0. */
   constructor(context: ExchangeContext) {
@@ -72,7 +79,8 @@ export class Exchange {
       host.serve(this.#service, async (request, { from }) => {
         const [contact, hello] = [this.#contact(from), decodeHello(request, from)]
         await context.check(hello, contact)
-        this.#update(contact, { hello })
+        if (this.#isCrowded) await this.#updateInBatch(contact, { hello })
+        else this.#update([[contact, { hello }]])
         const groups = hello.history?.groups.map(([group]) => group) ?? []
         return encodeIdentity((await context.hello(from, contact, groups)).hello)
       }),
@@ -108,11 +116,26 @@ export class Exchange {
     return contact
   }
 
-  #update(contact: Contact, { hello, legacy }: Pick<Contact, 'hello' | 'legacy'>): void {
-    contact.hasResponded = true
-    contact.hello = hello ?? contact.hello
-    contact.legacy = contact.hello === undefined ? legacy : undefined
+  get #isCrowded(): boolean {
+    return this.contacts.size > UNBATCHED_PEERS_MAX
+  }
+
+  #update(updates: readonly Update[]): void {
+    for (const [contact, { hello, legacy }] of updates) {
+      contact.hasResponded = true
+      contact.hello = hello ?? contact.hello
+      contact.legacy = contact.hello === undefined ? legacy : undefined
+    }
     this.#context.onChange()
+  }
+
+  /** The hello takes effect, and is answered, as if the network had delayed it. */
+  #updateInBatch(...update: Update): Promise<void> {
+    if (this.#batch.push(update) === 1) {
+      const { clock } = this.#context.store.host
+      this.#batchDone = sleep(clock, BATCH_MS).then(() => this.#update(this.#batch.splice(0)))
+    }
+    return this.#batchDone
   }
 
   #greet(peer: NodeId): void {
@@ -127,7 +150,8 @@ export class Exchange {
     contact.retryAtMs = clock.now() + backoffMs(contact.retries, RETRY_MIN_MS, RETRY_MAX_MS)
     try {
       const found = await this.#identify(peer, () => this.#askRecord(peer, contact, groups))
-      this.#update(contact, found)
+      if (this.#isCrowded) await this.#updateInBatch(contact, found)
+      else this.#update([[contact, found]])
       return (found.hello ?? found.legacy) !== undefined
     } catch (error) {
       logger.debug({ peer, error }, 'a peer did not send its host record')

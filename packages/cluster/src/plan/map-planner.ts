@@ -48,8 +48,9 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
   const lost = failed ?? candidates.find((id) => stopped?.has(id) === true)
   const leaving =
     lost ?? candidates.find((id) => hosts[id] !== 'active' && hosts[id] !== 'cordoned')
-  const held = (id: NodeId): number =>
-    placement.shards.filter(({ voters }) => voters.includes(id)).length
+  const counts = new Map<NodeId, number>()
+  const held = (id: NodeId): number => counts.get(id) ?? 0
+  for (const { voters } of placement.shards) for (const id of voters) counts.set(id, held(id) + 1)
   const others = Object.keys(hosts)
     .filter((id) => hosts[id] === 'active' && !dead.has(id) && suspects?.has(id) !== true)
     .filter((id) => !map.hosts.includes(id) && unsound?.has(id) !== true)

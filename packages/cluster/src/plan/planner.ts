@@ -3,6 +3,7 @@
 import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { isBusy } from '../map/shards.ts'
+import type { NumberedShard } from '../map/shards.ts'
 import type { ShardWeights } from '../protocol/admin.ts'
 import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import { bestMove, firstOfExchange } from './byte-balance.ts'
@@ -52,6 +53,8 @@ export interface PlanOptions {
   readonly weights?: ShardWeights | undefined
   /** Most concurrent moves to or from one host. */
   readonly movesPerHostMax: number
+  /** The search for replacements and for balance ends at this many moves. Default: no limit. */
+  readonly wanted?: number | undefined
   /** Shards that get no move, and whose current moves do not count for their hosts. Default none. */
   readonly skipped?: ReadonlySet<ShardId> | undefined
 }
@@ -69,7 +72,9 @@ export function nextMoves(
   const within = (skipped: ReadonlySet<ShardId>): readonly PlannedMove[] => {
     const counted = shards.filter(({ move }, shard) => move !== undefined && !skipped.has(shard))
     const room = movesMax - counted.length
-    return room > 0 ? planMoves(placement, { ...options, skipped }).slice(0, room) : []
+    return room > 0
+      ? planMoves(placement, { ...options, skipped, wanted: room }).slice(0, room)
+      : []
   }
   const stuck = new Set<ShardId>()
   for (const [shard, { voters, move }] of shards.entries()) {
@@ -151,7 +156,7 @@ function stepByCount(loads: Loads): BalanceStep | undefined {
   return undefined
 }
 
-type Movable = ReadonlyMap<NodeId, readonly (readonly [ShardId, ShardPlacement])[]>
+type Movable = (from: NodeId, target: NodeId) => readonly NumberedShard[]
 
 class Plan {
   readonly moves: PlannedMove[] = []
@@ -185,6 +190,7 @@ class Plan {
       }))
       .toSorted((a, b) => a.left - b.left || a.shard - b.shard)
     for (const { shard, held } of affected) {
+      if (this.#hasEnough) return
       const isPlanned = this.moves.some((move) => move.shard === shard)
       if (isPlanned || isBusy(held) || held.voters.length === 0) continue
       if (this.#options.skipped?.has(shard)) continue
@@ -235,7 +241,7 @@ class Plan {
     this.#separate()
     const movable = this.#movable()
     const { weights } = this.#options
-    for (;;) {
+    while (!this.#hasEnough) {
       const loads: Loads = {
         hosts: this.#active().toSorted(
           (a, b) => this.#loadOf(a) - this.#loadOf(b) || compareIds(a, b),
@@ -268,6 +274,7 @@ class Plan {
     const byZone = new Map(this.#candidates([]).map((id) => [JSON.stringify(zones.get(id)), id]))
     const samples = [...byZone.values()]
     for (const [shard, held] of this.#placement.shards.entries()) {
+      if (this.#hasEnough) return
       if (isBusy(held) || this.moves.some((move) => move.shard === shard)) continue
       for (const from of held.voters.toSorted((a, b) => this.#loadOf(b) - this.#loadOf(a))) {
         if (this.#placement.hosts[from] === 'cordoned') continue
@@ -291,16 +298,24 @@ class Plan {
     return overlap(zones, target, others) <= overlap(zones, from, others)
   }
 
-  /** The shards of each host that are not busy. Where zones keep loads uneven, every check searches them in vain. */
+  /** The idle shards that zones allow to move. Unequal zones keep loads uneven, so each host is searched once per zone. */
   #movable(): Movable {
     const movable = new Map<NodeId, [ShardId, ShardPlacement][]>()
-    const { weights } = this.#options
+    const { weights, zones } = this.#options
     for (const id of this.#load.keys()) movable.set(id, [])
     for (const [shard, held] of this.#placement.shards.entries()) {
       if (weights && (!weights.bytes[shard] || weights.growing.includes(shard))) continue
       if (!isBusy(held)) for (const id of held.voters) movable.get(id)?.push([shard, held])
     }
-    return movable
+    const byZone = new Map<string, readonly NumberedShard[]>()
+    return (from, target) => {
+      const key = JSON.stringify([from, zones?.get(target)])
+      const found =
+        byZone.get(key) ??
+        (movable.get(from) ?? []).filter(([, held]) => this.#keepsZones(held, from, target))
+      byZone.set(key, found)
+      return found
+    }
   }
 
   *#movableBetween(from: NodeId, target: NodeId, movable: Movable): Iterable<ShardId> {
@@ -308,11 +323,11 @@ class Plan {
     if (this.#options.slow?.has(target)) return
     if (this.#options.full?.has(target)) return
     if (!this.#isFree(from)) return
-    for (const [shard, held] of movable.get(from) ?? []) {
+    for (const [shard, held] of movable(from, target)) {
       const planned = this.moves.some((move) => move.shard === shard)
       if (planned || held.voters.includes(target)) continue
       if (this.#options.isUnreached?.(target, shard)) continue
-      if (this.#keepsZones(held, from, target)) yield shard
+      yield shard
     }
   }
 
@@ -341,6 +356,10 @@ class Plan {
     for (const id of held.voters) if (!to.includes(id)) this.#count(this.#load, id, -weight)
     for (const id of to) if (!held.voters.includes(id)) this.#count(this.#load, id, weight)
     this.#occupy(held.voters, to)
+  }
+
+  get #hasEnough(): boolean {
+    return this.moves.length >= (this.#options.wanted ?? Infinity)
   }
 
   #replicasOf(shard: ShardId): number {

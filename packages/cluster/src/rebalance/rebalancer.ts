@@ -604,9 +604,12 @@ export class Rebalancer {
       const moves = plan(placement)
       return moves.length > 0 ? moves : undefined
     })
-    for (const { shard, epoch, to, reason, dead: failed } of planned ?? []) {
-      await this.#change({ type: 'plan', shard, epoch, to, reason, dead: failed })
-    }
+    // Proposed together, so that hosts install one new map instead of one for each move.
+    await Promise.all(
+      (planned ?? []).map(({ shard, epoch, to, reason, dead: failed }) =>
+        this.#change({ type: 'plan', shard, epoch, to, reason, dead: failed }),
+      ),
+    )
   }
 
   async #spreadAllLeaders(placement: ShardMap): Promise<void> {

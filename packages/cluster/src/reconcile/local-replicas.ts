@@ -55,7 +55,9 @@ export abstract class LocalReplicas {
 
   /** Whether a shard waits for a quorum of the map. */
   get awaitsMap(): boolean {
-    return this.wanted().some((shard) => this.stateOf(shard) === 'awaiting-map')
+    return [...this.#states.keys()].some(
+      (shard) => this.wants(shard) && this.stateOf(shard) === 'awaiting-map',
+    )
   }
 
   /** The shards that this host should serve and cannot. */

@@ -136,7 +136,10 @@ function within(
   })
 }
 
+/** Every host asks for the tag at every interval. */
+const checksumOf = memoized((bytes: Uint8Array) => crc32c(bytes))
+
 /** With a checksum, since versions are used again after the recovery from a lost majority. */
 function tagOf(version: number, bytes: Uint8Array): string {
-  return `${version}-${crc32c(bytes)}`
+  return `${version}-${checksumOf(bytes)}`
 }

@@ -179,11 +179,11 @@ export class Quota {
     return { refused, isFull }
   }
 
-  /** Asks the reachable peers for their quotas and the sizes of their shards. Never rejects. */
-  async refresh(): Promise<void> {
+  /** Asks some or all reachable peers for their quotas and the sizes of their shards. Never rejects. */
+  async refresh(peers?: readonly NodeId[]): Promise<void> {
     const { host } = this.#context
-    this.#unpolledBytes = 0
-    for (const peer of this.#context.hosts()) {
+    if (peers === undefined) this.#unpolledBytes = 0
+    for (const peer of peers ?? this.#context.hosts()) {
       if (peer === host.id || !host.reachable(peer) || this.#polls.has(peer)) continue
       this.#polls.set(
         peer,
@@ -236,8 +236,10 @@ export class Quota {
   /** Shards move and merge without a call of {@link changed}. */
   #recount(): void {
     for (const each of [this.#totals, this.#counted, this.#stale]) each.clear()
-    for (const { shard, members } of this.#context.routes.all)
-      if (members.length > 0) this.changed(shard)
+    const { replicas, routes } = this.#context
+    for (const { shard, members } of routes.all)
+      if (members.length > 0 && (replicas.has(shard) || this.#reported.has(shard)))
+        this.changed(shard)
   }
 
   #addToTotals({ bytes, members }: ShardUsage, sign: 1 | -1): void {

@@ -196,7 +196,7 @@ export interface SimCluster {
 
 /** Makes a cluster; nothing runs yet. */
 export async function simCluster(options: SimClusterOptions): Promise<SimCluster> {
-  return new Cluster(options, new Timeline(await createTurn()))
+  return new Cluster(options, new Timeline(await createTurn(), options.hosts.length))
 }
 
 /** The state of one host across its restarts. */

@@ -9,13 +9,14 @@ import type { Turn } from './turn.ts'
 
 const US_PER_MS = 1_000
 const US_PER_SECOND = 1_000_000
-/** Ordinary runs have some hundreds of events in a second, bad ones some thousands. */
+/** Ordinary runs of up to ten hosts have some hundreds of events in a second, bad ones some thousands. */
 const EVENTS_PER_SECOND_MAX = 100_000
 
 /** The time of one run. */
 export class Timeline {
   readonly #queue = new EventQueue()
   readonly #turn: Turn
+  readonly #eventsPerSecondMax: number
   #nowUs = 0
   #events = 0
   #second = 0
@@ -25,7 +26,9 @@ export class Timeline {
   #failure: { readonly error: unknown } | undefined
 
   /** Time 0, with nothing scheduled. */
-  constructor(turn: Turn) {
+  constructor(turn: Turn, hosts = 1) {
+    // Every pair of hosts exchanges messages.
+    this.#eventsPerSecondMax = EVENTS_PER_SECOND_MAX * Math.max(1, hosts / 10) ** 2
     this.#turn = turn
   }
 
@@ -104,7 +107,7 @@ export class Timeline {
       this.#eventsBefore = this.#events
     }
     const count = this.#events - this.#eventsBefore
-    if (count < EVENTS_PER_SECOND_MAX) return
+    if (count < this.#eventsPerSecondMax) return
     this.fail(new InvariantViolation('storm', `${count} events in one simulated second`))
   }
 

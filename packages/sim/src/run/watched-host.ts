@@ -40,13 +40,15 @@ export function watchedHost(host: Host, watcher: HostWatcher): Host {
       watcher.dropReplica(group)
     },
   }
-  return new Proxy(host, {
+  const proxy = new Proxy(host, {
     get(target, name) {
       if (name === 'createReplica' || name === 'dropReplica') return makes[name]
       const value: unknown = Reflect.get(target, name, target)
       return typeof value === 'function' ? (value.bind(target) as unknown) : value
     },
   })
+  // Loops over all shards read the id, and a proxy is slow.
+  return Object.create(proxy, { id: { value: host.id } }) as Host
 }
 
 async function create(host: Host, watcher: HostWatcher, options: ReplicaOptions): Promise<Replica> {

@@ -15,8 +15,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-zones-balance-joins-zones',
     file: 'packages/cluster/src/plan/planner.ts',
-    find: 'if (this.#keepsZones(held, from, target))',
-    replace: 'if (this.#keepsZones(held, from, from))',
+    find: 'this.#keepsZones(held, from, target)',
+    replace: 'this.#keepsZones(held, from, from)',
     breaks: 'Balancing takes no zone from a shard.',
     killedBy: [{ file: 'packages/cluster/test/plan/zones.test.ts', name: 'balancing never' }],
   },

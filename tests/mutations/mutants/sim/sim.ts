@@ -72,8 +72,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'sim-storm-unseen',
     file: 'packages/sim/src/run/timeline.ts',
-    find: 'if (count < EVENTS_PER_SECOND_MAX) return',
-    replace: 'if (count < EVENTS_PER_SECOND_MAX * 100) return',
+    find: 'if (count < this.#eventsPerSecondMax) return',
+    replace: 'if (count < this.#eventsPerSecondMax * 100) return',
     breaks: 'Messages that cause ever more messages are taken for ordinary load.',
     killedBy: ['packages/sim/test/timeline.test.ts'],
   },

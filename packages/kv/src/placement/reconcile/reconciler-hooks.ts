@@ -1,5 +1,5 @@
 // What a store adds to the cluster's reconciler: routes, users, the quota, and requests about keys.
-import type { ShardMap } from '@quorate/cluster'
+import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import { incomingShards } from '@quorate/cluster/internal'
 import type {
   HostMark,
@@ -14,6 +14,7 @@ import { isStoreRequest } from '../../protocol/admin.ts'
 import type { AdminRequest } from '../../protocol/admin.ts'
 import type { ShardMapChange } from '../../protocol/map-changes.ts'
 import type { Store } from '../../replica/store.ts'
+import type { ClusterMap } from '../../routing/routes.ts'
 import { isUserRequest } from '../../users/requests.ts'
 import type { ShardMapMachine } from '../map/shard-map-machine.ts'
 import { proposeOrder } from '../ranges/ownership-checks.ts'
@@ -61,9 +62,10 @@ export function reconcilerHooks(
     inTurn,
     reopenReplica,
   })
+  const routesOf = routeBuilder()
   return {
     installed(placement) {
-      installRoutes(store, placement, context.initial)
+      installRoutes(store, placement, context.initial, routesOf(placement))
       users.installed(placement)
     },
     confirmed: (placement, askedMs) => users.confirmed(placement, askedMs),
@@ -94,14 +96,41 @@ export function reconcilerHooks(
   }
 }
 
-function installRoutes(store: Store, placement: ShardMap, initial: ShardMap): void {
-  const shards = placement.shards.map(({ epoch, voters, move, range }) => ({
-    epoch,
-    leader: undefined,
-    // While a shard moves, its leader can be on either side.
-    members: [...new Set([...voters, ...(move?.to ?? [])])],
-    range: range && rangeFromJson(range),
-  }))
+/** Derives routes from successive maps. Few of thousands of shards change at a time, so the other routes are reused. */
+function routeBuilder(): (placement: ShardMap) => ClusterMap['shards'] {
+  let last: ShardMap['shards'] = []
+  let routes: ClusterMap['shards'] = []
+  return ({ shards }) => {
+    routes = shards.map((held, shard) => {
+      const known = routes[shard]
+      if (known !== undefined && hasSameRoute(held, last[shard] as ShardPlacement)) return known
+      const { epoch, voters, move, range } = held
+      return {
+        epoch,
+        leader: undefined,
+        // While a shard moves, its leader can be on either side.
+        members: [...new Set([...voters, ...(move?.to ?? [])])],
+        range: range && rangeFromJson(range),
+      }
+    })
+    last = shards
+    return routes
+  }
+}
+
+function hasSameRoute(a: ShardPlacement, b: ShardPlacement): boolean {
+  if (a === b) return true
+  if (a.epoch !== b.epoch || a.move !== b.move || a.voters.length !== b.voters.length) return false
+  const hasSameRange = a.range?.start === b.range?.start && a.range?.end === b.range?.end
+  return hasSameRange && a.voters.every((id, at) => id === b.voters[at])
+}
+
+function installRoutes(
+  store: Store,
+  placement: ShardMap,
+  initial: ShardMap,
+  shards: ClusterMap['shards'],
+): void {
   const version = placement === initial ? store.routes.version : placement.version
   store.install({ version, shards, addresses: new Map() }, Object.keys(placement.hosts))
 }
@@ -126,7 +155,8 @@ async function checkQuota(
 ): Promise<void> {
   const { host, quota } = store
   if (quota.bytes === Infinity) return
-  await finishesWithin(host.clock, quota.refresh(), Math.min(WAIT_MAX_MS, timeoutMs) / 2)
+  const refreshed = quota.refresh(placement.shards[shard]?.voters)
+  await finishesWithin(host.clock, refreshed, Math.min(WAIT_MAX_MS, timeoutMs) / 2)
   if (!roomForMoves(store, placement).refused.includes(shard)) return
   throw new QuorateError(
     'NO_SPACE',

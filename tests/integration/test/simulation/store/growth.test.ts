@@ -46,7 +46,7 @@ class Growth {
     for (;;) {
       await sleep(this.#place.clock, 1_000)
       for (const { bytes } of (await this.#client.status()).shards)
-        expect(bytes).toBeLessThan(4 * SPLIT_BYTES)
+        if (bytes > 4 * SPLIT_BYTES) throw new Error(`a shard has grown to ${bytes} bytes`)
       const map = await this.#client.admin.placement()
       if (await holds(map)) return map
     }
