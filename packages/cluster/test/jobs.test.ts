@@ -36,3 +36,8 @@ test('lists the map, sets, rebuilding hosts and stuck drains', () => {
     { subject: 'drain of host b', stuck: 'no host' },
   ])
 })
+
+test('the cleanup after an offline recovery is a repair', () => {
+  const jobs = jobsOf(mapOf(1, { forgetting: 0 }), { reports: new Map(), shards: [] })
+  expect(jobs).toMatchObject([{ kind: 'repair', subject: 'shard 0' }])
+})

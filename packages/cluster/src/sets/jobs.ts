@@ -87,7 +87,9 @@ function rangeJob(
   const subject = shardName(map, shard)
   if (forgetting !== undefined) {
     const step = 'deleting the keys that have moved'
-    return { kind: range ? 'split' : 'merge', subject, detail: '', step, progress: NEARLY_DONE }
+    // Transfers are numbered from 1. An offline recovery uses 0.
+    const kind = forgetting === 0 ? 'repair' : range ? 'split' : 'merge'
+    return { kind, subject, detail: '', step, progress: NEARLY_DONE }
   }
   if (handover === undefined) return undefined
   const kind = map.shards[handover.to]?.range === undefined ? 'split' : 'merge'

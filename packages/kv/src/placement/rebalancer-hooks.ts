@@ -47,7 +47,8 @@ export function rebalancerHooks(
     weights: () => weights?.current,
     addObstacles(placement, obstacles) {
       for (const [shard, { handover, forgetting }] of placement.shards.entries()) {
-        const error = (handover ?? forgetting) && transfers.lastError(shard)
+        if ((handover ?? forgetting) === undefined) continue
+        const error = transfers.lastError(shard)
         if (error !== undefined)
           obstacles.set(`shard ${shard}`, { ...obstacleOf(error), isCopying: true })
       }

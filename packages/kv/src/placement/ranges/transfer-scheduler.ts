@@ -6,6 +6,8 @@ import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import type { RangeTransferContext } from './range-transfer.ts'
 
 const RANGE_TRANSFERS_MAX = 2
+/** Each call of an attempt has a timeout of at most a minute, so one that lasts this long is making progress. */
+const RECOVERED_AFTER_MS = 180_000
 
 /** The range transfers on the leader of the map. */
 export class RangeTransfers {
@@ -17,6 +19,8 @@ export class RangeTransfers {
   readonly #rangeTransfers = new Map<ShardId, Promise<void>>()
   /** Those of them that count towards the limit. */
   readonly #counted = new Set<ShardId>()
+  /** When each running attempt began. */
+  readonly #startedMs = new Map<ShardId, number>()
   /** Source shards that are being asked whether they have yielded; a check does not wait for that. */
   readonly #probed = new Set<ShardId>()
   /** How often the range transfer of a source shard has failed since its last one ended. */
@@ -34,8 +38,10 @@ export class RangeTransfers {
     this.#logger = logger
   }
 
-  /** The error of the last attempt to transfer keys from a shard, until an attempt succeeds. */
+  /** The error of the last attempt to transfer keys from a shard, unless the running attempt is making progress. */
   lastError(shard: ShardId): unknown {
+    const startedMs = this.#startedMs.get(shard) ?? Infinity
+    if (this.#context.router.clock.now() - startedMs >= RECOVERED_AFTER_MS) return undefined
     return this.#transferFailures.get(shard)?.error
   }
 
@@ -79,6 +85,7 @@ export class RangeTransfers {
     const receiver = shards[handover?.to ?? shard] as ShardPlacement
     const failures = this.#transferFailures.get(shard)?.count ?? 0
     this.copied.set(shard, 0)
+    this.#startedMs.set(shard, context.router.clock.now())
     const limitRate = async (bytes: number, isUrgent: boolean): Promise<void> => {
       await context.limitRate(bytes, isUrgent)
       this.copied.set(shard, (this.copied.get(shard) ?? 0) + bytes)
@@ -102,6 +109,7 @@ export class RangeTransfers {
         this.#rangeTransfers.delete(shard)
         this.#counted.delete(shard)
         this.copied.delete(shard)
+        this.#startedMs.delete(shard)
       })
     this.#rangeTransfers.set(shard, ended)
   }
