@@ -104,8 +104,10 @@ async function join(
       knownId = id
       return await rollback.open(signal)
     } catch (error) {
+      // A host that is added to relieve a full one can register only after shards have moved to it.
       const isTransient =
-        isQuorateError(error) && (error.retryable || hasCode(error, 'TIMEOUT', 'OUTCOME_UNKNOWN'))
+        isQuorateError(error) &&
+        (error.retryable || hasCode(error, 'TIMEOUT', 'OUTCOME_UNKNOWN', 'NO_SPACE'))
       if (!isTransient) throw error
       host.logger.warn({ error }, 'the blob store is waiting for kv')
     }
