@@ -625,7 +625,6 @@ class RunningHost implements Host {
     const replica = this.#replicas.get(record.group)
     if (replica === undefined || replica.tag !== record.tag) return this.#meters.strays.add()
     if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
-    if (replica.lacksSpaceFor(record.body.length)) return
     let message: unknown
     try {
       const body = new ByteReader(record.body)
@@ -635,6 +634,7 @@ class RunningHost implements Host {
       this.#meters.malformed.add()
       return this.#onMalformed(from, error)
     }
+    if (replica.lacksSpaceFor(message, record.body.length)) return
     replica.receive(from, message)
   }
 

@@ -133,8 +133,8 @@ export interface HostedReplica extends Replica, MonitoredReplica {
   snapshotUnreadable(id: string): void
   /** Its log begins to read a chunk of a snapshot for a peer. The result is to be called when the read has ended. */
   readBegun(): () => void
-  /** Whether to drop a message of this size, as if it were lost, because its entries could fill the disk. */
-  lacksSpaceFor(messageBytes: number): boolean
+  /** Whether to drop a message, as if it were lost, because its entries could fill the disk. */
+  lacksSpaceFor(message: unknown, messageBytes: number): boolean
   /** Handles a message from a member's host. */
   receive(from: NodeId, message: unknown): void
   /** A connection to a host was made or lost. */

@@ -165,9 +165,14 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return this.#driver.stalls.readBegun()
   }
 
-  lacksSpaceFor(messageBytes: number): boolean {
+  lacksSpaceFor(message: unknown, messageBytes: number): boolean {
     if (this.#mayGrow === undefined || this.leads) return false
-    return this.#context.peerSpace.defersBacklog(messageBytes, this.#membership)
+    return this.#context.peerSpace.defersBacklog(
+      message,
+      messageBytes,
+      this.#membership,
+      this.#mayGrow,
+    )
   }
 
   receive(from: NodeId, message: unknown): void {

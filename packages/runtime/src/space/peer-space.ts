@@ -1,7 +1,8 @@
 // Hosts tell each other when they are low on disk space. Followers accept all entries, so a leader with a larger disk
 // would otherwise fill their disks, and they could not store a delete.
-import type { Clock, HostStorage, Membership, NodeId } from '@quorate/core'
+import type { Clock, Entry, HostStorage, Membership, NodeId } from '@quorate/core'
 import { majority, membersOf, QuorateError } from '@quorate/core'
+import { unwrapCommand } from '../lanes/envelope.ts'
 import type { Calls } from '../rpc/calls.ts'
 import { ignore } from '../time/waiting.ts'
 
@@ -10,7 +11,7 @@ export const SPACE_SERVICE = 'quorate-space'
 
 /** A notice expires unless it is repeated: its sender may have restarted on a larger disk. */
 const NOTICE_MS = 5_000
-/** Votes, heartbeats, snapshot offers and most deletes are smaller. */
+/** Votes, heartbeats and snapshot offers are smaller. */
 const BACKLOG_MESSAGE_BYTES = 65_536
 
 /** What the notices need of their host. */
@@ -34,6 +35,18 @@ export function lowOnSpace(hosts: readonly NodeId[], quorum: boolean): QuorateEr
     `the ${disks} full or nearly so; free space by deleting data or enlarging the volume, and writes resume automatically`,
     { details: { hosts, quorum } },
   )
+}
+
+/** Raft and Paxos send commands in `entries`. A message that cannot be inspected counts as growth. */
+function carriesGrowth(message: unknown, mayGrow: (command: Uint8Array) => boolean): boolean {
+  try {
+    const { entries } = message as { readonly entries?: readonly Entry[] }
+    const grows = ({ kind, payload }: Entry): boolean =>
+      kind === 'command' && mayGrow(unwrapCommand(undefined, payload).command)
+    return entries?.some(grows) ?? true
+  } catch {
+    return true
+  }
 }
 
 /** Which hosts are low on space. */
@@ -90,16 +103,22 @@ export class PeerSpace {
 
   /**
    * Whether a follower stops catching up, because half of its low-water mark is used. Leaders accept growth while a host is
-   * down, so the backlog may not fit. A follower that its group needs for a quorum continues.
+   * down, so the backlog may not fit. A follower that its group needs for a quorum continues. Deletes may use
+   * another quarter: puts stay refused until they have freed this disk.
    */
-  defersBacklog(messageBytes: number, { voters, outgoing }: Membership): boolean {
+  defersBacklog(
+    message: unknown,
+    messageBytes: number,
+    { voters, outgoing }: Membership,
+    mayGrow: (command: Uint8Array) => boolean,
+  ): boolean {
     const { storage, peers } = this.#context
     const { space } = storage
     if (messageBytes < BACKLOG_MESSAGE_BYTES || space === undefined || !storage.spaceLow)
       return false
     const others = voters.filter((voter) => peers.has(voter) && !this.#isLow(voter))
     if (outgoing.length > 0 || others.length < majority(voters.length)) return false
-    return space.measure() < space.lowWaterBytes / 2
+    return space.measure() < space.lowWaterBytes / (carriesGrowth(message, mayGrow) ? 2 : 4)
   }
 
   #isLow(host: NodeId): boolean {

@@ -41,10 +41,16 @@ function values(saved?: { index: number; count: number }): StateMachine & { coun
 }
 
 /** @param sizes - the disk of each host, in segments */
-function cluster(consensus: ConsensusFactory, sizes: number[], groups: number, isDurable = false) {
+function cluster(
+  consensus: ConsensusFactory,
+  sizes: number[],
+  groups: number,
+  isDurable = false,
+  segmentBytes = SEGMENT,
+) {
   const clock = manualClock()
   const disks = sizes.map((size) =>
-    Object.assign(crashFs(), { freeBytes: size * SEGMENT, tracks: false }),
+    Object.assign(crashFs(), { freeBytes: size * segmentBytes, tracks: false }),
   )
   const saved = sizes.map(() => Array.from({ length: groups }, () => ({ index: 0, count: 0 })))
   const voters = sizes.map((_, at) => `h${at}`)
@@ -56,8 +62,8 @@ function cluster(consensus: ConsensusFactory, sizes: number[], groups: number, i
   /** The hosts whose frames are lost. */
   const cut = new Set<string>()
   let turn = 0
-  const write = async (op: number): Promise<unknown> => {
-    const command = new Uint8Array(op === DELETE ? 1 : VALUE).fill(op)
+  const write = async (op: number, bytes = op === DELETE ? 1 : VALUE): Promise<unknown> => {
+    const command = new Uint8Array(bytes).fill(op)
     const outcome = leader(turn++ % groups)
       ?.propose(command)
       .then(
@@ -86,7 +92,7 @@ function cluster(consensus: ConsensusFactory, sizes: number[], groups: number, i
           newStore: () => new Uint8Array(16).fill(at + 1),
         }
         const storage = fsStorageOn(platform, '/data', {
-          segmentBytes: SEGMENT,
+          segmentBytes,
           ringBytes: SEGMENT,
           scrubBytesPerSecond: 0,
         })
@@ -219,6 +225,19 @@ describe.each([
     disk.freeBytes = 100 * SEGMENT
     await world.clock.advance(30_000)
     expect(host.replica('g0')?.consensus().appliedIndex).toBeGreaterThanOrEqual(60)
+  })
+
+  test('a nearly full follower accepts a large delete', async () => {
+    const segmentBytes = 8 * SEGMENT
+    const world = cluster(consensus, [100, 100, 100], 1, false, segmentBytes)
+    await world.start()
+    await world.write(INSERT)
+    world.disks[2]!.freeBytes = 1.5 * segmentBytes
+    await world.clock.advance(10_000)
+    expect(await world.write(DELETE, 70_000)).toBe('ok')
+    await world.clock.advance(30_000)
+    const count = await world.hosts[2]?.replica('g0')?.query(new Uint8Array(0), { mode: 'local' })
+    expect(count?.[0]).toBe(0)
   })
 
   test('a full host stops limiting its group once it is down', async () => {
