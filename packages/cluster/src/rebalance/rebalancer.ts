@@ -195,7 +195,7 @@ export class Rebalancer {
       copied: this.#copied,
       signal: this.#stop.signal,
       step: this.#options(),
-      fits: (host, bytes) => this.#room.fits(host, bytes),
+      fits: (host, bytes) => this.fits(host, bytes),
       group: (shard, within) => this.#group(shard, within),
       change: (command) => this.#change(command),
     })
@@ -214,6 +214,11 @@ export class Rebalancer {
 
   get jobs(): Pick<JobReport, 'copied' | 'stuck'> {
     return { copied: this.#hooks?.copied?.() ?? [], stuck: this.#stuck.causes }
+  }
+
+  /** Whether so much more data fits on the disk of a host. */
+  fits(host: NodeId, bytes: number): boolean {
+    return this.#room.fits(host, bytes)
   }
 
   /** Stops the checks and waits for current work, which ends soon. */
@@ -428,13 +433,13 @@ export class Rebalancer {
   /** Adds the obstacles of range transfers and drains to those of this check, and reports them. */
   #reportStuck(placement: ShardMap): void {
     const obstacles = this.#obstacles
-    this.#hooks?.addObstacles(placement, obstacles)
     this.#room.addObstacles(this.#planOptions(this.#dead(placement)), obstacles)
     for (const id of obstacles.size === 0 ? idleDrains(placement) : []) {
       const cause =
         'no host can take over its replicas: add a host, or lower the replication factor'
       obstacles.set(`drain of host ${id}`, { cause })
     }
+    this.#hooks?.addObstacles(placement, obstacles)
     for (const [id, left] of this.#failures.rebuilding)
       if (left > 0 && id in placement.hosts && this.#reachable(id))
         obstacles.set(`host ${id}`, { ...catchingUp(id), left })

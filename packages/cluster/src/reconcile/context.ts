@@ -16,6 +16,7 @@ export interface LocalMap {
   readonly rebalancer?:
     | {
         readonly lostHosts: ReadonlySet<NodeId>
+        fits?(host: NodeId, bytes: number): boolean
         readonly weights?: ShardWeights | undefined
         readonly jobs?: Pick<JobReport, 'copied' | 'stuck'>
       }

@@ -37,7 +37,13 @@ export function jobsOf(map: ShardMap, facts: JobFacts): readonly JobStatus[] {
   // A drain can be stuck because none of its moves can begin.
   for (const subject of stuck.keys())
     if (!jobs.some((job) => job.subject === subject))
-      jobs.push({ kind: 'move', subject, detail: '', step: 'waiting', progress: 0 })
+      jobs.push({
+        kind: subject.startsWith('split of ') ? 'split' : 'move',
+        subject,
+        detail: '',
+        step: 'waiting',
+        progress: 0,
+      })
   return jobs.map((job) =>
     stuck.has(job.subject) ? { ...job, stuck: stuck.get(job.subject) } : job,
   )

@@ -46,6 +46,8 @@ export function rebalancerHooks(
     measure: async (placement) => weights?.update(placement, await store.keyStatus(tools.step)),
     weights: () => weights?.current,
     addObstacles(placement, obstacles) {
+      for (const [shard, cause] of placement.paused ? [] : ranges.postponed)
+        obstacles.set(`split of shard ${shard}`, { cause })
       for (const [shard, { handover, forgetting }] of placement.shards.entries()) {
         if ((handover ?? forgetting) === undefined) continue
         const error = transfers.lastError(shard)

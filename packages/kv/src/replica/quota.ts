@@ -99,6 +99,12 @@ export class Quota {
     return this.#totals.get(host) ?? 0
   }
 
+  /** Whether a host has the quota for the temporary copy that a split or merge makes. */
+  fitsCopy(host: NodeId, bytes: number): boolean {
+    const usedBytes = this.bytesOn(host) + this.#storeBytesOn(host)
+    return usedBytes + bytes <= this.#quotaOf(host) * REPLACEMENT_RATIO
+  }
+
   /** Counts a refusal of a custom store, so that one alert covers all data. */
   countRefusal(): void {
     this.#monitor.refused()

@@ -2,14 +2,16 @@
 // covers all of them: a shard gets an epoch only with the range of the map, and begins a transfer only as the map describes it.
 import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import { encodeChange } from '@quorate/cluster/internal'
+import type { LocalMap } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
-import type { CallOptions, Replica, ShardId } from '@quorate/core'
+import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import { rangeFromJson, sameRange } from '../../machine/key-range.ts'
 import type { OwnershipState } from '../../machine/ownership.ts'
 import type { Store } from '../../replica/store.ts'
 import { isWholeChange, rangeChanged } from '../map/range-changes.ts'
 import type { RangeChange, ShardMapChange } from '../../protocol/map-changes.ts'
 import type { ShardMapMachine } from '../map/shard-map-machine.ts'
+import { roomRefusal } from './range-room.ts'
 
 const ORDER_CHECK_MAX_MS = 1_000
 
@@ -65,11 +67,11 @@ export async function blockingShard(
 /**
  * Proposes the order of an operator. A split or merge is planned also if its shards do not answer soon.
  *
- * @throws QuorateError `CONFLICT` where one answers that it is not as the map describes it
+ * @throws QuorateError `CONFLICT` where one answers that it is not as the map describes it, `NO_SPACE` if the copy does not fit
  */
 export async function proposeOrder(
   store: Store,
-  { replica, machine }: { readonly replica: Replica; readonly machine: ShardMapMachine },
+  { replica, machine, rebalancer }: LocalMap & { readonly machine: ShardMapMachine },
   {
     command,
     operation,
@@ -83,11 +85,17 @@ export async function proposeOrder(
   }
   const map = machine.placement
   const within = { timeoutMs: Math.min(ORDER_CHECK_MAX_MS, timeoutMs / 4) }
-  const shard = await blockingShard(store, map, command, within).catch(() => undefined)
-  if (shard !== undefined) {
+  const fits = (host: NodeId, bytes: number): boolean => rebalancer?.fits?.(host, bytes) ?? true
+  const [blocking, noRoom] = await Promise.all([
+    blockingShard(store, map, command, within).catch(() => undefined),
+    roomRefusal(store, map, command, fits, within.timeoutMs).catch(() => undefined),
+  ])
+  const refusal = blocking === undefined ? noRoom : notAsMapped(blocking)
+  if (refusal !== undefined) {
+    const shard = blocking ?? command.shard
     // The shard may be ahead of this replica of the map, also by an earlier attempt of this order.
     await replica.readBarrier('quorum', { timeoutMs })
-    if (machine.placement.shards[shard] === map.shards[shard]) throw notAsMapped(shard)
+    if (machine.placement.shards[shard] === map.shards[shard]) throw refusal
   }
   return replica.propose(change, { timeoutMs })
 }

@@ -45,6 +45,8 @@ export interface RangesContext {
 
 /** Manages ranges. */
 export class Ranges {
+  /** The shards whose split waits for space, each with the cause. */
+  readonly postponed: Map<ShardId, string> = new Map()
   readonly #context: RangesContext
   readonly #seen = new Map<ShardId, Seen>()
   /** When a shard without keys was first seen. */
@@ -60,6 +62,7 @@ export class Ranges {
   reset(): void {
     this.#seen.clear()
     this.#empty.clear()
+    this.postponed.clear()
   }
 
   /** Plans what should be done now. */
@@ -71,7 +74,11 @@ export class Ranges {
       this.#context.onStatus?.(placement, status)
       const stats = this.#measure(placement, status)
       const wanted = planRanges(placement, stats, options)
-      for (const planned of fits ? withRoom(wanted, placement, status, fits) : wanted) {
+      this.postponed.clear()
+      const postpone = ({ type, shard }: PlannedRange, cause: string): void => {
+        if (type === 'split') this.postponed.set(shard, cause)
+      }
+      for (const planned of fits ? withRoom(wanted, placement, status, fits, postpone) : wanted) {
         await this.#attempt(planned.shard, () => this.#plan(planned, placement))
       }
     }
