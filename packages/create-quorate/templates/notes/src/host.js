@@ -9,6 +9,7 @@ const peers = PEERS && Object.fromEntries(PEERS.split(',').map((peer) => peer.sp
 const opening = openStore({
   id: ID,
   data: DATA,
+  shards: 'auto',
   peers: peers || undefined,
   secret: SECRET,
   // The first start waits for every host, so that hosts without their disks never create a second store.
