@@ -28,7 +28,7 @@ export async function resize(
   }
 }
 
-/** Writes until no move is running and only `hosts` have data, each about the same amount. */
+/** Writes until only `hosts` have data, each about the same amount. */
 async function balance(kv: KvClient, load: Load, hosts: readonly string[]): Promise<object> {
   let isDone = false
   const writing = load.run(WRITERS, () => isDone)
@@ -39,10 +39,10 @@ async function balance(kv: KvClient, load: Load, hosts: readonly string[]): Prom
     )
     const mean = sizes.reduce((sum, bytes) => sum + bytes) / sizes.length
     const deviation = Math.max(...sizes.map((bytes) => Math.abs(bytes / mean - 1)))
-    const isAtRest = (await kv.admin.placement()).shards.every(
-      ({ voters, move }) => move === undefined && voters.every((id) => hosts.includes(id)),
+    const isPlaced = shards.every(
+      ({ voters }) => voters.length <= 3 && voters.every((id) => hosts.includes(id)),
     )
-    const isBalanced = isAtRest && deviation <= DEVIATION_MAX
+    const isBalanced = isPlaced && deviation <= DEVIATION_MAX
     isDone = isBalanced || performance.now() > untilMs
     const hostMiB = sizes.map((bytes) => Math.round(bytes / 2 ** 20))
     if (isDone) return { ...(await writing), hostMiB, isBalanced }
