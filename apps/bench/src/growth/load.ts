@@ -44,12 +44,12 @@ export class Load {
     }
     const watch = async (): Promise<void> => {
       for (let second = 0; !isDone(); second++, await sleep(1_000)) {
-        const { shards } = await this.#kv.status()
+        const { shards, jobs = [] } = await this.#kv.status()
         const sizes = shards.map(({ bytes }) => Math.round(bytes / 2 ** 20))
         seen.largestShardMiB = Math.max(seen.largestShardMiB, ...sizes)
         seen.shards = sizes.length
         if (second % 5 > 0) continue
-        const progress = `${Math.round((performance.now() - began) / 1_000)} s, ${this.count} keys`
+        const progress = `${Math.round((performance.now() - began) / 1_000)} s, ${this.count} keys, ${jobs.length} jobs`
         console.log(`${progress}, longest put ${seen.longestPutMs} ms, MiB: ${sizes.join(' ')}`)
       }
     }
