@@ -30,9 +30,13 @@ function opened() {
     ])
   }
   let after: string | undefined
-  const read = () => {
+  const read = (from?: string) => {
+    const unread = from === undefined ? undefined : { start: hexOf(from) }
     const page = decodeFeedPage(
-      feed.answer({ op: 'range-feed', shard: 0, range: { start: hexOf('m') }, after }, Infinity),
+      feed.answer(
+        { op: 'range-feed', shard: 0, range: { start: hexOf('m') }, after, unread },
+        Infinity,
+      ),
     )
     after = page.position
     return page.entries
@@ -73,4 +77,25 @@ test('writes wait for the copy, but only briefly, and not for one that has stopp
   expect([released, feed.isBehind]).toEqual([[1, 2, 3], true])
   await clock.advance(2_000)
   expect(feed.isBehind).toBe(false)
+})
+
+test('a shard grows by half of what is copied, wherever its new keys are', () => {
+  const { feed, write, read } = opened()
+  read('n')
+  for (const key of 'abcz') write(put(key, 'v'.repeat(500_000)))
+  const behind = ['n', 'n', 'o', 'p'].map((from) => [read(from).length, feed.isBehind])
+  expect(behind).toEqual([true, true, true, false].map((isBehind) => [0, isBehind]))
+})
+
+test('a throttled copy delays a write to a growing shard for two seconds at most', async () => {
+  const { clock, feed, write, read } = opened()
+  read('n')
+  for (const key of 'abcdefghij') write(put(key, 'v'.repeat(900_000)))
+  let isReleased = false
+  feed.delay(() => (isReleased = true))
+  await clock.advance(1_500)
+  read('o')
+  expect(isReleased).toBe(false)
+  await clock.advance(500)
+  expect(isReleased).toBe(true)
 })

@@ -18,6 +18,8 @@ const KEY_COST_BYTES = 128
 const PAGE_BYTES = 262_144
 /** Delayed writes proceed after this long, unless the backlog has grown to these bytes. */
 const DELAY = { ms: 250, backlogBytesMax: 4_194_304 }
+/** The move rate may slow a copy without limit, so the shard's growth delays a write for no longer than this. */
+const GROWTH_DELAY_MS_MAX = 2_000
 /** A feed that has not been read for so long delays nothing, and later ends. Its reader may have failed. */
 const UNREAD_MS = { delays: 2_000, ends: 60_000 }
 const KEYS_MAX = 262_144
@@ -30,6 +32,11 @@ interface Feed {
   /** The changed keys, with their costs. */
   readonly keys: Map<RawKey, number>
   bytes: number
+  /**
+   * While the range is read: how far, and the size above which the shard's growth counts as backlog. A shard that
+   * doubled during each split would never get smaller.
+   */
+  pass?: { readonly at: string; shardBytesMax: number } | undefined
   pages: number
   readAtMs: number
   /** For a retry. */
@@ -38,7 +45,7 @@ interface Feed {
 
 /** The feed of one replica. A new one replaces the previous one. */
 export class RangeFeed {
-  readonly #machine: Pick<ReplicaMachine, 'trackKeys' | 'revision'>
+  readonly #machine: Pick<ReplicaMachine, 'trackKeys' | 'revision' | 'info'>
   readonly #clock: Clock
   readonly #host: string
   readonly #delayed: (() => void)[] = []
@@ -46,7 +53,11 @@ export class RangeFeed {
   #opened = 0
   #timer: Timer | undefined
 
-  constructor(machine: Pick<ReplicaMachine, 'trackKeys' | 'revision'>, clock: Clock, host: string) {
+  constructor(
+    machine: Pick<ReplicaMachine, 'trackKeys' | 'revision' | 'info'>,
+    clock: Clock,
+    host: string,
+  ) {
     this.#machine = machine
     this.#clock = clock
     this.#host = host
@@ -60,7 +71,7 @@ export class RangeFeed {
   /** Calls `write`, which must not throw, once the copy has caught up, in order of arrival. */
   delay(write: () => void): void {
     this.#delayed.push(write)
-    this.#timer ??= this.#clock.setTimer(DELAY.ms, () => this.#onDelayOver())
+    this.#timer ??= this.#clock.setTimer(DELAY.ms, () => this.#onDelayOver(DELAY.ms))
   }
 
   /** @throws QuorateError `COMPACTED` if the feed may have missed a change */
@@ -76,7 +87,11 @@ export class RangeFeed {
     const entries = take(feed, unread && rangeFromJson(unread), Math.min(PAGE_BYTES, pageBytesMax))
     const page = encodeFeedPage({ position: positionOf(feed), entries, more: feed.keys.size > 0 })
     feed.last = { after, page }
-    if (feed.bytes <= BACKLOG_BYTES_MAX) this.#release()
+    if (unread?.start !== feed.pass?.at) {
+      const before = feed.pass?.shardBytesMax ?? this.#machine.info().bytes
+      feed.pass = unread && { at: unread.start, shardBytesMax: before + BACKLOG_BYTES_MAX }
+    }
+    if (!this.#exceeds(BACKLOG_BYTES_MAX)) this.#release()
     return page
   }
 
@@ -108,7 +123,7 @@ export class RangeFeed {
     if (feed.keys.size >= KEYS_MAX || this.#clock.now() - feed.readAtMs > UNREAD_MS.ends) {
       // Not `close`, since no write may be proposed while a command is applied.
       feed.tracker.stop()
-      Object.assign(feed, { bytes: 0, last: undefined }).keys.clear()
+      Object.assign(feed, { bytes: 0, pass: undefined, last: undefined }).keys.clear()
     } else if (holds(feed.range, key)) {
       const cost = KEY_COST_BYTES + key.length + valueBytes
       feed.bytes += cost - (feed.keys.get(key) ?? 0)
@@ -118,16 +133,15 @@ export class RangeFeed {
 
   #exceeds(bytes: number): boolean {
     const feed = this.#feed
-    return (
-      feed !== undefined &&
-      feed.bytes > bytes &&
-      this.#clock.now() - feed.readAtMs < UNREAD_MS.delays
-    )
+    if (feed === undefined || this.#clock.now() - feed.readAtMs >= UNREAD_MS.delays) return false
+    const grown = feed.pass ? this.#machine.info().bytes - feed.pass.shardBytesMax : 0
+    return Math.max(feed.bytes, grown) > bytes
   }
 
-  #onDelayOver(): void {
+  #onDelayOver(waitedMs: number): void {
+    if (this.#feed !== undefined && waitedMs >= GROWTH_DELAY_MS_MAX) this.#feed.pass = undefined
     if (!this.#exceeds(DELAY.backlogBytesMax)) return this.#release()
-    this.#timer = this.#clock.setTimer(DELAY.ms, () => this.#onDelayOver())
+    this.#timer = this.#clock.setTimer(DELAY.ms, () => this.#onDelayOver(waitedMs + DELAY.ms))
   }
 
   #release(): void {
