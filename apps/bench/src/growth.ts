@@ -12,6 +12,7 @@ import { record } from './record.ts'
 const { values } = parseArgs({
   options: {
     megabytes: { type: 'string', default: '600' },
+    'hash-megabytes': { type: 'string' },
     'value-bytes': { type: 'string', default: '1000' },
     state: { type: 'string', default: 'memory' },
     keys: { type: 'string', default: 'random' },
@@ -24,9 +25,8 @@ const { values } = parseArgs({
 const WRITERS = 128
 const { state, keys, profile } = values
 const [port, valueBytes] = [Number(values.port), Number(values['value-bytes'])]
-const count = (Number(values.megabytes) * 1e6) / valueBytes
 
-const results: Record<string, unknown> = { megabytes: Number(values.megabytes), valueBytes }
+const results: Record<string, unknown> = { valueBytes }
 function report(name: string, result: unknown): void {
   console.log(name, JSON.stringify((results[name] = result)))
 }
@@ -41,7 +41,9 @@ for (const shards of values.shards.split(',')) {
   })
   try {
     const load = new Load(hosts.client, keys === 'random', valueBytes)
-    report(shards, await load.run(WRITERS, () => load.count >= count))
+    const megabytes = Number((shards !== 'auto' && values['hash-megabytes']) || values.megabytes)
+    const isFull = (): boolean => load.count * valueBytes >= megabytes * 1e6
+    report(shards, { megabytes, ...(await load.run(WRITERS, isFull)) })
     if (shards !== 'auto') continue
     const joining = { data, state, cluster: 'bench', join: quorateAddresses(port)[0] as string }
     if (values.resize) report('resize', await resize(hosts.client, load, joining))

@@ -95,7 +95,15 @@ export class StoreReports {
     const byHost = new Map(reports.map((report) => [report.host, report.jobs]))
     const facts = { reports: byHost, shards: own.shards, services: others?.services }
     const jobs = placement === undefined ? [] : jobsOf(placement, facts)
-    const keys = { ...own, ...(jobs.length > 0 && { jobs }) }
+    const cordoned = Object.entries(placement?.hosts ?? {}).flatMap(([id, state]) =>
+      state === 'cordoned' ? id : [],
+    )
+    const keys = {
+      ...own,
+      ...(jobs.length > 0 && { jobs }),
+      ...(placement?.paused === true && { paused: true }),
+      ...(cordoned.length > 0 && { cordoned }),
+    }
     if (others === undefined) return { ...keys, ...zoneStatus(placement) }
     const failuresTolerated = Math.min(keys.failuresTolerated ?? Infinity, others.failuresTolerated)
     return { ...keys, ...others, failuresTolerated }

@@ -229,6 +229,11 @@ describe('the same with Paxos', { tags: 'soak' }, () => {
     const shard = shardWithout(await members(cluster), 'd')
     expect(await cluster.run('move', shard, '--to', 'd', '--wait')).toMatchObject({ code: 0 })
     expect(await cluster.run('leaders', 'move', shard, '--to', 'd')).toMatchObject({ code: 0 })
+    await cluster.run('members', 'cordon', 'd')
+    await expect
+      .poll(async () => (await cluster.run('status')).out, { timeout: 20_000 })
+      .toContain('host d is cordoned\npaused: no move')
+    expectFailure(await cluster.run('drain', 'd', '--wait', '--timeout', '2000'), 5, /are paused/)
     await cluster.run('plan', 'resume')
     expect(await cluster.run('drain', 'd', '--wait')).toMatchObject({ code: 0 })
     expect(await cluster.run('members', 'leave', 'd')).toMatchObject({ code: 0 })

@@ -155,7 +155,7 @@ async function show(options: ClientOptions): Promise<void> {
           `${silent.join(', ')} cannot be reached: replaced once --replace-after has passed`,
         )
       }
-      if (paused) lines.push('paused: no move begins before "plan resume"')
+      if (paused) lines.push('paused: no move begins before "plan resume", and shards do not split')
       return lines.at(-1) === '' ? lines.slice(0, -1) : lines
     },
   )

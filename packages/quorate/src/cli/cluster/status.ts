@@ -279,6 +279,10 @@ export function statusLines(status: KvStatus): string[] {
     ...redundancyLines(status),
     ...versionLines(status),
     ...zoneLines(status),
+    ...(status.cordoned ?? []).map((id) => `host ${id} is cordoned`),
+    ...(status.paused === true
+      ? ['paused: no move, repair or split begins before "plan resume"']
+      : []),
     '',
     ...jobLines('jobs', status.jobs),
     ...table([

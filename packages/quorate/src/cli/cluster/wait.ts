@@ -73,7 +73,9 @@ export async function untilMoved(
       left = await pending()
     ) {
       const blocked = await blockedMoves(client, left.shards, left.sets)
-      const text = blocked === undefined ? left.text : `${left.text}; ${blocked}`
+      const map = await client.admin.placement().catch(() => undefined)
+      const paused = map?.paused === true && 'new moves are paused until "plan resume"'
+      const text = [left.text, blocked, paused].filter(Boolean).join('; ')
       if (performance.now() >= deadline) {
         const message = `not complete within ${timeout} ms: ${text}; the cluster keeps trying, see "plan"`
         throw new CommandEnd(blocked === undefined ? 'unknown' : 'unavailable', message)
