@@ -1,5 +1,5 @@
 // Adds checksums and error codes to a database: LevelDB does not verify what it reads.
-import { ByteReader, ByteWriter, QuorateError, crc32c, encodeUtf8 } from '@quorate/core'
+import { BytePool, ByteReader, QuorateError, crc32c, encodeUtf8 } from '@quorate/core'
 import { ENCODINGS } from './database.ts'
 import type { KvDatabase, KvDatabaseWrite } from './database.ts'
 import { DatabaseScheduler } from './database-scheduler.ts'
@@ -10,6 +10,8 @@ export const CHECKSUM_BYTES = 4
 /** A range is deleted in steps of this many keys, between which other writes run. */
 export const DELETED_KEYS_MAX = 4_096
 const NO_BYTES = new Uint8Array(0)
+const pool = new BytePool()
+const keyBytes = new Uint8Array(256)
 
 /** A key with its value. */
 export type Row = readonly [key: string, value: Uint8Array]
@@ -199,10 +201,11 @@ export class CheckedDatabase {
 
 /** The write of a value with its checksum, which covers the key too. */
 export function sealedPut(key: string, value: Uint8Array): KvDatabaseWrite & { type: 'put' } {
-  const writer = new ByteWriter(CHECKSUM_BYTES + value.length)
-  writer.uint32(checksumOf(key, value))
-  writer.raw(value)
-  return { type: 'put', key, value: writer.view() }
+  const sealed = pool.allocate(CHECKSUM_BYTES + value.length)
+  const checksum = checksumOf(key, value)
+  for (let at = 0; at < CHECKSUM_BYTES; at++) sealed[at] = checksum >>> (8 * at)
+  sealed.set(value, CHECKSUM_BYTES)
+  return { type: 'put', key, value: sealed }
 }
 
 /** The value in what {@link sealedPut} has made. */
@@ -223,7 +226,12 @@ export function damaged(key: string, what: string): QuorateError {
 }
 
 function checksumOf(key: string, value: Uint8Array): number {
-  return crc32c(value, crc32c(encodeUtf8(key)))
+  for (let at = 0; at < key.length; at++) {
+    const code = key.charCodeAt(at)
+    if (code > 0x7f || at === keyBytes.length) return crc32c(value, crc32c(encodeUtf8(key)))
+    keyBytes[at] = code
+  }
+  return crc32c(value, crc32c(keyBytes, 0, 0, key.length))
 }
 
 function full(cause: unknown): QuorateError {

@@ -4,7 +4,7 @@ import type { RawKey } from '../key.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import type { CapturedEntries, EntryMap } from '../machine/keyspace.ts'
 import type { OrderedView, Visit } from '../machine/ordered-map.ts'
-import { StoredOnDisk, valueLength } from '../machine/stored.ts'
+import { StoredOnDisk, storedOf, valueLength } from '../machine/stored.ts'
 import type { Stored, ValueRecords } from '../machine/stored.ts'
 import type { DiskCaptures } from './disk-captures.ts'
 import type { CachedEntries, EntryCache } from './entry-cache.ts'
@@ -32,6 +32,8 @@ export class DiskEntries implements EntryMap {
   readonly captures: DiskCaptures
   readonly #cache: EntryCache
   readonly #cached: CachedEntries
+  /** No key is greater, so ascending keys, as in a split, need no read. Unknown after a restart. */
+  #greatest: RawKey | undefined
   #loaded: { readonly window: TableWindow; isExhausted: boolean } | undefined
 
   constructor(
@@ -47,10 +49,11 @@ export class DiskEntries implements EntryMap {
     this.#cache = cache
     this.#cached = cache.join()
     this.size = size
+    if (size === 0) this.#greatest = ''
   }
 
   get(key: RawKey): Stored | undefined {
-    const stored = this.#find(key)
+    const stored = this.peek(key)
     if (this.#cached.young.has(key)) return stored
     const bytes = stored instanceof StoredOnDisk ? 0 : valueLength(stored)
     this.#cache.add(this.#cached, key, stored ?? null, CACHED_BYTES + key.length + bytes)
@@ -62,6 +65,7 @@ export class DiskEntries implements EntryMap {
     this.#preserve(key, before)
     this.table.set(key, this.#encode(stored), before !== undefined)
     if (before === undefined) this.size++
+    if (this.#greatest !== undefined && key > this.#greatest) this.#greatest = key
     return before
   }
 
@@ -162,16 +166,22 @@ export class DiskEntries implements EntryMap {
     for (const { rows } of this.captures.all) rows.preserve(key, before && this.#encode(before))
   }
 
-  #find(key: RawKey): Stored | undefined {
+  /** Reads an entry without caching it. */
+  peek(key: RawKey): Stored | undefined {
+    if (this.#greatest !== undefined && key > this.#greatest) return undefined
     const { young, old } = this.#cached
     const cached = young.has(key) ? young.get(key) : old.get(key)
     if (cached !== undefined) return cached ?? undefined
     const row = this.#loaded?.window.rows.get(key) ?? this.table.get(key)
-    return row && decode(row, this.values)
+    const stored = row && decode(row, this.values)
+    // An unwritten row shares its buffer with others, which the cache and the history must not keep.
+    return stored === undefined || stored instanceof StoredOnDisk
+      ? stored
+      : storedOf(stored.value, stored.version, stored.expiresMs)
   }
 
   #replace(key: RawKey, after: Stored | undefined): Stored | undefined {
-    const before = this.#find(key)
+    const before = this.peek(key)
     this.#cached.young.delete(key)
     this.#cached.old.delete(key)
     if (before !== undefined) this.onReplaced?.(key, before)

@@ -6,7 +6,7 @@ import type { KeyRange } from '../machine/key-range.ts'
 /** Encoded keys consist of the characters 0x22 to 0x7d. Subtraction from this sum reverses their order. */
 const MIRROR_SUM = 0x22 + 0x7d
 const UNSAFE = /[^#-|]/g
-const ESCAPED = /["}](..)/g
+const IS_SAFE = /^[#-|]*$/
 
 /** An order in which keys are stored. */
 export interface KeyOrder {
@@ -49,15 +49,23 @@ export function sortable(number: number): string {
 }
 
 function escaped(key: RawKey): string {
-  return key.replace(UNSAFE, escapeByte)
+  return IS_SAFE.test(key) ? key : key.replace(UNSAFE, escapeByte)
 }
 
 function escapeByte(byte: string): string {
   return (byte < '#' ? '"' : '}') + byte.charCodeAt(0).toString(16).padStart(2, '0')
 }
 
+/** The result is a flat string, since engines compare slices of other strings slowly. */
 function unescaped(text: string): RawKey {
-  return text.replace(ESCAPED, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+  const codes: number[] = []
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at)
+    const isEscape = (code === 0x22 || code === 0x7d) && at + 2 < text.length
+    codes.push(isEscape ? Number.parseInt(text.slice(at + 1, at + 3), 16) : code)
+    if (isEscape) at += 2
+  }
+  return String.fromCharCode.apply(null, codes)
 }
 
 function mirrored(text: string): string {

@@ -116,7 +116,7 @@ export class SavedHistory {
   #writeChange(writer: ByteWriter, change: Change): void {
     const { revision, key, value } = change
     const isLong = value !== undefined && value.length > COPIED_BYTES_MAX
-    if (!isLong || this.#entries.get(key)?.version !== revision)
+    if (!isLong || this.#entries.peek(key)?.version !== revision)
       return writeItem(writer, COPY, change)
     writeItem(writer, REFERENCE, { revision, key, value: undefined })
     this.#referenced.set(key, revision)

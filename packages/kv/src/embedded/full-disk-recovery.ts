@@ -6,7 +6,7 @@ import type { Store } from '../replica/store.ts'
 
 const CHECK_MS = 2_000
 /** Opening LevelDB writes its buffers as tables, and the replicas then repeat their failed batches. */
-const FREE_BYTES_MIN = 33_554_432
+const FREE_BYTES_MIN = 83_886_080
 
 /** Starts, drops and restarts the replicas in one database, one change at a time. */
 export class FullDiskRecovery {

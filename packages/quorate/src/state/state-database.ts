@@ -1,7 +1,7 @@
 // The database of `state: 'disk'`: LevelDB in `keys/`, and large values as files in `values/`, for which LevelDB has an
 // empty record. A file is listed as pending before it is created and until it is deleted, so a crash leaks none.
 import { existsSync } from 'node:fs'
-import { mkdir, rename, rm } from 'node:fs/promises'
+import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { KvDatabase, KvDatabaseRange, KvDatabaseWrite } from '@quorate/kv'
@@ -43,6 +43,8 @@ export class StateDatabase implements KvDatabase {
   #opened: Level | undefined
   /** Whether `open` has created the directory, and nothing was written since. */
   #isUnused = false
+  /** Without value files, a deletion need not read its record. */
+  #mayHaveFiles = true
 
   /** Touches nothing before {@link open}, by which time the host has locked its directory. */
   constructor(directory: string, LevelClass: typeof ClassicLevel) {
@@ -59,7 +61,8 @@ export class StateDatabase implements KvDatabase {
       valueEncoding: 'view',
       // Each read of a key would decompress a block.
       compression: false,
-      writeBufferSize: 8_388_608,
+      // Each flush overlaps the keys of all shards, and begins a series of compactions.
+      writeBufferSize: 33_554_432,
     })
     this.#opened = level
     await level.open()
@@ -70,6 +73,7 @@ export class StateDatabase implements KvDatabase {
     const keys = pending.map((key) => key.slice(PENDING.length))
     await this.#files.remove(keys.filter((key) => level.getSync(key) === undefined))
     await this.#write(keys.map(unlisted))
+    this.#mayHaveFiles = (await readdir(join(directory, 'values'))).length > 0
   }
 
   async reopen(): Promise<void> {
@@ -92,10 +96,12 @@ export class StateDatabase implements KvDatabase {
     for (const write of writes) {
       const { key } = write
       if (write.type === 'put' && write.value.length >= FILE_BYTES_MIN && VALUE_KEY.test(key)) {
+        this.#mayHaveFiles = true
         added.push(write)
         records.push({ type: 'put', key, value: NO_BYTES }, unlisted(key))
       } else if (
         write.type === 'del' &&
+        this.#mayHaveFiles &&
         VALUE_KEY.test(key) &&
         this.#level.getSync(key)?.length === 0
       ) {
