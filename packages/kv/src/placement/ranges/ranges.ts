@@ -12,7 +12,7 @@ import { encodeAdmin } from '../../protocol/admin.ts'
 import { MiddleKeys } from './middle-keys.ts'
 import { blockingShard, notAsMapped } from './ownership-checks.ts'
 import type { RangeChange, ShardMapChange } from '../../protocol/map-changes.ts'
-import { partingKey, planRanges } from './range-planner.ts'
+import { SPLIT_BYTES, partingKey, planRanges } from './range-planner.ts'
 import type { PlannedRange, RangeOptions, RangeStats } from './range-planner.ts'
 import { withRoom } from './range-room.ts'
 import { rowBoundary } from './row-boundary.ts'
@@ -54,7 +54,8 @@ export class Ranges {
   readonly #middles: MiddleKeys
 
   constructor(context: RangesContext) {
-    this.#middles = new MiddleKeys(context.store.router)
+    const { splitBytes = SPLIT_BYTES } = context.options || {}
+    this.#middles = new MiddleKeys(context.store.router, splitBytes)
     this.#context = context
   }
 
