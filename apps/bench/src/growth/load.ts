@@ -6,7 +6,7 @@ import { round } from '../record.ts'
 
 /** The figures of one phase. */
 export type Observed = Record<
-  'seconds' | 'perSecond' | 'failed' | 'longestPutMs' | 'largestShardMiB' | 'shards',
+  'seconds' | 'perSecond' | 'failed' | 'longestPutMs' | 'putsOver1s' | 'largestShardMiB' | 'shards',
   number
 >
 
@@ -30,7 +30,7 @@ export class Load {
 
   /** Writes until `isDone`, and samples the sizes of the shards every second. */
   async run(writers: number, isDone: () => boolean): Promise<Observed> {
-    const seen = { failed: 0, longestPutMs: 0, largestShardMiB: 0, shards: 0 }
+    const seen = { failed: 0, longestPutMs: 0, putsOver1s: 0, largestShardMiB: 0, shards: 0 }
     const [began, first] = [performance.now(), this.count]
     const write = async (): Promise<void> => {
       while (!isDone()) {
@@ -39,7 +39,9 @@ export class Load {
           this.#failed.add(key)
           if (seen.failed++ === 0) console.error(error)
         })
-        seen.longestPutMs = Math.max(seen.longestPutMs, Math.round(performance.now() - before))
+        const ms = Math.round(performance.now() - before)
+        seen.longestPutMs = Math.max(seen.longestPutMs, ms)
+        if (ms > 1_000) seen.putsOver1s++
       }
     }
     const watch = async (): Promise<void> => {

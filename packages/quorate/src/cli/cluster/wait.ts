@@ -73,7 +73,7 @@ export async function untilMoved(
       left = await pending()
     ) {
       const blocked = await blockedMoves(client, left.shards, left.sets)
-      const map = await client.admin.placement().catch(() => undefined)
+      const map = await client.admin.placement({ timeoutMs: STATUS_MS }).catch(() => undefined)
       const paused = map?.paused === true && 'new moves are paused until "plan resume"'
       const text = [left.text, blocked, paused].filter(Boolean).join('; ')
       if (performance.now() >= deadline) {
