@@ -224,7 +224,7 @@ export class DiskShard extends Machine {
     if (keys.expiries.needsLoad) return keys.expiries.load().then(() => this.apply([]))
     const isLarge =
       keys.isFull || this.#commandsSince >= COMMIT_COMMANDS || this.#bytesSince >= COMMIT_BYTES
-    const freesSpace = keys.hasShrunk || keys.entries.values.freedBytes >= COMMIT_BYTES
+    const freesSpace = this.#needsCompaction || keys.entries.values.freedBytes >= COMMIT_BYTES
     if (!freesSpace && (isDone || !isLarge)) return undefined
     const { writing } = this.#records
     if (writing === undefined) this.#commit()
@@ -292,6 +292,11 @@ export class DiskShard extends Machine {
     this.#records.check()
   }
 
+  /** Scans wait for writes during a compaction, so it begins once a transferred range is deleted completely. */
+  get #needsCompaction(): boolean {
+    return this.#keys.hasShrunk && (this.outgoing === undefined || this.isSpaceLow())
+  }
+
   #commit(): void {
     this.#commandsSince = 0
     this.#bytesSince = 0
@@ -307,7 +312,7 @@ export class DiskShard extends Machine {
     keys.writeCounters(root)
     keys.history.save(this.history, batch, root)
     this.#records.commit(keys.generation, batch, root.view())
-    if (keys.hasShrunk || (keys.hasGarbage && this.isSpaceLow())) keys.compact()
+    if (this.#needsCompaction || (keys.hasGarbage && this.isSpaceLow())) keys.compact()
   }
 
   async #load(generation: Generation, root: ByteReader): Promise<void> {

@@ -15,6 +15,7 @@ import type { Batch, Generation, Records } from './records.ts'
 
 /** The memory of a buffered change besides its key and value, roughly. */
 const CHANGE_BYTES = 320
+const NO_BYTES = new Uint8Array(0)
 
 interface Buffered {
   readonly write: KvDatabaseWrite
@@ -153,7 +154,9 @@ export class Table {
 }
 
 function valueOf(write: KvDatabaseWrite): Uint8Array | undefined {
-  return write.type === 'put' ? write.value.subarray(CHECKSUM_BYTES) : undefined
+  if (write.type === 'del') return undefined
+  // The expiry index holds its empty rows for long, and each view would keep a pooled buffer.
+  return write.value.length === CHECKSUM_BYTES ? NO_BYTES : write.value.subarray(CHECKSUM_BYTES)
 }
 
 function verified(

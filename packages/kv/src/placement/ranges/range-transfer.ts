@@ -23,8 +23,8 @@ const COPY_MAX_MS = 60_000
 const KEYS_PER_PAGE = 2_048
 /** With the overhead of its entries, a page usually fits into one piece. */
 const PAGE_BYTES = 245_760
-/** Most entries that one command deletes. */
-export const FORGET_MAX = 1_024
+/** Most entries that one command deletes. On disk, one read must return them and one more. */
+export const FORGET_MAX = 512
 /** Most entries of one piece, and most bytes of it: no more than half of what a command may have. */
 const PIECE_ENTRIES = 1_024
 const PIECE_BYTES = 262_144
