@@ -1,24 +1,42 @@
-// Durable puts through three processes on loopback, with disks, sockets and client included: Quorate, etcd and
-// optionally a bare pipeline, in turn in one run.
+// Durable puts through three processes on loopback, with disks, sockets and client included.
 //
-//   bench durable-puts [--seconds 8] [--rounds 3] [--clients 64,1,256] [--consensus raft,paxos] [--shards 16,auto]
-//                      [--connections 1] [--warm-up 20] [--pipeline] [--dir DIRECTORY] [--port 17400] [--record NAME]
+//   bench durable-puts [--peers pipeline,zookeeper,nats,etcd] [--shards auto,16] [--consensus raft,paxos]
+//                      [--clients 1,64,256] [--connections 1] [--seconds 0.8] [--rounds 7] [--warm-up 12]
+//                      [--dir DIRECTORY] [--port 17400] [--record NAME]
 import { parseArgs } from 'node:util'
-import { compare, comparisonOptions, quorateAndEtcd } from './durable-puts/compare.ts'
+import {
+  compare,
+  comparisonOptions,
+  etcdCluster,
+  ifInstalled,
+  quorateClusters,
+} from './durable-puts/compare.ts'
+import type { StartCluster } from './durable-puts/compare.ts'
+import type { MeasuredStore } from './durable-puts/etcd.ts'
+import { hasNats, startNats } from './durable-puts/nats.ts'
 import type { PipelineMember } from './durable-puts/pipeline.ts'
 import { runMember, startPipeline } from './durable-puts/pipeline.ts'
+import { hasZooKeeper, startZooKeeper } from './durable-puts/zookeeper.ts'
 
 const { values } = parseArgs({
-  options: { ...comparisonOptions, pipeline: { type: 'boolean' }, member: { type: 'string' } },
+  options: {
+    ...comparisonOptions,
+    peers: { type: 'string', default: 'zookeeper,nats,etcd' },
+    member: { type: 'string' },
+  },
 })
+
+function peerCluster(name: string): StartCluster<MeasuredStore>[] {
+  if (name === 'pipeline') return [startPipeline]
+  if (name === 'zookeeper') return ifInstalled(hasZooKeeper(), 'zookeeper', startZooKeeper)
+  if (name === 'nats') return ifInstalled(hasNats(), 'nats-server', startNats)
+  if (name === 'etcd') return etcdCluster()
+  throw new Error(`--peers must name pipeline, zookeeper, nats or etcd, got "${name}"`)
+}
+
 if (values.member === undefined) {
-  const starts = [
-    ...(values.pipeline === true
-      ? [(directory: string) => startPipeline(directory, Number(values.port) + 200)]
-      : []),
-    ...quorateAndEtcd(values),
-  ]
-  await compare('durable-puts', values, starts, (store) => store.put)
+  const clusters = [...quorateClusters(values), ...values.peers.split(',').flatMap(peerCluster)]
+  await compare('durable-puts', values, clusters, (store) => store.put)
 } else {
   await runMember(JSON.parse(values.member) as PipelineMember)
 }

@@ -8,6 +8,7 @@ import { checkInteger, noMetrics, silentLogger, systemClock } from '@quorate/cor
 import { fsStorage } from '@quorate/storage-fs'
 import { sqliteDriver, sqliteStorage } from '@quorate/storage-sqlite'
 import { median, record, round } from './record.ts'
+import { alternate, ratio } from './slices.ts'
 
 const { values } = parseArgs({
   options: {
@@ -69,25 +70,18 @@ async function slice(storage: HostStorage, { groups, batchEntries }: Load): Prom
 async function compare(directory: string, load: Load): Promise<object[]> {
   await using fs = fsStorage(join(directory, 'fs'))
   await using sqlite = sqliteStorage(join(directory, 'sqlite'))
-  const sides = Object.entries({ fs, sqlite }).map(([name, storage]) => ({
-    name,
-    storage,
-    slices: [] as Slice[],
-  }))
-  for (const { storage } of sides) {
+  for (const storage of [fs, sqlite]) {
     await storage.open(context)
     // Warm-up.
     await slice(storage, load)
   }
-  for (let turn = 0; turn < ROUNDS; turn++) {
-    for (const { storage, slices } of turn % 2 === 0 ? sides : sides.toReversed())
-      slices.push(await slice(storage, load))
-  }
-  return sides.map(({ name, slices }) => ({
-    storage: name,
+  const sides = await alternate([fs, sqlite], ROUNDS, (storage) => slice(storage, load))
+  return sides.map((slices, at) => ({
+    storage: at === 0 ? 'fs' : 'sqlite',
     ...load,
     entriesPerSecond: round(median(slices.map((each) => each.entriesPerSecond))),
     p99Ms: round(median(slices.map((each) => each.p99Ms))),
+    ratio: ratio(slices, sides[0]!, 'entriesPerSecond'),
   }))
 }
 

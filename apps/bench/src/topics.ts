@@ -39,7 +39,14 @@ async function appends(log: Log, root: string): Promise<object[]> {
         label,
         seconds: 2,
       })
-      rows.push({ label, clients, valueBytes, perSecond, p50Ms: round(p50Ms), p99Ms: round(p99Ms) })
+      rows.push({
+        label,
+        clients,
+        valueBytes,
+        perSecond: round(perSecond),
+        p50Ms: round(p50Ms),
+        p99Ms: round(p99Ms),
+      })
     }
   }
   await file.close()

@@ -11,9 +11,10 @@ import { parseArgs } from 'node:util'
 import { hasEtcd, startEtcd } from './durable-puts/etcd.ts'
 import type { MeasuredStore } from './durable-puts/etcd.ts'
 import { closedLoop } from './durable-puts/load.ts'
-import type { Put } from './durable-puts/load.ts'
+import type { LoopResult, Put } from './durable-puts/load.ts'
 import { startQuorate } from './durable-puts/quorate.ts'
 import { median, record, round } from './record.ts'
+import { alternate, ratio } from './slices.ts'
 import { etcdWatches } from './watches/etcd.ts'
 
 const { values } = parseArgs({
@@ -74,11 +75,8 @@ async function idlePercent(pids: readonly number[]): Promise<number[]> {
   return pids.map((pid, at) => round((cpuTicks(pid) - before[at]!) / Number(values.idle)))
 }
 
-async function rate(put: Put, seconds = Number(values.seconds)): Promise<number> {
-  return round(
-    (await closedLoop(put, { clients: CALLERS, seconds, valueBytes: 256, label: 'watches' }))
-      .perSecond,
-  )
+function rate(put: Put, seconds = Number(values.seconds)): Promise<LoopResult> {
+  return closedLoop(put, { clients: CALLERS, seconds, valueBytes: 256, label: 'watches' })
 }
 
 async function measure(
@@ -95,12 +93,14 @@ async function measure(
   // Node recompiles the request path once it has seen the requests of watches.
   await rate(store.put, warmUpSeconds / 2)
   const matching: Put = (_, value) => store.put(`${prefixes[written++ % prefixes.length]}k`, value)
-  const rounds: [number, number, number][] = []
-  while (rounds.length < 7)
-    rounds.push([await rate(plain.put), await rate(store.put), await rate(matching)])
-  const putsWithoutWatches = median(rounds.map(([base]) => base))
-  const notMatchingRatio = round(median(rounds.map(([base, other]) => other / base)))
-  const matchingRatio = round(median(rounds.map(([base, , own]) => own / base)))
+  const [base = [], other = [], own = []] = await alternate(
+    [plain.put, store.put, matching],
+    7,
+    rate,
+  )
+  const putsWithoutWatches = round(median(base.map(({ perSecond }) => perSecond)))
+  const notMatchingRatio = ratio(other, base, 'perSecond')
+  const matchingRatio = ratio(own, base, 'perSecond')
   await sleep(SETTLE_MS)
   const [idleClientPercent, ...idleHostPercent] = await idlePercent([process.pid, ...store.pids])
   // Shows that every watch was alive during the idle time.

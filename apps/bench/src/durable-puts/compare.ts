@@ -1,8 +1,7 @@
-// Measures stores in turn, round after round, and compares each with the last.
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { median, record, round } from '../record.ts'
+// Compares clusters of three processes in alternating slices.
+import { record } from '../record.ts'
+import { alternate, summarise, withStores } from '../slices.ts'
+import type { Start } from '../slices.ts'
 import type { MeasuredStore, ReadableStore } from './etcd.ts'
 import { hasEtcd, startEtcd } from './etcd.ts'
 import type { LoopResult, Put } from './load.ts'
@@ -11,21 +10,27 @@ import { startQuorate } from './quorate.ts'
 
 /** The size of each value. */
 export const VALUE_BYTES = 256
-/** With etcd, only the client has code to compile. */
-const ETCD_WARM_UP_SECONDS = 6
+/** With a native server, only the client has code to compile. */
+const NATIVE_WARM_UP_SECONDS = 3
+const PORTS_PER_CLUSTER = 30
+
+/** The options that choose the clusters, for `parseArgs`. */
+export const clusterOptions = {
+  consensus: { type: 'string', default: 'raft' },
+  shards: { type: 'string', default: 'auto,16' },
+  port: { type: 'string', default: '17400' },
+  dir: { type: 'string' },
+} as const
 
 /** The options of a comparison, for `parseArgs`. */
 export const comparisonOptions = {
-  seconds: { type: 'string', default: '8' },
-  'warm-up': { type: 'string', default: '20' },
-  rounds: { type: 'string', default: '3' },
-  clients: { type: 'string', default: '64,1,256' },
-  consensus: { type: 'string', default: 'raft' },
-  shards: { type: 'string', default: '16' },
+  ...clusterOptions,
+  seconds: { type: 'string', default: '0.8' },
+  'warm-up': { type: 'string', default: '12' },
+  rounds: { type: 'string', default: '7' },
+  clients: { type: 'string', default: '1,64,256' },
   connections: { type: 'string', default: '1' },
-  port: { type: 'string', default: '17400' },
   record: { type: 'string' },
-  dir: { type: 'string' },
 } as const
 
 type Values = Readonly<
@@ -35,97 +40,110 @@ type Values = Readonly<
   /** Names the file of results. Default: the suite. */
   readonly record?: string
 }
-type Start<Store> = (directory: string) => Promise<Store>
-type Run = LoopResult & { readonly store: string }
 
-/** Quorate with each of the listed algorithms and shard counts, then etcd if it is installed. */
-export function quorateAndEtcd(values: Values): Start<ReadableStore>[] {
-  const [port, connections] = [Number(values.port), Number(values.connections)]
+/** Starts a cluster on the ports from `port`. */
+export type StartCluster<Store> = (
+  directory: string,
+  port: number,
+  connections: number,
+) => Promise<Store>
+
+/** Quorate with each of the listed algorithms and shard counts. */
+export function quorateClusters(
+  values: Pick<Values, 'consensus' | 'shards'>,
+): StartCluster<ReadableStore>[] {
   const layouts = values.shards
     .split(',')
     .map((shards) => (shards === 'auto' ? shards : Number(shards)))
-  const ours = values.consensus.split(',').flatMap((consensus) =>
+  return values.consensus.split(',').flatMap((consensus) =>
     layouts.map(
-      (shards): Start<ReadableStore> =>
-        (directory) =>
+      (shards): StartCluster<ReadableStore> =>
+        (directory, port, connections) =>
           startQuorate(directory, port, { consensus, shards, connections }),
     ),
   )
-  if (hasEtcd()) return [...ours, (directory) => startEtcd(directory, port + 100, connections)]
-  console.error(
-    'etcd is not installed (Debian packages etcd-server and etcd-client): measured without it',
-  )
-  return ours
 }
 
-/** Runs the operation that `prepare` returns on each store, then prints and records the medians. */
-export async function compare<Store extends MeasuredStore>(
+/** A list with the peer, or a warning and an empty list. */
+export function ifInstalled<Peer>(isInstalled: boolean, packages: string, peer: Peer): Peer[] {
+  if (!isInstalled) console.error(`a peer is left out: install Debian's ${packages}`)
+  return isInstalled ? [peer] : []
+}
+
+/** etcd, if it is installed. */
+export function etcdCluster(): (typeof startEtcd)[] {
+  return ifInstalled(hasEtcd(), 'etcd-server and etcd-client', startEtcd)
+}
+
+/** Gives each cluster its own ports. */
+export function onPorts<Store>(
+  clusters: readonly StartCluster<Store>[],
+  port: number,
+  connections = 1,
+): Start<Store>[] {
+  return clusters.map(
+    (start, at) => (directory) => start(directory, port + at * PORTS_PER_CLUSTER, connections),
+  )
+}
+
+/** Runs the operation that `prepare` returns on each store, then prints and records the results. */
+export function compare<Store extends MeasuredStore>(
   suite: string,
   values: Values,
-  starts: readonly Start<Store>[],
+  clusters: readonly StartCluster<Store>[],
   prepare: (store: Store) => Put | Promise<Put>,
 ): Promise<void> {
   const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)]
-  const warmUp = Number(values['warm-up'])
-  const counts = values.clients.split(',').map(Number)
-  const runs: Run[] = []
-  const warmUps: object[] = []
-  for (const start of Array.from({ length: rounds }, () => starts).flat()) {
-    const directory = await mkdtemp(join(values.dir ?? tmpdir(), 'quorate-bench-'))
-    let store: Store | undefined
-    try {
-      store = await start(directory)
-      const operation = await prepare(store)
-      // Otherwise the first row measures the compiler, which shares the cores with the hosts.
-      const warm = await closedLoop(operation, {
-        clients: 64,
-        seconds: store.name.startsWith('etcd') ? Math.min(warmUp, ETCD_WARM_UP_SECONDS) : warmUp,
-        valueBytes: VALUE_BYTES,
-        label: '64',
-      })
-      warmUps.push({
-        store: store.name,
-        perSecond: round(warm.perSecond),
-        p50Ms: round(warm.p50Ms),
-        p99Ms: round(warm.p99Ms),
-      })
-      for (const clients of counts) {
-        const options = { clients, seconds, valueBytes: VALUE_BYTES, label: String(clients) }
-        runs.push({ store: store.name, ...(await closedLoop(operation, options)) })
+  const [warmUp, connections] = [Number(values['warm-up']), Number(values.connections)]
+  return withStores(
+    onPorts(clusters, Number(values.port), connections),
+    values.dir,
+    async (stores) => {
+      const operations: Put[] = []
+      for (const store of stores) {
+        const operation = await prepare(store)
+        // Otherwise the first rows measure the compiler, which shares the cores with the hosts.
+        const warmUpSeconds = store.isNative ? Math.min(warmUp, NATIVE_WARM_UP_SECONDS) : warmUp
+        await load(operation, 64, warmUpSeconds)
+        await load(operation, 1, warmUpSeconds / 6)
+        operations.push(operation)
       }
-    } finally {
-      await store?.stop()
-      await rm(directory, { recursive: true, force: true })
-    }
-  }
-  const rows = runs.slice(0, starts.length * counts.length).map((run) => summarise(run, runs))
-  console.log('during the warm-up:', warmUps)
-  console.table(rows)
-  record(values.record ?? suite, {
-    valueBytes: VALUE_BYTES,
-    connections: Number(values.connections),
-    rounds,
-    seconds,
-    warmUp,
-    warmUps,
-    rows,
+      const rows: object[] = []
+      for (const clients of values.clients.split(',').map(Number)) {
+        const slices = await alternate(operations, rounds, (operation) =>
+          load(operation, clients, seconds),
+        )
+        rows.push(...rowsOf(stores, slices))
+      }
+      console.table(rows)
+      record(values.record ?? suite, {
+        valueBytes: VALUE_BYTES,
+        connections,
+        rounds,
+        seconds,
+        warmUp,
+        rows,
+      })
+    },
+  )
+}
+
+/** A row for each peer, and one for each pair of a Quorate cluster and a peer. */
+function rowsOf(stores: readonly MeasuredStore[], slices: readonly LoopResult[][]): object[] {
+  const sides = stores.map(({ name }, at) => ({ store: name, own: slices[at]! }))
+  const peers = sides.filter(({ store }) => !store.startsWith('quorate'))
+  return sides.flatMap((side) => {
+    const { store, own } = side
+    if (peers.length === 0 || peers.includes(side)) return [{ store, ...summarise(own, undefined) }]
+    return peers.map((peer) => ({ store, ...summarise(own, peer.own), ratioTo: peer.store }))
   })
 }
 
-/** The medians of a store, and those of its ratio to the last store within a round. */
-function summarise({ store, clients }: Run, runs: readonly Run[]): object {
-  const runsOf = (name: string | undefined): Run[] =>
-    runs.filter((run) => run.store === name && run.clients === clients)
-  const peers = runsOf(runs.at(-1)?.store)
-  const of = (pick: (run: Run, peer: Run) => number): number =>
-    round(median(runsOf(store).map((run, turn) => pick(run, peers[turn] as Run))))
-  return {
-    store,
+function load(operation: Put, clients: number, seconds: number): Promise<LoopResult> {
+  return closedLoop(operation, {
     clients,
-    perSecond: of((run) => run.perSecond),
-    p50Ms: of((run) => run.p50Ms),
-    p99Ms: of((run) => run.p99Ms),
-    throughputRatio: of((run, peer) => run.perSecond / peer.perSecond),
-    p99Ratio: of((run, peer) => run.p99Ms / peer.p99Ms),
-  }
+    seconds,
+    valueBytes: VALUE_BYTES,
+    label: String(clients),
+  })
 }

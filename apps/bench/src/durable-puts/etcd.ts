@@ -12,6 +12,8 @@ import type { Put } from './load.ts'
 export interface MeasuredStore {
   /** Its name and version. */
   readonly name: string
+  /** Whether its servers are compiled ahead of time, and need no warm-up. */
+  readonly isNative?: boolean
   /** Puts one key, durably. */
   readonly put: Put
   /** Stops every process. */
@@ -78,6 +80,8 @@ export interface MeasuredEtcd extends ReadableStore {
   readonly leader: string
   readonly pids: readonly number[]
   readonly session: ClientHttp2Session
+  /** All connections; `session` is the first. */
+  readonly sessions: readonly ClientHttp2Session[]
 }
 
 /** Starts a cluster with its data below `directory`, ports from `port`. */
@@ -95,9 +99,11 @@ export async function startEtcd(
     const session = sessions[0] as ClientHttp2Session
     return {
       name: `etcd ${etcdVersion()}`,
+      isNative: true,
       leader,
       pids: children.map(({ pid }) => pid as number),
       session,
+      sessions,
       put: (key, value, at = 0) =>
         grpcPut(sessions[at % connections] as ClientHttp2Session, key, value),
       get: (key) => grpcCall(session, 'etcdserverpb.KV/Range', field(1, Buffer.from(key))),

@@ -15,8 +15,8 @@ export interface LoopResult {
   readonly p99Ms: number
 }
 
-/** Runs `clients` loops for `seconds`, after a warm-up of a quarter of that which is not counted. */
-export async function closedLoop(
+/** A {@link timedLoop} of puts, each client on 1,000 keys of its own. */
+export function closedLoop(
   put: Put,
   options: {
     readonly clients: number
@@ -27,22 +27,40 @@ export async function closedLoop(
 ): Promise<LoopResult> {
   const { clients, seconds, valueBytes, label } = options
   const value = new Uint8Array(valueBytes).fill(0x61)
-  const started = performance.now()
-  const countFrom = started + seconds * 250
-  const end = countFrom + seconds * 1_000
+  return timedLoop(
+    (client, count) => put(`bench/${label}/${client}/${count % 1_000}`, value, client),
+    clients,
+    seconds,
+  )
+}
+
+/**
+ * Runs `clients` loops, and measures `seconds` after a quarter of that time. A call at either edge counts by its share of
+ * time inside: omitting it would understate a slow store, and calls that end in batches would make a short slice jump.
+ */
+export async function timedLoop(
+  call: (client: number, count: number) => unknown,
+  clients: number,
+  seconds: number,
+): Promise<LoopResult> {
+  const start = performance.now() + seconds * 250
+  const end = start + seconds * 1_000
   const latencies: number[] = []
+  let completed = 0
   const client = async (number: number): Promise<void> => {
-    for (let count = 0; ; count++) {
-      const before = performance.now()
-      if (before >= end) return
-      await put(`bench/${label}/${number}/${count % 1_000}`, value, number)
+    for (let count = 0, before = performance.now(); before < end; count++) {
+      await call(number, count)
       const after = performance.now()
-      if (before >= countFrom && after <= end) latencies.push(after - before)
+      if (after >= start) latencies.push(after - before)
+      if (before >= start && after <= end) completed++
+      else if (after > start)
+        completed += (Math.min(after, end) - Math.max(before, start)) / (after - before)
+      before = after
     }
   }
   await Promise.all(Array.from({ length: clients }, (_, number) => client(number)))
   latencies.sort((a, b) => a - b)
   const at = (share: number): number =>
     latencies[Math.min(latencies.length - 1, Math.floor(latencies.length * share))] ?? Number.NaN
-  return { clients, perSecond: latencies.length / seconds, p50Ms: at(0.5), p99Ms: at(0.99) }
+  return { clients, perSecond: completed / seconds, p50Ms: at(0.5), p99Ms: at(0.99) }
 }

@@ -74,6 +74,8 @@ export interface MeasuredHosts extends ReadableStore {
   /** Process ids, in the order of {@link quorateHosts}. */
   readonly pids: readonly number[]
   readonly client: KvClient
+  /** All connections; `client` is the first. */
+  readonly clients: readonly KvClient[]
 }
 
 /** Starts a cluster with its data below `directory`, ports from `port`. */
@@ -94,6 +96,7 @@ export async function startQuorate(
     return {
       name: `quorate (${options.consensus}, ${options.shards} shards)`,
       client,
+      clients,
       pids: children.map(({ pid }) => pid as number),
       put: (key, value, at = 0) => (clients[at % connections] as KvClient).put(key, value),
       get: async (key) => (await client.get(key))?.value,

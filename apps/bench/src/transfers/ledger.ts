@@ -1,5 +1,6 @@
 // Random transfers in a closed loop, with the balance that each account must have afterwards.
 import type { Random } from '@quorate/core'
+import { timedLoop } from '../durable-puts/load.ts'
 import type { LoopResult } from '../durable-puts/load.ts'
 import type { Bank } from './banks.ts'
 
@@ -23,25 +24,8 @@ export class Ledger {
     return this.#forEach((key, balance) => bank.open(key, balance))
   }
 
-  /** Counts the transfers that end within `seconds`, after a tenth of that time. Latencies include those that end later. */
-  async measure(bank: Bank, clients: number, seconds: number): Promise<LoopResult> {
-    const start = performance.now() + seconds * 100
-    const end = start + seconds * 1_000
-    const latencies: number[] = []
-    let completed = 0
-    const client = async (): Promise<void> => {
-      for (let before = performance.now(); before < end; before = performance.now()) {
-        await this.#transfer(bank)
-        const after = performance.now()
-        if (after >= start) latencies.push(after - before)
-        if (after >= start && after < end) completed++
-      }
-    }
-    await Promise.all(Array.from({ length: clients }, client))
-    latencies.sort((a, b) => a - b)
-    const at = (share: number): number =>
-      latencies[Math.floor(latencies.length * share)] ?? Number.NaN
-    return { clients, perSecond: completed / seconds, p50Ms: at(0.5), p99Ms: at(0.99) }
+  measure(bank: Bank, clients: number, seconds: number): Promise<LoopResult> {
+    return timedLoop(() => this.#transfer(bank), clients, seconds)
   }
 
   /** Throws unless every balance, and so the total, matches the acknowledged transfers. */
