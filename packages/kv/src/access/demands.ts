@@ -57,7 +57,7 @@ const STEPS: Readonly<Record<Op['type'], readonly KvRight[]>> = {
 
 /** What questions to a shard read. */
 export const QUESTIONS: Readonly<
-  Record<KvQuery['type'], 'keys' | 'range' | 'footprint' | 'admin' | 'hosts'>
+  Record<KvQuery['type'], 'keys' | 'range' | 'reads' | 'footprint' | 'admin' | 'hosts'>
 > = {
   get: 'keys',
   'lasting-get': 'keys',
@@ -68,6 +68,8 @@ export const QUESTIONS: Readonly<
   middle: 'hosts',
   reserve: 'footprint',
   prepared: 'admin',
+  validate: 'reads',
+  cut: 'admin',
 }
 
 /** What commands of a shard are: those of clients, and the steps by which hosts move keys. */
@@ -219,6 +221,11 @@ export function demandOfQuery(query: KvQuery): Demand {
     )
     for (const [range] of ranges) needs.push({ right: 'read', ...range })
     return { operation: query.type, needs, isLogged: true }
+  }
+  if (query.type === 'validate') {
+    const needs = query.keys.map((key) => keyNeed('read', key))
+    for (const { start, end } of query.ranges) needs.push(rangeNeed('read', start, end))
+    return { operation: query.type, needs }
   }
   if ('keys' in query) {
     return { operation: 'get', needs: query.keys.map((key) => keyNeed('read', key)) }

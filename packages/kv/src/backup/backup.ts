@@ -44,6 +44,9 @@ export interface BackupOrigin {
   readonly store: string
 }
 
+const LOOSE =
+  'the shards of the backup may be from different moments, with whole transactions: a host ran an earlier release'
+
 type KeyTotals = Pick<BackupProgress, 'entries' | 'bytes' | 'shards'>
 
 /** Reads a cluster into a stream. */
@@ -97,6 +100,7 @@ async function* writeKeys(
       const { shard, revision, replaced } = part
       if (replaced > 0) [done] = before.splice(-replaced) as [KeyTotals]
       now = done
+      if (part.isLoose && job.progress.warnings?.includes(LOOSE) !== true) job.warn(LOOSE)
       yield writer.numbers('begin', shard, revision, ...(replaced > 0 ? [replaced] : []))
     } else if (part.type === 'entries') {
       const all = readEntries(part.bytes)

@@ -28,6 +28,8 @@ interface Held extends ShardCapture {
   readonly timeMs: number
   readonly slot: PoolShare
   idleTimer: Timer
+  /** The keys that expired while other shards were captured. */
+  expired?: ReadonlySet<RawKey>
 }
 
 /** The held states of one shard's replica. */
@@ -73,6 +75,7 @@ class Captures {
     to: RawKey | undefined,
     bytesMax: number,
     keep: boolean,
+    expiredBy: number | undefined,
   ): MaybePromise<Uint8Array> {
     const held = this.#held.get(id)
     if (held === undefined) {
@@ -81,12 +84,14 @@ class Captures {
     this.#idle.delete(id)
     held.idleTimer.cancel()
     held.idleTimer = this.#releaseLater(id)
+    if (expiredBy !== undefined) held.expired ??= this.#removedKeys(held.revision, expiredBy)
     const writer = new ByteWriter(65_536)
     let more = false
     const scanning = held.entries.scan(from, to, (key, { value, expiresMs }) => {
       const ttlMs = expiresMs === 0 ? 0 : expiresMs - held.timeMs
       // It is gone already, but for the command that removes it.
       if (ttlMs < 0 || (ttlMs === 0 && expiresMs > 0)) return true
+      if (held.expired?.has(key) === true) return true
       if (writer.length > 0 && writer.length + key.length + value.length > bytesMax) {
         more = true
         return false
@@ -104,6 +109,19 @@ class Captures {
 
   releaseAll(): void {
     for (const id of this.#held.keys()) this.#release(id)
+  }
+
+  /** The history bounds their size. A key that it has lost stays in the backup, with the last moments of its TTL. */
+  #removedKeys(after: number, last: number): Set<RawKey> {
+    if (this.#machine.revision < last)
+      throw new QuorateError('COMPACTED', 'the host of the state has fallen behind its shard')
+    const keys = new Set<RawKey>()
+    this.#machine.history.read(after, (changes) => {
+      if (changes.some(({ revision }) => revision > last)) return false
+      for (const { key, value } of changes) if (value === undefined) keys.add(key)
+      return true
+    })
+    return keys
   }
 
   #releaseLater(id: number): Timer {
@@ -160,8 +178,7 @@ export function holdState(
   const { epoch } = machine
   const served = machine.range && rangeJson(machine.range)
   if (start !== undefined && (served === undefined || !rangeHolds(served, start))) {
-    const { revision } = machine
-    return { capture: 0, host: host.id, revision, epoch, ...(served && { range: served }) }
+    return describeState(machine, host)
   }
   let held = captures.get(machine)
   if (held === undefined) {
@@ -171,6 +188,14 @@ export function holdState(
   const { id, state } = held.hold(timeMs, user)
   const range = state.range && rangeJson(state.range)
   return { capture: id, host: host.id, revision: state.revision, epoch, ...(range && { range }) }
+}
+
+/** Reports the current state of a shard without holding it. */
+export function describeState(
+  { revision, epoch, range }: ReplicaMachine,
+  host: CaptureHost,
+): HeldState {
+  return { capture: 0, host: host.id, revision, epoch, ...(range && { range: rangeJson(range) }) }
 }
 
 /** Releases the held states of a replica that is closing, and refuses new ones. */
@@ -200,6 +225,7 @@ export function heldPage(
     end,
     Math.min(bytesMax, PAGE_BYTES),
     request.keep === true,
+    request.expiredBy,
   )
 }
 

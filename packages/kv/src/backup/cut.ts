@@ -1,5 +1,5 @@
-// Captures all shards so that each transaction is in all of its shards' states or in none. A leader pauses transactions across
-// shards and captures once no write is staged. If no shard has prepared or decided one by the time all are captured, the cut is whole.
+// Captures all shards at one moment (ADR 88). Leaders first finish the transactions across shards, then pause all writes and
+// capture. If no shard was written between its capture and the last capture, the states are those of that moment.
 import { KeysInTransitError } from '@quorate/cluster/internal'
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
@@ -9,15 +9,22 @@ import { retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { hexOf, keyOfHex } from '../machine/key-range.ts'
 import { rangeHolds } from './captures.ts'
-import type { HeldState } from '../protocol/capture.ts'
+import type { CaptureRequest, HeldState } from '../protocol/capture.ts'
 
 /** No key is in it. */
 const EMPTY: RangeJson = { start: '', end: '00' }
-/** Requests to so many shards are in flight at a time. */
-const REQUESTS_MAX = 64
+/** Requests to so many shards are in flight at a time. Each further wave lengthens the pause of the first. */
+const REQUESTS_MAX = 4_096
 
 /** A state that a host holds. */
-export type HeldShard = HeldState & { readonly shard: ShardId; readonly range: RangeJson }
+export interface HeldShard extends HeldState {
+  readonly shard: ShardId
+  readonly range: RangeJson
+  /** Whether writes may have continued, because a host runs 0.2.0 or earlier. Transactions are still whole. */
+  isLoose?: boolean | undefined
+}
+
+type Pause = Pick<CaptureRequest & { op: 'capture' }, 'cut' | 'drainOnly' | 'pauseMs'>
 
 /** A hash shard, or the range that has a key. */
 interface Wanted {
@@ -25,33 +32,62 @@ interface Wanted {
   readonly start: string
 }
 
-/** The states of all shards, in order; `undefined` if a transaction, split or merge came between them. */
+/**
+ * The states of all shards, in order; `undefined` if a write, split or merge came between them.
+ *
+ * @param pauseMs - how long a leader may hold writes
+ */
 export async function captureCut(
   router: Router,
+  pauseMs: number,
   options: CallOptions,
 ): Promise<HeldShard[] | undefined> {
   const cut = newCut(router)
   const held: HeldShard[] = []
-  const capture = async (wanted: Wanted): Promise<void> =>
-    void held.push(await hold(router, wanted, cut, options))
+  const paused = new Set<ShardId>()
+  const pause = async (wanted: Wanted, how: Pause): Promise<HeldShard> => {
+    const state = await hold(router, wanted, { ...how, cut }, options)
+    if (state.steps !== undefined) paused.add(state.shard)
+    return state
+  }
   let isWhole = false
   try {
     if (router.ranged) await router.relearn()
-    const { all, sorted } = router.routes
-    const known: readonly Wanted[] = router.ranged
-      ? sorted.map(({ range }) => ({ start: hexOf(range?.start ?? '') }))
-      : all.map(({ shard }) => ({ shard, start: '' }))
-    await forAll(known, capture)
+    const isSharded = knownShards(router).length > 1
+    // Plain writes continue while the backup waits for a leader or for an abandoned transaction.
+    if (isSharded) {
+      await forAll(knownShards(router), async (wanted) => {
+        const state = await pause(wanted, { drainOnly: true })
+        if (state.capture !== 0) release(router, [state])
+      })
+    }
+    const capture = async (wanted: Wanted): Promise<void> =>
+      void held.push(await pause(wanted, isSharded ? { pauseMs } : {}))
+    await forAll(knownShards(router), capture)
     held.sort((a, b) => a.shard - b.shard)
     isWhole = !router.ranged || (await tiles(held, capture))
+    if (isWhole && held.length > 1) {
+      await forAll(held, async (state) => {
+        if (await isUndisturbed(router, state, cut, options)) paused.delete(state.shard)
+        else isWhole = false
+      })
+    }
   } finally {
-    // Also after a failure, since this ends the pauses.
-    await forAll(held, async (state) => {
-      if (!(await isUndisturbed(router, state, cut, options))) isWhole = false
-    })
+    for (const shard of paused) resume(router, shard, cut)
     if (!isWhole) release(router, held)
   }
   return isWhole ? held : undefined
+}
+
+function knownShards({ ranged, routes }: Router): readonly Wanted[] {
+  return ranged
+    ? routes.sorted.map(({ range }) => ({ start: hexOf(range?.start ?? '') }))
+    : routes.all.map(({ shard }) => ({ shard, start: '' }))
+}
+
+/** Ends the pause of a shard, even for an aborted backup. After a failure, the pause expires. */
+function resume(router: Router, shard: ShardId, cut: number): void {
+  router.query(shard, { type: 'prepared', cut }, {}, 'the backup').catch(() => {})
 }
 
 /** Captures the ranges that the routes lacked, and sorts all; `false` if two overlap. */
@@ -83,13 +119,19 @@ export async function recapture(
   const state = await hold(
     router,
     { shard: router.ranged ? undefined : lost.shard, start },
-    cut,
+    { cut },
     options,
   )
-  await isUndisturbed(router, state, cut, options)
+  if (state.steps !== undefined) resume(router, state.shard, cut)
   const hasSameKeys =
     state.shard === lost.shard && state.range.start === start && state.range.end === end
-  if (hasSameKeys && isAlike(router, state, lost)) return state
+  const isLoose =
+    lost.isLoose === true ||
+    (state.changed === undefined &&
+      state.revision !== lost.revision &&
+      knownShards(router).length > 1)
+  if (hasSameKeys && isAlike(router, lost, { ...state, written: state.changed }))
+    return { ...state, isLoose }
   release(router, [state])
   return undefined
 }
@@ -101,19 +143,36 @@ async function isUndisturbed(
   cut: number,
   options: CallOptions,
 ): Promise<boolean> {
+  state.isLoose = true
   // There are no transactions across shards while a host runs an earlier release.
   if (state.steps === undefined) return true
-  return router.query(state.shard, { type: 'prepared', cut }, options, 'the backup').then(
-    (now) => isAlike(router, state, now),
-    // The same holds if such a host checks the request. After another failure, the next capture reports it.
-    (error: unknown) =>
-      state.steps === 0 &&
-      (isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED')),
-  )
+  for (const type of state.changed === undefined
+    ? (['prepared'] as const)
+    : (['cut', 'prepared'] as const)) {
+    try {
+      const now = await router.query(state.shard, { type, cut }, options, 'the backup')
+      if (!isAlike(router, state, now)) return false
+      state.isLoose = now.type !== 'cut' && now.revision !== state.revision
+      // Keys expire during a pause, and a write in another shard may have depended on that.
+      if (now.type === 'cut' && now.changed > state.revision)
+        await pageOf(router, state, { range: EMPTY, keep: true, expiredBy: now.changed }, options)
+      return true
+    } catch (error) {
+      // An older host may lead by now, or check the request. The next capture reports any other failure.
+      if (!isQuorateError(error, 'NOT_SUPPORTED') && !isQuorateError(error, 'MALFORMED'))
+        return false
+    }
+  }
+  return state.steps === 0
 }
 
-/** In another epoch, keys of a range may have taken part in a transaction elsewhere. */
-function isAlike(router: Router, a: HeldState, b: Pick<HeldState, 'steps' | 'epoch'>): boolean {
+/** Whether the state `a` is still current at `b`. In another epoch, keys of a range may have been written elsewhere. */
+function isAlike(
+  router: Router,
+  a: HeldState,
+  b: Pick<HeldState, 'steps' | 'epoch'> & { readonly written?: number | undefined },
+): boolean {
+  if ((b.written ?? 0) > a.revision) return false
   return (a.steps ?? 0) === (b.steps ?? 0) && (!router.ranged || a.epoch === b.epoch)
 }
 
@@ -133,13 +192,13 @@ async function forAll<T>(items: readonly T[], call: (item: T) => Promise<void>):
 async function hold(
   router: Router,
   wanted: Wanted,
-  cut: number,
+  pause: Pause,
   options: CallOptions,
 ): Promise<HeldShard> {
   return retryIfKeysMoved(router, options, 'the backup', async (left) => {
     const shard = wanted.shard ?? router.routes.locate(keyOfHex(wanted.start))?.shard
     if (shard === undefined) throw new KeysInTransitError()
-    const payload = encodeAdmin({ op: 'capture', shard, start: wanted.start, cut })
+    const payload = encodeAdmin({ op: 'capture', shard, start: wanted.start, ...pause })
     const what = `the backup of shard ${shard}`
     const route = router.routes.route(shard)
     // Read before the request: only a shard that a forced recovery has set back can answer with an older epoch.
@@ -179,10 +238,8 @@ export function release(router: Router, states: readonly HeldShard[]): void {
 
 /** Keeps hosts from releasing states as idle. A failure shows when the state is read. */
 export function keepAlive(router: Router, states: readonly HeldShard[]): void {
-  // A hash shard without transactions can be captured again, which costs its host less memory.
-  for (const held of states.filter(
-    ({ steps }) => steps !== undefined && (steps > 0 || router.ranged),
-  )) {
+  // Hosts of 0.1.0 ignore `keep`.
+  for (const held of states.filter(({ steps }) => steps !== undefined)) {
     pageOf(router, held, { range: EMPTY, keep: true }, {}).catch(() => {})
   }
 }
@@ -191,7 +248,7 @@ export function keepAlive(router: Router, states: readonly HeldShard[]): void {
 export function pageOf(
   router: Router,
   { shard, capture, host }: HeldShard,
-  page: { readonly range: RangeJson; readonly keep?: boolean },
+  page: { readonly range: RangeJson; readonly keep?: boolean; readonly expiredBy?: number },
   options: CallOptions,
 ): Promise<Uint8Array> {
   // Only this host has it, even if another one leads now.

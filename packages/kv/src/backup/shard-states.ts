@@ -1,14 +1,17 @@
 // Reads the states of a cut one after the other. If a host loses one meanwhile, that shard is captured again, or all shards
-// if a transaction has involved it since.
+// if it was written since.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { RangeJson } from '../machine/key-range.ts'
+import { WRITE_PAUSE_MS_MAX } from '../protocol/capture.ts'
 import type { Router } from '../routing/router.ts'
 import { afterKey, readEntries } from './captures.ts'
 import { captureCut, keepAlive, pageOf, recapture, release } from './cut.ts'
 import type { HeldShard } from './cut.ts'
 
 const ATTEMPTS_MAX = 8
+/** Doubles with each cut that a write has disturbed, as on a slow link. */
+const FIRST_PAUSE_MS = 500
 const KEEP_ALIVE_MS = 15_000
 
 /** What comes of reading the shards, in order. */
@@ -20,6 +23,8 @@ type StatePart =
       readonly revision: number
       /** How many of the last complete states do not count either: their keys are read again. */
       readonly replaced: number
+      /** Whether the state may be of another moment than the others. */
+      readonly isLoose: boolean
     }
   /** Entries as `readEntries` takes them. */
   | { readonly type: 'entries'; readonly bytes: Uint8Array }
@@ -30,14 +35,19 @@ export async function* shardStates(
   options: CallOptions,
 ): AsyncGenerator<StatePart> {
   let replaced = 0
+  let pauseMs = FIRST_PAUSE_MS
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    const unread = await captureCut(router, options)
-    if (unread === undefined) continue
+    const unread = await captureCut(router, pauseMs, options)
+    if (unread === undefined) {
+      pauseMs = Math.min(2 * pauseMs, WRITE_PAUSE_MS_MAX)
+      continue
+    }
     let [complete, failures, keptMs] = [0, 0, router.clock.now()]
     let held = unread.shift()
     try {
       while (held !== undefined) {
-        yield { type: 'begin', shard: held.shard, revision: held.revision, replaced }
+        const { shard, revision, isLoose = false } = held
+        yield { type: 'begin', shard, revision, replaced, isLoose }
         replaced = 0
         try {
           for await (const bytes of pagesOf(router, held, held.range, options)) {
@@ -60,7 +70,7 @@ export async function* shardStates(
     }
     replaced = complete
   }
-  const message = `the backup was interrupted ${ATTEMPTS_MAX} times by changes of leaders or ranges; retry when the cluster is stable`
+  const message = `the backup was interrupted ${ATTEMPTS_MAX} times by changes of leaders or ranges, or because a capture of all shards took over ${WRITE_PAUSE_MS_MAX} ms; retry when the cluster is stable, over a fast link`
   throw new QuorateError('UNAVAILABLE', message)
 }
 

@@ -1,12 +1,13 @@
 // The keys of one shard with their values, and which of them are due to expire. All changes of one
 // command go in together, or none of them does.
-import { BytePool, compareBytes } from '@quorate/core'
+import { BytePool } from '@quorate/core'
 import type { MaybePromise } from '@quorate/core'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
-import type { Comparison, Op, Relation, TransactionBody } from './command.ts'
+import type { Comparison, Op, TransactionBody } from './command.ts'
 import type { Change } from './change.ts'
 import { TouchOnDisk } from './changes-on-disk.ts'
+import { comparisonHolds, integerOf } from './comparison.ts'
 import { expiriesInMemory } from './expiry-index.ts'
 import type { ExpiryIndex } from './expiry-index.ts'
 import { expiryOf } from './expiry-time.ts'
@@ -191,7 +192,7 @@ class Space implements Keyspace {
   }
 
   satisfies(comparisons: readonly Comparison[]): boolean {
-    return comparisons.every((comparison) => this.#holds(comparison))
+    return comparisons.every((one) => comparisonHolds(one, this.entries.get(rawKey(one.key))))
   }
 
   stage(ops: readonly Op[], revision: number, timeMs: number): StagedBranch {
@@ -211,22 +212,6 @@ class Space implements Keyspace {
 
   expire(timeMs: number, revision: number, max: number, changes: Change[]): void {
     for (const key of this.#due.keysBy(timeMs, max)) this.#commit(key, undefined, revision, changes)
-  }
-
-  #holds(comparison: Comparison): boolean {
-    const stored = this.entries.get(rawKey(comparison.key))
-    if (comparison.on === 'version') {
-      return relates((stored?.version ?? 0) - comparison.version, comparison.relation)
-    }
-    if (comparison.integer === true) {
-      const [held, given] = [
-        stored === undefined ? 0 : integerOf(stored.value),
-        integerOf(comparison.value),
-      ]
-      return held !== undefined && given !== undefined && relates(held - given, comparison.relation)
-    }
-    if (stored === undefined) return false
-    return relates(compareBytes(stored.value, comparison.value), comparison.relation)
   }
 
   /** Does one operation on top of `staged`; returns its result, or in words why it cannot be done. */
@@ -303,28 +288,6 @@ class Space implements Keyspace {
     }
     return before
   }
-}
-
-function relates(difference: number, relation: Relation): boolean {
-  switch (relation) {
-    case '=':
-      return difference === 0
-    case '!=':
-      return difference !== 0
-    case '<':
-      return difference < 0
-    case '>':
-      return difference > 0
-  }
-}
-
-/** The safe integer that the bytes write in decimal, in the one way that {@link digits} has. */
-function integerOf(value: Uint8Array): number | undefined {
-  if (value.length === 0 || value.length > 17) return undefined
-  const text = String.fromCharCode(...value)
-  if (!/^(0|-?[1-9][0-9]*)$/.test(text)) return undefined
-  const number = Number(text)
-  return Number.isSafeInteger(number) ? number : undefined
 }
 
 function digits(value: number): Uint8Array {

@@ -13,6 +13,8 @@ import type { Stored } from './stored.ts'
 import { readFootprint, writeFootprint } from './footprint.ts'
 import type { Footprint } from './footprint.ts'
 import { readEach, readId } from './phase.ts'
+import { VERDICTS, decodeReadCheck, encodeReadCheck } from './read-check.ts'
+import type { ReadCheck, Verdict } from './read-check.ts'
 
 const QUERY_VERSION = 1
 /** The version of a query with a time; hosts use it only for their own replicas. */
@@ -34,6 +36,8 @@ const KINDS = [
   'counted',
   'reserve',
   'prepared',
+  'validate',
+  'cut',
 ] as const
 const ACTIONS = ['acquire', 'renew', 'release'] as const
 type QueryKind = Exclude<(typeof KINDS)[number], 'malformed' | 'elsewhere' | 'counted'>
@@ -84,6 +88,10 @@ export type KvQuery =
     }
   /** The prepared transactions. It also ends the pause of the backup `cut`; 0: none. */
   | { readonly type: 'prepared'; readonly cut: number }
+  /** Whether the reads of a transaction are still true. Like a read, it waits for locks and for the removal of expired keys. */
+  | ({ readonly type: 'validate' } & ReadCheck)
+  /** Ends the pause of the backup `cut`. The answer shows whether the pause has held. */
+  | { readonly type: 'cut'; readonly cut: number }
 
 /** An entry of a page; its value is empty if only keys were requested. */
 export interface FoundEntry extends FoundValue {
@@ -132,6 +140,16 @@ export type KvAnswer = { readonly revision: number } &
         readonly steps: number
         readonly ids: readonly string[]
       }
+    | { readonly type: 'validate'; readonly verdict: Verdict }
+    | {
+        readonly type: 'cut'
+        readonly epoch: number
+        readonly steps: number
+        /** No command after this revision has written a key. */
+        readonly written: number
+        /** Like `written`, including expiries. */
+        readonly changed: number
+      }
     | { readonly type: 'malformed' }
     /** The shard does not serve all of the keys. */
     | { readonly type: 'elsewhere' }
@@ -168,7 +186,9 @@ export function encodeQuery(query: KvQuery): Uint8Array {
     writer.uint8(ACTIONS.indexOf(query.action))
     writeFootprint(writer, query.footprint)
     writer.varint(query.waitedMs)
-  } else if (query.type === 'prepared') {
+  } else if (query.type === 'validate') {
+    encodeReadCheck(writer, query)
+  } else if (query.type === 'prepared' || query.type === 'cut') {
     writer.varint(query.cut)
   } else if (query.type !== 'info' && query.type !== 'middle') {
     writer.bytes(query.start)
@@ -236,11 +256,12 @@ export function splitGetAnswer(bytes: Uint8Array, mayShare: boolean): readonly U
 /** Whether the bytes of a query are about transactions, and not about keys. */
 export function isTransactionQuery(bytes: Uint8Array): boolean {
   const type = KINDS[bytes[1] as number]
-  return bytes[0] === QUERY_VERSION && (type === 'reserve' || type === 'prepared')
+  return bytes[0] === QUERY_VERSION && (type === 'reserve' || type === 'prepared' || type === 'cut')
 }
 
 function readQuery(reader: ByteReader, type: QueryKind): KvQuery {
-  if (type === 'prepared') return { type, cut: reader.varint() }
+  if (type === 'validate') return { type, ...decodeReadCheck(reader) }
+  if (type === 'prepared' || type === 'cut') return { type, cut: reader.varint() }
   if (type === 'reserve') {
     const [id, action] = [readId(reader), ACTIONS[reader.uint8()]]
     if (action === undefined) throw malformed('an unknown action')
@@ -364,6 +385,11 @@ export function shortAnswer(bytes: Uint8Array, bytesMax: number): Uint8Array | u
 function readAnswer(reader: ByteReader, type: (typeof KINDS)[number], revision: number): KvAnswer {
   if (type === 'malformed' || type === 'elsewhere') return { type, revision }
   if (type === 'reserve') return { type, revision, isGranted: reader.uint8() === 1 }
+  if (type === 'validate') return { type, revision, verdict: VERDICTS[reader.uint8()] ?? 'unknown' }
+  if (type === 'cut') {
+    const [epoch, steps] = [reader.varint(), reader.varint()]
+    return { type, revision, epoch, steps, written: reader.varint(), changed: reader.varint() }
+  }
   if (type === 'prepared') {
     return {
       type,

@@ -69,13 +69,10 @@ async function commits(attempt: Attempt, reads: ReadSet, writes: readonly Op[]):
   const { comparisons, ranges } = reads.conditions()
   const parts = partsOf(router, { comparisons, success: writes, failure: [] }, ranges)
   if (parts.size === 0) return true
-  // Versions are never reused, so keys that still have theirs had them all at once. An absent key may have existed
-  // in between, which only a single read or locks rule out.
-  const needsLocks =
-    ranges.length > 0 || (parts.size > 1 && [...reads.versions.values()].includes(0))
-  if (writes.length === 0 && !needsLocks) {
+  if (writes.length === 0) {
     for (const part of parts.values()) checkPartSize(part, attempt.commandBytesMax)
-    return reads.isUnchanged()
+    const verdict = await reads.validate(parts)
+    if (verdict !== 'unknown') return verdict === 'unchanged'
   }
   const keys = writes.map(({ key }) => key)
   const committed = await bypassingWritesOf(router).write(keys, () =>

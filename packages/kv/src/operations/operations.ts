@@ -91,6 +91,7 @@ import {
 import type { ValueFormat } from './entry.ts'
 import { byShard, retryIfKeysMoved, shardOf, unlessMoved } from '../routing/moved-keys.ts'
 import { readKeys, readType } from './read-keys.ts'
+import { transactReadOnly } from './read-only.ts'
 import { countRange, readRange } from './read-range.ts'
 import { hasSplitTag, readAtomically } from './split-tags.ts'
 import { afterWatchStarts } from './starting-watches.ts'
@@ -422,10 +423,15 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     const send = (left: CallOptions): Promise<TransactOutcome> => {
       const shards = new Set(keys.map((key) => shardOf(router, key)))
       if (shards.size > 1 && options.singleShard === true) throw crossShard(shards.size)
-      if (shards.size > 1) return transactAcrossShards(this.#context, body, left)
-      this.#checkSize(body)
-      const what = `transaction of ${shownKey(first)}`
-      return router.transact(shardOf(router, first), body, left, what)
+      const logged = (within: CallOptions): Promise<TransactOutcome> => {
+        if (shards.size > 1) return transactAcrossShards(this.#context, body, within)
+        this.#checkSize(body)
+        const what = `transaction of ${shownKey(first)}`
+        return router.transact(shardOf(router, first), body, within, what)
+      }
+      // An engine runs its own transactions.
+      if (written.length > 0 || router.steady !== undefined) return logged(left)
+      return transactReadOnly(this.#context, body, left, logged)
     }
     const done = await this.#writing(keys, options, 'transaction', send, written)
     const { revision, succeeded, results, versions } = done

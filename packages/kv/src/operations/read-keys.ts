@@ -19,8 +19,8 @@ export interface KeysReader {
   readonly options: ReadOptions
   /** Most bytes of keys in one request. */
   readonly requestBytesMax: number
-  /** Called with the value of each key. */
-  found(key: Uint8Array, value: FoundValue | undefined): void
+  /** Called with the value of each key, and a revision at which the key had it. */
+  found(key: Uint8Array, value: FoundValue | undefined, revision: number): void
 }
 
 /**
@@ -79,7 +79,8 @@ async function readTogether(
         found.set(key, value)
       }
     }
-    if (changed.size === 0) return found.forEach((value, key) => reader.found(key, value))
+    if (changed.size === 0)
+      return found.forEach((value, key) => reader.found(key, value, point as number))
     const rank = (key: Uint8Array): number => (!found.get(key) ? 0 : changed.has(key) ? 1 : 2)
     order = [...order].sort((a, b) => rank(a) - rank(b))
   }

@@ -7,14 +7,17 @@ import type { Comparison, RangeCheck } from '../machine/command.ts'
 import { holds, rangeBytes, rangeOfBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
+import type { ReadCheck, Verdict } from '../machine/read-check.ts'
 import type { FoundValue } from '../machine/result.ts'
 import { byShard, retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { WHAT } from '../transactions/attempts.ts'
 import type { Attempt } from '../transactions/attempts.ts'
 import { checkTotal } from '../transactions/parts.ts'
+import type { Parts } from '../transactions/parts.ts'
 import { rangedScan } from './ranged-scan.ts'
 import { readKeys } from './read-keys.ts'
+import { validateReads } from './read-only.ts'
 import { mergedScan } from './scan.ts'
 import type { Page } from './scan.ts'
 
@@ -50,6 +53,8 @@ export class ReadSet {
   readonly #attempt: Attempt
   readonly #router: Router
   readonly #values = new Map<RawKey, Promise<Values>>()
+  /** Where and when each key was read. */
+  readonly #origins = new Map<RawKey, { readonly shard: ShardId; readonly revision: number }>()
   #batch: { readonly keys: RawKey[]; readonly values: Promise<Values> } | undefined
   #previous: Promise<unknown> = Promise.resolve()
   #count = 0
@@ -125,8 +130,31 @@ export class ReadSet {
     return { comparisons, ranges }
   }
 
+  /** Validates the reads without the logs; `parts` are their {@link conditions}. */
+  async validate(parts: Parts): Promise<Verdict> {
+    // Versions are never reused, so keys that still have theirs had them all at once. An absent key may have existed
+    // in between, which only a single read or the history rules out.
+    const needsHistory =
+      [...parts.values()].some(({ ranges }) => ranges !== undefined) ||
+      (parts.size > 1 && [...this.versions.values()].includes(0))
+    if (!needsHistory) return (await this.#hasSameVersions()) ? 'unchanged' : 'changed'
+    const checks = new Map<ShardId, ReadCheck>()
+    for (const [shard, { comparisons, ranges = [] }] of parts) {
+      const keys = comparisons.map(({ key }) => key)
+      const revisions: number[] = []
+      for (const key of keys) {
+        const origin = this.#origins.get(rawKey(key))
+        // Shards count revisions separately.
+        if (origin?.shard !== shard) return 'changed'
+        revisions.push(origin.revision)
+      }
+      checks.set(shard, { keys, revisions, ranges })
+    }
+    return validateReads(this.#router, checks, this.#attempt.left())
+  }
+
   /** Reads the keys again, linearizably, and compares their versions. */
-  async isUnchanged(): Promise<boolean> {
+  async #hasSameVersions(): Promise<boolean> {
     const before = [...this.versions]
     const values = await this.#read([...this.versions.keys()], 'linearizable')
     return before.every(([key, version]) => (values.get(key)?.version ?? 0) === version)
@@ -155,14 +183,19 @@ export class ReadSet {
     const router = this.#router
     const bytes = keys.map(rawKeyBytes)
     const values = new Map<RawKey, FoundValue | undefined>()
-    const found = (key: Uint8Array, value: FoundValue | undefined): void =>
-      void values.set(rawKey(key), value)
+    const foundIn =
+      (shard: ShardId) =>
+      (key: Uint8Array, value: FoundValue | undefined, revision: number): void => {
+        const raw = rawKey(key)
+        values.set(raw, value)
+        this.#origins.set(raw, { shard, revision })
+      }
     const options = { ...this.#attempt.left(), consistency, lifetimes: this.lifetimes }
     const requestBytesMax = this.#attempt.commandBytesMax
     await Promise.all(
       [...byShard(router, [...bytes.keys()], bytes)].map(([shard, part]) =>
         readKeys(
-          { router, shard, options, requestBytesMax, found },
+          { router, shard, options, requestBytesMax, found: foundIn(shard) },
           part.map((at) => bytes[at] as Uint8Array),
         ),
       ),

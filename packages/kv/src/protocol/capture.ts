@@ -2,6 +2,9 @@
 import { isRangeJson } from '@quorate/cluster/internal'
 import type { RangeJson } from '../machine/key-range.ts'
 
+/** The longest time for which backups hold a write at its leader. */
+export const WRITE_PAUSE_MS_MAX = 3_000
+
 /** A request about a held state. */
 export type CaptureRequest =
   /** To a shard's leader: holds its state, with `start` only where a key that is there would be in the shard. */
@@ -11,6 +14,10 @@ export type CaptureRequest =
       readonly start?: string | undefined
       /** Names the backup for which transactions across shards pause; absent from earlier releases. */
       readonly cut?: number | undefined
+      /** Only waits until no write is staged. Hosts of 0.2.0 and earlier hold a state anyway. */
+      readonly drainOnly?: boolean | undefined
+      /** Also pauses all other writes, for at most this long. Hosts of 0.2.0 and earlier ignore it. */
+      readonly pauseMs?: number | undefined
       /** Whose share of the limit it takes; set by the host that the client has asked. */
       readonly user?: string | undefined
     }
@@ -20,6 +27,8 @@ export type CaptureRequest =
       readonly shard: number
       readonly capture: number
       readonly range: RangeJson
+      /** From now on, omits the keys that were removed between the capture and this revision. */
+      readonly expiredBy?: number | undefined
       /** Keeps the state after the last page of the range. */
       readonly keep?: boolean | undefined
     }
@@ -37,6 +46,8 @@ export interface HeldState {
   readonly epoch?: number | undefined
   /** How many prepares and decides the shard had applied; absent from earlier releases. */
   readonly steps?: number | undefined
+  /** No key was written or has expired after this revision; absent from hosts that do not pause writes. */
+  readonly changed?: number | undefined
 }
 
 /** Whether this is a request about a held state. */
@@ -48,8 +59,11 @@ export function isCaptureRequest(value: object): value is CaptureRequest {
     range,
     start = '',
     cut = 0,
+    pauseMs = 0,
+    expiredBy = 0,
   } = value as Partial<Record<string, unknown>>
   if (!Number.isSafeInteger(shard) || Number(shard) < 0) return false
+  if (!Number.isSafeInteger(pauseMs) || !Number.isSafeInteger(expiredBy)) return false
   return (
     (op === 'capture' && isRangeJson({ start }) && Number.isSafeInteger(cut)) ||
     (op === 'captured' && Number.isSafeInteger(capture) && isRangeJson(range))

@@ -65,6 +65,12 @@ export class LockQueue {
     return () => this.#settled < last
   }
 
+  /** Like {@link phasesInFlight}, for any command. */
+  commandsInFlight(): () => boolean {
+    const last = this.#proposals
+    return () => this.#settled < last
+  }
+
   /** Counts a proposal, which must be followed by {@link settled}. */
   proposed(mayLock: boolean): void {
     this.#proposals++

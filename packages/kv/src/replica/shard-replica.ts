@@ -52,7 +52,11 @@ export class ShardReplica {
     this.backups = new ShardBackups(context, gate)
     this.feed = new RangeFeed(machine, clock, replica.id)
     this.#watches = new ShardWatches(context, stall)
-    this.#commands = new ShardCommands({ ...parts, batcher: this.#batcher })
+    this.#commands = new ShardCommands({
+      ...parts,
+      batcher: this.#batcher,
+      pause: this.backups.writes,
+    })
     this.#reads = new ShardReads({
       ...parts,
       stall,
@@ -73,6 +77,7 @@ export class ShardReplica {
         this.#commands.leadershipChanged()
         pending.leadershipChanged()
         gate.queue.clear()
+        this.backups.writes.endAll()
       }),
     )
     onApplied()
@@ -149,10 +154,10 @@ export class ShardReplica {
   /** Stops serving, and responds to all waiting requests. */
   close(): void {
     this.feed.close()
+    this.backups.close()
     this.#expiry.close()
     this.#batcher.flush()
     this.machine.marks.drop()
-    this.backups.close()
     for (const cleanup of this.#cleanup.splice(0)) cleanup()
     this.#waits.close()
     this.#watches.close()

@@ -9,6 +9,7 @@ import { footprintOf } from '../machine/footprint.ts'
 import type { Footprint } from '../machine/footprint.ts'
 import { rangeOfBytes } from '../machine/key-range.ts'
 import { readTimed } from '../machine/query.ts'
+import type { ByteRange } from '../machine/range-transfer-command.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import { LockQueue } from './lock-queue.ts'
 import type { KvQuery } from '../machine/query.ts'
@@ -92,8 +93,7 @@ export class TransactionGate {
 
     const footprint: Footprint = {
       keys: new Map('keys' in query ? query.keys.map((key) => [rawBound(key), false]) : []),
-      ranges:
-        query.type === 'range' || query.type === 'lasting' ? [[rangeOfBytes(query), false]] : [],
+      ranges: rangesOf(query).map((range) => [rangeOfBytes(range), false]),
     }
     return this.#isLocked(footprint) ? footprint : undefined
   }
@@ -123,6 +123,11 @@ export class TransactionGate {
       idOf(step),
     )
   }
+}
+
+function rangesOf(query: KvQuery): readonly ByteRange[] {
+  if (query.type === 'validate') return query.ranges
+  return query.type === 'range' || query.type === 'lasting' ? [query] : []
 }
 
 /** Equal for all retries of a command. */

@@ -4,8 +4,8 @@ import { expect, test, vi } from 'vitest'
 import { holdState } from '../../src/backup/captures.ts'
 import { captureCut } from '../../src/backup/cut.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { encodeAdmin } from '../../src/protocol/admin.ts'
-import { openBank, transfer } from '../support/bank.ts'
+import { decodeAdmin, encodeAdmin } from '../../src/protocol/admin.ts'
+import { openBank, stopBefore, transfer } from '../support/bank.ts'
 
 test.each(['transfer', 'merge'])(
   'a cut is discarded and released after a %s between its captures',
@@ -13,19 +13,36 @@ test.each(['transfer', 'merge'])(
     const { fleet, kv, accounts } = await openBank()
     const store = storeOf(kv)
     const admin = store.router.admin.bind(store.router)
-    vi.spyOn(store.router, 'admin').mockImplementationOnce(async (...request) => {
+    let isLate = false
+    vi.spyOn(store.router, 'admin').mockImplementation(async (...request) => {
+      if (isLate || !('pauseMs' in decodeAdmin(request[1]))) return admin(...request)
+      isLate = true
       await sleep(fleet.clock, 100)
       await (event === 'merge' ? kv.admin.merge('a') : transfer(accounts, 'z', 'a'))
       await sleep(fleet.clock, 2_000)
       return admin(...request)
     })
-    expect(await fleet.run(captureCut(store.router, { timeoutMs: 30_000 }))).toBeUndefined()
+    expect(await fleet.run(captureCut(store.router, 500, { timeoutMs: 30_000 }))).toBeUndefined()
     await fleet.pass(100)
     // A shard holds at most four states.
     for (const { machine } of store.served())
       for (let count = 0; count < 4; count++) holdState(machine, store.host, 0)
   },
 )
+
+test('a cut is discarded if a captured shard has only prepared its part of a commit', async () => {
+  const { fleet, kv, accounts } = await openBank()
+  const { router } = storeOf(kv)
+  const admin = router.admin.bind(router)
+  vi.spyOn(router, 'admin').mockImplementation(async (...request) => {
+    if (request[0].shard === 0 && 'pauseMs' in decodeAdmin(request[1])) {
+      await sleep(fleet.clock, 3_100)
+      await transfer(accounts, 'a', 'z', stopBefore('resolve').options)
+    }
+    return admin(...request)
+  })
+  expect(await fleet.run(captureCut(router, 500, { timeoutMs: 30_000 }))).toBeUndefined()
+})
 
 test('a backup by an older client is refused once a transaction has written to two shards', async () => {
   const { fleet, kv, accounts } = await openBank()

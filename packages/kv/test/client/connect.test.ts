@@ -330,7 +330,12 @@ describe('requests', () => {
     const client = await hosts.connect({ addresses: ['a', 'b'] })
     // Their answers fill the session until they arrive.
     for (let count = 0; count < 5; count++) {
-      outcomeOf(client.transact({ do: [{ type: 'get', key: 'long' }] }))
+      outcomeOf(
+        client.transact({
+          do: [{ type: 'get', key: 'long' }],
+          else: [{ type: 'delete', key: 'long' }],
+        }),
+      )
     }
     const write = outcomeOf(client.increment('n'))
     const held: (() => void)[] = []

@@ -79,7 +79,10 @@ test.each(['linearizable', 'local', 'follower'] as const)(
 
 test('a transaction finds no key that has expired, however many have', async () => {
   const kv = await afterANight()
-  const { results } = await kv.transact({ do: [{ type: 'get', key: 'k/2999' }] })
+  const { results } = await kv.transact({
+    do: [{ type: 'get', key: 'k/2999' }],
+    else: [{ type: 'delete', key: 'k/2999' }],
+  })
   expect(results).toEqual([{ type: 'get', entry: undefined }])
 })
 

@@ -12,6 +12,22 @@ const killedBy: readonly Killer[] = [
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'serializability-read-only-ignores-history',
+    file: `${src}/machine/read-check.ts`,
+    find: "verdict = 'changed'",
+    replace: "verdict = 'unchanged'",
+    breaks: 'A read-only transaction returns reads of different moments.',
+    killedBy,
+  },
+  {
+    id: 'serializability-backup-ignores-writes',
+    file: `${src}/backup/cut.ts`,
+    find: '(b.written ?? 0) > a.revision',
+    replace: 'false',
+    breaks: 'A backup has a write without an earlier one.',
+    killedBy: ['packages/kv/test/backup/one-moment.test.ts'],
+  },
+  {
     id: 'serializability-no-validation',
     file: `${src}/machine/transaction-phases.ts`,
     find: ' && shard.keys.satisfies(part.comparisons)',

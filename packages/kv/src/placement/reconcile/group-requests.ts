@@ -2,7 +2,7 @@
 import { changeGroup, groupView, notLeader } from '@quorate/cluster/internal'
 import type { GroupView } from '@quorate/cluster/internal'
 import { ByteWriter, QuorateError } from '@quorate/core'
-import { heldPage, holdState } from '../../backup/captures.ts'
+import { describeState, heldPage, holdState } from '../../backup/captures.ts'
 import { compareReplicas } from '../../compare/comparison.ts'
 import { answerDigest } from '../../compare/digest.ts'
 import { encodeCommand } from '../../machine/command.ts'
@@ -60,11 +60,19 @@ export async function answerForGroup(
       await replica.readBarrier('quorum', { timeoutMs })
       const timeMs = await served.timeMs()
       const capture = (): Uint8Array => {
-        const held = holdState(machine, store.host, timeMs, request.start, request.user)
-        return encodeAnswerJson({ ...held, steps: machine.transactions.steps })
+        const held =
+          request.drainOnly === true
+            ? describeState(machine, store.host)
+            : holdState(machine, store.host, timeMs, request.start, request.user)
+        return encodeAnswerJson({
+          ...held,
+          steps: machine.transactions.steps,
+          // Expired keys are left out even before a command removes them.
+          changed: machine.nextExpiryMs <= timeMs ? machine.revision + 1 : machine.changed,
+        })
       }
       if (request.cut !== undefined)
-        return served.backups.betweenTransactions(request.cut, timeoutMs, capture)
+        return served.backups.whilePaused(request.cut, request.pauseMs ?? 0, timeoutMs, capture)
       if (machine.transactions.steps === 0) return capture()
       const message =
         'this store has transactions across shards, which a backup by an older client could split; upgrade the client'

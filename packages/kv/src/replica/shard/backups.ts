@@ -1,9 +1,10 @@
-// Pauses cross-shard transactions at one replica, so that a backup captures none of them in part.
+// Pauses cross-shard transactions and then all writes at one replica, so that a backup captures all shards at one moment.
 import { sleep } from '@quorate/core'
 import { closeCaptures } from '../../backup/captures.ts'
 import type { Respond } from '../../protocol/wire.ts'
 import { lockedError } from '../transaction-gate.ts'
 import type { TransactionGate } from '../transaction-gate.ts'
+import { WritePause } from '../write-pause.ts'
 import type { ShardReplicaContext } from './context.ts'
 
 const DRAIN_WAIT_MS = 200
@@ -11,6 +12,7 @@ const DRAIN_POLL_MS = 2
 
 /** The backups in progress at one replica. */
 export class ShardBackups {
+  readonly writes: WritePause
   readonly #context: ShardReplicaContext
   readonly #gate: TransactionGate
   #closed = false
@@ -18,10 +20,42 @@ export class ShardBackups {
   constructor(context: ShardReplicaContext, gate: TransactionGate) {
     this.#context = context
     this.#gate = gate
+    this.writes = new WritePause(context.clock)
   }
 
-  /** Pauses transactions across shards for the backup `cut`, and calls `capture` once no write is staged. */
-  async betweenTransactions<T>(cut: number, timeoutMs: number, capture: () => T): Promise<T> {
+  /**
+   * Pauses transactions across shards for the backup `cut`, and calls `capture` once no write is staged.
+   *
+   * @param pauseMs - the longest pause of all other writes; 0: none
+   */
+  async whilePaused<T>(
+    cut: number,
+    pauseMs: number,
+    timeoutMs: number,
+    capture: () => T,
+  ): Promise<T> {
+    const deadline = this.#context.clock.now() + timeoutMs / 2
+    try {
+      await this.#drainTransactions(cut, timeoutMs)
+      if (pauseMs > 0 && !this.#closed) await this.#drainWrites(cut, pauseMs, deadline)
+      if (this.#context.machine.transactions.hasStagedWrites) throw lockedError()
+      return capture()
+    } catch (error) {
+      this.writes.end(cut)
+      throw error
+    }
+  }
+
+  /** Gives up without an error: proposals can hang, as on a full disk, and then do not disturb the backup. */
+  async #drainWrites(cut: number, pauseMs: number, deadline: number): Promise<void> {
+    this.writes.begin(cut, pauseMs)
+    const isProposing = this.#gate.queue.commandsInFlight()
+    const { clock } = this.#context
+    while (isProposing() && this.writes.has(cut) && clock.now() < deadline)
+      await sleep(clock, DRAIN_POLL_MS)
+  }
+
+  async #drainTransactions(cut: number, timeoutMs: number): Promise<void> {
     this.#gate.pause(cut)
     const isProposing = this.#gate.queue.phasesInFlight()
     const { clock } = this.#context
@@ -30,19 +64,20 @@ export class ShardBackups {
       if (this.#closed || clock.now() >= deadline) throw lockedError()
       await sleep(clock, DRAIN_POLL_MS)
     }
-    return capture()
   }
 
   /** Wraps `respond`, so that the response ends the pause for the backup `cut`. */
   resumeAfter(cut: number, respond: Respond): Respond {
     return (reply) => {
       this.#gate.resume(cut)
+      this.writes.end(cut)
       respond(reply)
     }
   }
 
   close(): void {
     this.#closed = true
+    this.writes.endAll()
     closeCaptures(this.#context.machine)
   }
 }

@@ -13,6 +13,7 @@ import type { PendingCommands } from '../pending-commands.ts'
 import type { ProposalBatcher } from '../proposal-batcher.ts'
 import { lockedError } from '../transaction-gate.ts'
 import type { TransactionGate } from '../transaction-gate.ts'
+import type { WritePause } from '../write-pause.ts'
 import type { ShardReplicaContext } from './context.ts'
 import type { Expiry } from './expiry.ts'
 import { requireFeature } from './feature-gate.ts'
@@ -35,6 +36,7 @@ export interface ShardCommandsContext extends ShardReplicaContext {
   readonly batcher: ProposalBatcher
   readonly expiry: Expiry
   readonly gate: TransactionGate
+  readonly pause: WritePause
   readonly pending: PendingCommands
   readonly waits: AppliedWaits
 }
@@ -94,6 +96,7 @@ export class ShardCommands {
     const { epoch, timeoutMs, respond } = call
     if (epoch < this.#context.machine.epoch) return this.#replies.wrongEpoch(respond)
     if (this.#awaitsKeys(payload, epoch)) return this.#replies.refuse(respond, receivingError())
+    if (this.#context.pause.blocks(payload)) return this.#hold(payload, call)
     const isReady = timeMs !== undefined && !this.#context.expiry.hasBacklog(timeMs)
     if (isReady && this.#isCurrent) return this.#propose(payload, timeMs, call)
     const { role, appliedIndex, lastIndex } = this.#context.replica.consensus()
@@ -126,6 +129,20 @@ export class ShardCommands {
       const message = 'too many keys have expired at once; they are being removed'
       this.#replies.refuse(respond, new QuorateError('UNAVAILABLE', message, { retryable: true }))
     })
+  }
+
+  #hold(payload: Uint8Array, call: CommandCall): void {
+    const proceed = (): void => {
+      try {
+        this.#assignTime(payload, call)
+      } catch (error) {
+        this.#replies.refuse(call.respond, error)
+      }
+    }
+    // Its sender repeats a batched command alone, so that it delays no other response.
+    if (!call.isBatched && this.#context.pause.hold(payload.length, proceed)) return
+    const error = new QuorateError('CONFLICT', 'a backup has paused writes', { retryable: true })
+    this.#replies.refuse(call.respond, error)
   }
 
   /**

@@ -60,7 +60,7 @@ export class ShardReads {
     const query = isTransactionQuery(request.payload) ? decodeQuery(request.payload) : undefined
     if (query?.type === 'reserve')
       return this.#context.reservations.handle(query, request.timeoutMs, respond)
-    if (query?.type === 'prepared' && query.cut > 0)
+    if (query !== undefined && 'cut' in query && query.cut > 0)
       respond = this.#context.backups.resumeAfter(query.cut, respond)
     if (mode === 'follower') return this.#followerQuery(request, respond)
     if (typeof mode === 'object' && this.#context.stall.blocksRead(mode.maxStalenessMs)) {

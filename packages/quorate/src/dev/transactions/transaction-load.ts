@@ -5,7 +5,7 @@ import type { AtomicallyOptions, KvBackups, KvView } from '@quorate/kv'
 import { backupValues } from './backup-values.ts'
 import { Bank, auditProblem } from './bank.ts'
 import { ListAppend } from './list-append.ts'
-import type { Call, Evidence, TransactionWorkload } from './workload.ts'
+import type { Call, Evidence, TransactionWorkload, Values } from './workload.ts'
 import { WriteSkew } from './write-skew.ts'
 
 const STEPS = ['reserve', 'prepare', 'next prepare', 'decide', 'resolve', 'next resolve']
@@ -87,15 +87,16 @@ export class TransactionLoad {
     }
   }
 
-  /** Takes and checks a backup, unless a fault prevents it. */
-  async backUp(store: KvBackups): Promise<void> {
+  /** Takes, checks and returns a backup, unless a fault prevents it. */
+  async backUp(store: KvBackups): Promise<Values | undefined> {
     const values = await backupValues(store).catch((error: unknown) =>
       this.#failed('backups', error),
     )
-    if (values === undefined) return
+    if (values === undefined) return undefined
     this.#backups.checked++
     const problem = auditProblem(values) ?? this.lists.backupProblem(values)
     if (problem !== undefined) this.#backups.violations.push(problem)
+    return values
   }
 
   /** A key in the middle of each workload. */

@@ -9,6 +9,7 @@ import {
 import { dial } from '../store/clients.ts'
 import type { SimKv } from '../store/store.ts'
 import { simKv } from '../store/store.ts'
+import { Moments } from './moments.ts'
 import type { Schedule } from './schedule.ts'
 import { DURATION_MS } from './schedule.ts'
 
@@ -32,6 +33,7 @@ class Run {
   readonly #load: TransactionLoad
   readonly #stopping = new AbortController()
   readonly #counts: Record<string, number> = {}
+  #moments: Moments | undefined
   #startMs = 0
 
   constructor(store: SimKv, schedule: Schedule) {
@@ -56,7 +58,7 @@ class Run {
     await cluster.compareStates().catch((error: unknown) => cluster.fail(error))
     const { failure, faults, traceHash, events, nowMs } = cluster
     cluster.close()
-    const evidence = this.#load.evidence()
+    const evidence = [...this.#load.evidence(), ...(this.#moments?.evidence() ?? [])]
     const problems = evidence.flatMap(({ guarantee, violations }) =>
       violations.slice(0, 1).map((text) => `violated "${guarantee}": ${this.#withCalls(text)}`),
     )
@@ -93,10 +95,13 @@ class Run {
       cluster.after(command.atMs, () =>
         this.#inBackground(command.run(operator).catch(ignoreRefusal)),
       )
+    const moments = (this.#moments = new Moments(operator, this.#schedule.store.seed % 4 < 2))
     const embedded = this.#schedule.store.seed % CALLERS
     await Promise.all([
       // Together with the callers, so that it meets their commits.
-      this.#sleep(backupAtMs - (backupAtMs % INTERVAL_MS)).then(() => this.#load.backUp(operator)),
+      this.#sleep(backupAtMs - (backupAtMs % INTERVAL_MS)).then(() =>
+        moments.run(() => this.#load.backUp(operator)),
+      ),
       ...Array.from({ length: CALLERS }, (_, index) =>
         index === embedded ? this.#embeddedCaller(index) : this.#remoteCaller(index),
       ),
@@ -106,6 +111,7 @@ class Run {
         throw new Error('keys are still unavailable after all faults have healed', { cause })
       })
     }
+    await moments.readIdle(RECOVERY_MS)
     await this.#countPlacement(operator)
   }
 

@@ -13,9 +13,19 @@ const COVERAGE: readonly (readonly [number, readonly string[]])[] = [
       'transactions are strictly serializable',
       'transfers keep the total',
       'no write skew or phantom',
+      'uncontended reads take no locks',
     ],
   ],
-  [4, ['calls decided across shards', 'backups contain whole transactions', 'crash']],
+  [
+    4,
+    [
+      'calls decided across shards',
+      'backups contain whole transactions',
+      'backups are one moment',
+      'read-only transactions are one moment',
+      'crash',
+    ],
+  ],
   [
     200,
     [
