@@ -88,6 +88,7 @@ export const longTests = [
   'packages/kv/test/time/changing-leaders.test.ts',
   'packages/kv/test/time/corrected-times.test.ts',
   'packages/kv/test/transactions/atomically.test.ts',
+  'packages/kv/test/transactions/coordinator.test.ts',
   'packages/kv/test/transactions/read-only.test.ts',
   'packages/kv/test/transactions/recovery.test.ts',
   'packages/kv/test/transactions/waiting.test.ts',

@@ -158,7 +158,7 @@ it('commits a transfer whose coordinator dies after the decision, and aborts one
       .entries.map(({ text }) => text)
       .join(),
   )
-  expect(primary).toMatch(/decide ann−30.*try abort.*forget.*try abort/)
+  expect(primary).toMatch(/decide ann−30.*forget.*try abort/)
   expect(other).toMatch(/prepare zoe\+30.*recover commit.*prepare zoe\+30.*recover abort/)
 })
 

@@ -8,7 +8,8 @@ export interface AtomicallyOptions extends CallOptions {
   /** Whether `tx.getEntry` returns the remaining TTL of a stored key as `ttlMs`. Default `false`. */
   readonly lifetimes?: boolean | undefined
   /**
-   * Awaited before each request of the commit protocol, so that tests can stop a caller there.
+   * Awaited before each request of the commit protocol, so that tests can stop a caller there. A client with this
+   * option coordinates its commit itself.
    *
    * @internal
    */

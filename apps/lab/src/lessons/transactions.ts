@@ -40,7 +40,7 @@ export const transactionsLesson: Lesson<BankState, BankCommand> = {
   next: { page: './', text: 'Build and break your own cluster in the lab' },
   problem: [
     'The accounts ann and zoe hold 100 each. They are in different shards, and each shard has its own Raft log. A transfer must change both accounts or neither, but no single log entry can reach both.',
-    'The solution is two-phase commit. Its coordinator is the client that calls transact, and a client can die at any moment.',
+    'The solution is two-phase commit. Here its coordinator is the client that calls transact; usually a host does that for the client. Either can die at any moment.',
   ],
   steps: [
     {
@@ -103,16 +103,14 @@ export const transactionsLesson: Lesson<BankState, BankCommand> = {
       ],
       ...coordinatorDies,
       after: (state) => [
-        `When the lock was over a second old, the leader of shard 1 asked the primary to abort: the entry “try abort”. The primary replied that it had already committed. So shard 1 committed too, and the read returned ${state.read}.`,
+        `Because a read was waiting for the lock, the leader of shard 1 asked the primary for the outcome. The primary replied that it had already committed. So shard 1 committed too, and the read returned ${state.read}.`,
         'Classic two-phase commit blocks here, because only the coordinator knows the decision. This decision is replicated.',
       ],
       code: {
         file: 'packages/kv/src/replica/transaction-recovery.ts',
-        text: `      outcome = (await this.#send(primary, { type: 'abort', id, since })).vote?.status as Outcome
-    }
-    await this.#send(shard, { type: 'recover', id, outcome })`,
-        meaning:
-          'The locked shard applies the `outcome` that the primary returns. The timer only determines when it asks.',
+        text: `      if (outcome !== undefined && machine.transactions.prepared.has(id))
+        await this.#apply(machine.shard, id, outcome)`,
+        meaning: 'The locked shard applies the `outcome` that the primary returns.',
       },
     },
     {
@@ -128,7 +126,7 @@ export const transactionsLesson: Lesson<BankState, BankCommand> = {
       commands: () => [{ kind: 'transfer', diesAfterPrepare: true }],
       isOver: (state) => state.coordinator === 'dead' && isUnlocked(state),
       after: (state) => [
-        `The primary had no decision, so it recorded an abort. Shard 1 discarded the staged value: ${balancesOf(state)}.`,
+        `After a second, shard 1 asked the primary to abort: the entry “try abort”. The primary had no decision, so it recorded an abort. Shard 1 discarded the staged value: ${balancesOf(state)}.`,
         'The entry “forget” deletes a decision record that no shard needs any more.',
       ],
       code: {
@@ -167,8 +165,12 @@ export const transactionsLesson: Lesson<BankState, BankCommand> = {
   ],
   ending: {
     before:
-      'Let a locked shard abort after a timeout, without asking the primary. The coordinator dies after the decision, as in step 3.',
-    plays: [prepare, decide, coordinatorDies],
+      'Let a locked shard abort after a timeout, without asking the primary. The coordinator dies after the decision, as in step 3, but nobody reads zoe.',
+    plays: [
+      prepare,
+      decide,
+      { commands: () => [{ kind: 'kill-coordinator' }], isOver: isUnlocked },
+    ],
     check: (state) =>
       totalOf(state) === 200
         ? undefined

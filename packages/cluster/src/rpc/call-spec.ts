@@ -51,6 +51,8 @@ export interface RequestSpec<T, Request> {
   readonly write: boolean
   /** Whether it must not be sent again after it may have run. */
   readonly once?: boolean | undefined
+  /** Whether another sender may have run this write before the first attempt. */
+  readonly mayHaveRun?: boolean | undefined
   /** Whether any replica may respond. */
   readonly anyReplica: boolean
   /** Whether the host may hold the request, so that its silence means nothing. */

@@ -63,7 +63,7 @@ export class RoutedCall<T, Request> implements Expiring {
   /** The attempt that is waited for. */
   #waiting: { readonly target: NodeId; readonly sentMs: number; checks: number } | undefined
   /** Whether an attempt of a write may have been applied; it makes no difference that a read was. */
-  #mayHaveRun = false
+  #mayHaveRun: boolean
   #renewed = false
   #isEnding = false
   /** How often its session was full. */
@@ -85,6 +85,7 @@ export class RoutedCall<T, Request> implements Expiring {
     this.#context = context
     this.#spec = spec
     this.#settle = settle
+    this.#mayHaveRun = spec.mayHaveRun === true
     this.#signal = options.signal
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     this.#until = (spec.nestedSinceMs ?? context.clock.now()) + this.#timeoutMs

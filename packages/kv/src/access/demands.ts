@@ -66,6 +66,7 @@ export const QUESTIONS: Readonly<
   info: 'hosts',
   sent: 'hosts',
   middle: 'hosts',
+  outcome: 'hosts',
   reserve: 'footprint',
   prepared: 'admin',
   validate: 'reads',

@@ -12,9 +12,10 @@ import type { FoundValue } from './result.ts'
 import type { Stored } from './stored.ts'
 import { readFootprint, writeFootprint } from './footprint.ts'
 import type { Footprint } from './footprint.ts'
-import { readEach, readId } from './phase.ts'
 import { VERDICTS, decodeReadCheck, encodeReadCheck } from './read-check.ts'
 import type { ReadCheck, Verdict } from './read-check.ts'
+import { readEach, readId, readOutcome } from './phase.ts'
+import type { Outcome } from './phase.ts'
 
 const QUERY_VERSION = 1
 /** The version of a query with a time; hosts use it only for their own replicas. */
@@ -38,6 +39,7 @@ const KINDS = [
   'prepared',
   'validate',
   'cut',
+  'outcome',
 ] as const
 const ACTIONS = ['acquire', 'renew', 'release'] as const
 type QueryKind = Exclude<(typeof KINDS)[number], 'malformed' | 'elsewhere' | 'counted'>
@@ -77,6 +79,8 @@ export type KvQuery =
   | ({ readonly type: 'lasting' } & RangeQuery)
   /** Keys like those of `get`, with their remaining lifetimes. */
   | { readonly type: 'lasting-get'; readonly keys: readonly Uint8Array[] }
+  /** The outcome of a transaction, if this shard has recorded one as its primary. */
+  | { readonly type: 'outcome'; readonly id: string }
   /** To the lock queue of the leader; the state machine does not answer it. */
   | {
       readonly type: 'reserve'
@@ -132,6 +136,7 @@ export type KvAnswer = { readonly revision: number } &
       }
     | ({ readonly type: 'info' } & ShardInfo)
     | { readonly type: 'sent'; readonly entries: readonly SentEntry[]; readonly more: boolean }
+    | { readonly type: 'outcome'; readonly outcome: Outcome | undefined }
     | { readonly type: 'middle'; readonly key: Uint8Array | undefined }
     | { readonly type: 'reserve'; readonly isGranted: boolean }
     | {
@@ -181,6 +186,8 @@ export function encodeQuery(query: KvQuery): Uint8Array {
   if (query.type === 'get' || query.type === 'lasting-get') {
     writer.varint(query.keys.length)
     for (const key of query.keys) writer.bytes(key)
+  } else if (query.type === 'outcome') {
+    writer.text(query.id)
   } else if (query.type === 'reserve') {
     writer.text(query.id)
     writer.uint8(ACTIONS.indexOf(query.action))
@@ -267,6 +274,7 @@ function readQuery(reader: ByteReader, type: QueryKind): KvQuery {
     if (action === undefined) throw malformed('an unknown action')
     return { type, id, action, footprint: readFootprint(reader), waitedMs: reader.varint() }
   }
+  if (type === 'outcome') return { type, id: readId(reader) }
   if (type === 'info' || type === 'middle') return { type }
   if (type === 'get' || type === 'lasting-get') {
     const count = reader.count(1)
@@ -428,6 +436,8 @@ function readAnswer(reader: ByteReader, type: (typeof KINDS)[number], revision: 
     }
     return { type, revision, entries, more: reader.uint8() === 1 }
   }
+  if (type === 'outcome')
+    return { type, revision, outcome: reader.remaining > 0 ? readOutcome(reader) : undefined }
   if (type === 'middle') {
     return { type, revision, key: reader.uint8() === 1 ? reader.bytes() : undefined }
   }

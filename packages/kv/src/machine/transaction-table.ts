@@ -74,13 +74,17 @@ export class TransactionTable implements TransactionState {
     this.bytes -= partBytes(part)
   }
 
-  /** Whether a request conflicts with a lock at a log time. */
-  blocks(footprint: Footprint, timeMs: number): boolean {
-    for (const { locks, expiresMs } of this.prepared.values()) {
+  /** Whether a request conflicts with a lock at a log time. `onBlocked` gets every transaction that holds one. */
+  blocks(footprint: Footprint, timeMs: number, onBlocked?: (id: string) => void): boolean {
+    let isBlocked = false
+    for (const [id, { locks, expiresMs }] of this.prepared) {
       // A key that the transaction has read must not be seen to expire before the commit.
-      if (conflicts(locks, footprint, expiresMs <= timeMs)) return true
+      if (!conflicts(locks, footprint, expiresMs <= timeMs)) continue
+      if (onBlocked === undefined) return true
+      onBlocked(id)
+      isBlocked = true
     }
-    return false
+    return isBlocked
   }
 
   /** Whether the shard must keep a range. A shard is deleted after its last range, and its decisions with it. */

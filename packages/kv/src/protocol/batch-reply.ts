@@ -45,7 +45,8 @@ export function omittedReply(mapVersion: number): KvReply {
   return errorReply(mapVersion, new QuorateError('OUTCOME_UNKNOWN', message))
 }
 
-function encodeReplies(replies: readonly KvReply[], bytesMax: number): Uint8Array {
+/** Results beyond `bytesMax` are omitted. */
+export function encodeReplies(replies: readonly KvReply[], bytesMax: number): Uint8Array {
   writer.reset()
   for (const reply of replies) {
     if (reply.ok && writer.length + reply.body.length <= bytesMax) {
@@ -61,17 +62,17 @@ function encodeReplies(replies: readonly KvReply[], bytesMax: number): Uint8Arra
 }
 
 /**
- * The responses to the `count` commands of a batch.
+ * The responses to the `count` commands of a batch; by default, as many as there are.
  *
  * @throws QuorateError `MALFORMED`
  */
 export function decodeReplies(
   { body, mapVersion }: KvReply & { readonly ok: true },
-  count: number,
+  count?: number,
 ): readonly KvReply[] {
   const reader = new ByteReader(body)
   const replies: KvReply[] = []
-  while (replies.length < count) {
+  while (count === undefined ? reader.remaining > 0 : replies.length < count) {
     const result = reader.bytes()
     replies.push(result.length > 0 ? okReply(mapVersion, result) : readReply(reader.bytes()))
   }

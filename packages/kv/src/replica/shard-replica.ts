@@ -44,7 +44,12 @@ export class ShardReplica {
     const pending = new PendingCommands(replica, machine)
     const proposeTimed = this.proposeTimed.bind(this)
     const expiry = (this.#expiry = new Expiry({ ...context, pending, waits, proposeTimed }))
-    const gate = (this.#gate = new TransactionGate(machine, clock, () => expiry.now()))
+    const gate = (this.#gate = new TransactionGate(
+      machine,
+      clock,
+      () => expiry.now(),
+      context.onBlocked,
+    ))
     const parts = { ...context, waits, pending, expiry, gate }
     const stall = new Stall(replica)
     this.#stats = new RequestStats(context.sampled)

@@ -40,6 +40,7 @@ import type { ClusterMap, RouteTable } from '../routing/routes.ts'
 import { isIdlePoll } from '../compat/idle-poll-call.ts'
 import { errorReply } from '../protocol/wire.ts'
 import type { Forward, KvReply, KvRequest, Respond } from '../protocol/wire.ts'
+import { CommitCoordinator } from './commit-coordinator.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { FEATURES } from './features.ts'
 import type { Feature } from './features.ts'
@@ -112,6 +113,7 @@ export class Store implements PlacedStore {
   readonly owners: SessionOwners
   /** Forwards a client's request to another host. */
   readonly passOn: Forward
+  readonly coordinator: CommitCoordinator
   readonly streams: WatchStreams
   /** The polls of idle watches that cannot use a stream. */
   readonly idlePolls: IdlePolls
@@ -202,6 +204,13 @@ export class Store implements PlacedStore {
       },
     })
     const { router, commandBytesMax } = this
+    this.coordinator = new CommitCoordinator({
+      clock,
+      commandBytesMax,
+      forward: this.forward.bind(this),
+      mapVersion: () => this.routes.version,
+    })
+    this.#cleanup.push(() => this.coordinator.flush())
     this.#recovery = new TransactionRecovery({
       router,
       logger,
@@ -328,6 +337,7 @@ export class Store implements PlacedStore {
       quota: this.quota,
       sampled: this.routes.ranged,
       mapVersion: () => this.routes.version,
+      onBlocked: (id) => this.#recovery.expedite(machine, id),
       mayBatch: () => this.allHave('batches'),
       featureOf: (payload) => neededFeature(payload, this.commandBytesMax),
       refusal: async (feature, timeoutMs) => {

@@ -32,12 +32,20 @@ export class TransactionGate {
     { readonly untilMs: number; readonly epoch: number }
   >()
 
-  /** @param nowMs - the time of the shard, if known */
-  constructor(machine: ReplicaMachine, clock: Clock, nowMs: () => number | undefined) {
+  /**
+   * @param nowMs - the time of the shard, if known
+   * @param onBlocked - gets each transaction that a request waits for
+   */
+  constructor(
+    machine: ReplicaMachine,
+    clock: Clock,
+    nowMs: () => number | undefined,
+    onBlocked?: (id: string) => void,
+  ) {
     this.#machine = machine
     this.#clock = clock
     this.#isLocked = (footprint) =>
-      machine.transactions.blocks(footprint, nowMs() ?? machine.timeMs)
+      machine.transactions.blocks(footprint, nowMs() ?? machine.timeMs, onBlocked)
     this.queue = new LockQueue(clock, this.#isLocked)
   }
 

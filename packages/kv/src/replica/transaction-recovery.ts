@@ -1,9 +1,10 @@
 // Finishes the transactions of callers that have stopped, and removes decisions that no shard needs. Each host does this
 // for the shards that it leads. Every step is safe at any time and from any host; the timer only limits the work.
-import { decodeUtf8 } from '@quorate/core'
+import { decodeUtf8, sleep } from '@quorate/core'
 import type { Logger, NodeId, ShardId, Timer } from '@quorate/core'
 import { phaseBody } from '../machine/command.ts'
 import type { Outcome, Phase } from '../machine/phase.ts'
+import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { Decision, PreparedPart } from '../machine/transaction-table.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
 import type { ShardSession } from '../routing/session.ts'
@@ -12,11 +13,16 @@ import { encodeAdmin } from '../protocol/admin.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 
 const TICK_MS = 500
+/** A resolve that is already on its way usually arrives within this time, which saves a query and a log entry. */
+const EXPEDITE_MS = 20
 const MAP_TIMEOUT_MS = 5_000
 const GRACE_MAX_MS = 8_000
 /** The most bytes of an id in a command. */
 const ID_BYTES = 200
 const WHAT = 'the recovery of a transaction'
+
+/** A part being recovered, the name of one being expedited, a participant being asked, or a primary that is forgetting. */
+type Subject = PreparedPart | string | ShardId | ShardReplica
 
 /** What recovery needs of its store. */
 export interface RecoveryContext {
@@ -32,8 +38,7 @@ export interface RecoveryContext {
 export class TransactionRecovery {
   readonly #context: RecoveryContext
   readonly #firstSeenMs = new WeakMap<PreparedPart, number>()
-  /** The parts that are being recovered, the participants that are being asked, and the primaries that are forgetting. */
-  readonly #busy = new Set<PreparedPart | ShardId | ShardReplica>()
+  readonly #busy = new Set<Subject>()
   /** The participants that are not known to have resolved a decision. */
   readonly #unresolved = new WeakMap<Decision, Set<ShardId>>()
   /** Not those of the host's calls: writes behind a lock can fill their window until recovery has released it. */
@@ -49,6 +54,25 @@ export class TransactionRecovery {
     const { prepared, decisions } = machine.transactions
     if (prepared.size + decisions.size === 0) return
     this.#timer ??= this.#context.router.clock.setTimer(TICK_MS, () => this.#tick())
+  }
+
+  /** Resolves a part that a request waits for, if its primary has decided. Only an abort needs the grace period. */
+  expedite(machine: ReplicaMachine, id: string): void {
+    const { router } = this.#context
+    this.#start(`${machine.shard} ${id}`, async () => {
+      await sleep(router.clock, EXPEDITE_MS, router.closed)
+      const part = machine.transactions.prepared.get(id)
+      if (part === undefined) return
+      // A decision never changes, so a stale read can only miss it.
+      const { outcome } = await router.query(
+        part.primary,
+        { type: 'outcome', id },
+        { consistency: 'lease' },
+        WHAT,
+      )
+      if (outcome !== undefined && machine.transactions.prepared.has(id))
+        await this.#apply(machine.shard, id, outcome)
+    })
   }
 
   close(): void {
@@ -90,7 +114,7 @@ export class TransactionRecovery {
     }
   }
 
-  #start(subject: PreparedPart | ShardId | ShardReplica, work: () => Promise<void>): void {
+  #start(subject: Subject, work: () => Promise<void>): void {
     if (this.#busy.has(subject)) return
     this.#busy.add(subject)
     work()
@@ -103,11 +127,15 @@ export class TransactionRecovery {
     if (!(await this.#isGone(primary))) {
       outcome = (await this.#send(primary, { type: 'abort', id, since })).vote?.status as Outcome
     }
-    await this.#send(shard, { type: 'recover', id, outcome })
+    await this.#apply(shard, id, outcome)
     this.#context.logger.info(
       { shard, primary, outcome },
       'finished a transaction that its caller had left',
     )
+  }
+
+  async #apply(shard: ShardId, id: string, outcome: Outcome): Promise<void> {
+    await this.#send(shard, { type: 'recover', id, outcome })
   }
 
   async #forget(shard: ShardId, ids: string[]): Promise<void> {

@@ -11,6 +11,7 @@ import {
 import { isTransaction, peekHeader } from '../machine/command.ts'
 import { joinGets, keyCountOfGet, splitGetAnswer } from '../machine/query.ts'
 import { decodeReplies, omittedReply } from '../protocol/batch-reply.ts'
+import { isCommitRequest } from '../protocol/commit-request.ts'
 import { okReply } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import type { Exchange } from './call-types.ts'
@@ -124,7 +125,9 @@ export class RequestBatcher implements Exchange {
 
   send(to: NodeId, request: KvRequest, respond: Call['respond'], attempts?: Attempts): void {
     const isFirst = attempts?.isRetry === false
-    if (request.kind === 'command') {
+    // A commit follows the earlier writes of all its shards.
+    if (request.kind === 'command' && isCommitRequest(request.payload)) this.#sendWrites()
+    else if (request.kind === 'command') {
       const { shard } = peekHeader(request.payload)
       if (isFirst && isTransaction(request.payload) && this.#takesBatches(to))
         return this.#add(this.#writes, shard, to, { request, respond, attempts })

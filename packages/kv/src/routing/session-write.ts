@@ -5,7 +5,7 @@ import { rawKey } from '../key.ts'
 import type { TransactionBody } from '../machine/command.ts'
 import { SentTransaction } from '../machine/compose.ts'
 import type { KvResult } from '../machine/result.ts'
-import type { KvRequest } from '../protocol/wire.ts'
+import type { CommandRequest } from '../protocol/batch-reply.ts'
 import type { Read } from './answers.ts'
 import type { CallSpec } from './call-types.ts'
 import type { Route, RouteTable } from './routes.ts'
@@ -27,7 +27,8 @@ export class SessionWrite implements CallSpec<Done> {
   readonly anyReplica = false
   readonly route: Route
   readonly what: string
-  readonly sent: SentTransaction
+  sent: SentTransaction
+  mayHaveRun = false
   readonly stays: (() => boolean) | undefined
   readonly #context: WriteContext
   readonly #session: ShardSession
@@ -57,9 +58,9 @@ export class SessionWrite implements CallSpec<Done> {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Takes a place in the session if one is free now. */
+  /** Takes a place in the session if it has none and one is free now. */
   tryAcquire(): boolean {
-    this.#place = this.#session.tryAcquire()
+    this.#place ??= this.#session.tryAcquire()
     return this.#place !== undefined
   }
 
@@ -75,7 +76,9 @@ export class SessionWrite implements CallSpec<Done> {
   /** Called when the write has ended. */
   release(): void {
     this.#cancelWait?.()
-    if (this.#place !== undefined) this.#session.release(this.#place)
+    const place = this.#place
+    this.#place = undefined
+    if (place !== undefined) this.#session.release(place)
   }
 
   renew(ready: () => void, refused: (error: QuorateError) => void): void {
@@ -85,7 +88,7 @@ export class SessionWrite implements CallSpec<Done> {
     this.acquire(ready, refused)
   }
 
-  request(timeoutMs: number): KvRequest {
+  request(timeoutMs: number): CommandRequest {
     const { session, seq } = this.#place as SessionPlace
     const step = { session: session.id, seq, floor: floorOf(session) }
     this.#wasOldest = step.floor === seq

@@ -7,9 +7,12 @@ import type { Demand } from '../access/demands.ts'
 import { isBatch } from '../machine/command-batch.ts'
 import { withUser } from '../protocol/admin.ts'
 import { answerBatch } from '../protocol/batch-reply.ts'
+import type { CommandRequest } from '../protocol/batch-reply.ts'
+import { decodeCommitRequest, isCommitRequest } from '../protocol/commit-request.ts'
+import type { CommitRequest } from '../protocol/commit-request.ts'
 import { decodeResult } from '../machine/result.ts'
 import { errorReply } from '../protocol/wire.ts'
-import type { KvReply, KvRequest } from '../protocol/wire.ts'
+import type { Forward, KvReply, KvRequest } from '../protocol/wire.ts'
 import type { Store } from '../replica/store.ts'
 import type { SignIn } from './sign-in.ts'
 
@@ -19,6 +22,7 @@ type Respond = (reply: KvReply) => void
  * Does a request for a user, on this host or, with a target, on another one; calls `respond` once.
  *
  * @param signIn - chooses the user for each command of a batch
+ * @param forward - sends a permitted request to its target
  */
 export function handleFor(
   store: Store,
@@ -27,10 +31,14 @@ export function handleFor(
   request: KvRequest,
   respond: Respond,
   signIn?: SignIn,
+  forward: Forward = store.passOn,
 ): void {
+  // Never forwarded, whatever its target: a message between hosts can arrive twice.
+  if (request.kind === 'command' && isCommitRequest(request.payload))
+    return coordinateFor(store, caller, request, respond, signIn)
   const go = (then: Respond): void => {
     if (target === '') store.handle(request, then)
-    else store.passOn(target, request, then)
+    else forward(target, request, then)
   }
   const { access } = store
   if (request.kind === 'command' && isBatch(request.payload)) {
@@ -90,6 +98,27 @@ export function handleFor(
   const known = owners.of(shard, id)
   if (known !== undefined) return goIfOwn(known)
   owners.find(shard, id).then(goIfOwn, refuse)
+}
+
+/** Coordinates a commit. Each command is checked as if the client had sent it alone. */
+function coordinateFor(
+  store: Store,
+  caller: KvCaller | undefined,
+  { payload, timeoutMs }: CommandRequest,
+  respond: Respond,
+  signIn: SignIn | undefined,
+): void {
+  let commit: CommitRequest
+  try {
+    commit = decodeCommitRequest(payload)
+  } catch (error) {
+    return respond(errorReply(store.routes.version, error))
+  }
+  const { coordinator } = store
+  const send: Forward = (to, one, then) => coordinator.send(to, one, then)
+  const checkAndSend: Forward = (to, one, then) =>
+    handleFor(store, signIn?.callerOf(one) ?? caller, to, one, then, undefined, send)
+  coordinator.coordinate(commit, timeoutMs, checkAndSend, respond)
 }
 
 /** Withholds what an unchecked request has read if the host has learnt of users since, and they do not allow it. */

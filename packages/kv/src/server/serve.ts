@@ -28,6 +28,7 @@ import type { Kv } from '../create-kv.ts'
 import type { KvOperations } from '../kv.ts'
 import { commandCount } from '../machine/command-batch.ts'
 import type { Store } from '../replica/store.ts'
+import { commitCommandCount, isCommitRequest } from '../protocol/commit-request.ts'
 import { sendable } from '../protocol/watch-page.ts'
 import { isIdlePoll } from '../compat/idle-poll-call.ts'
 import { errorReply } from '../protocol/wire.ts'
@@ -206,9 +207,11 @@ function callerByIdentity({ identity }: Connection): KvCaller | undefined {
   return { user: identity, address: '' }
 }
 
-/** Each command of a batch counts towards `inFlightMax`. */
+/** Each command of a batch or commit counts towards `inFlightMax`. */
 function callsOf(request: KvRequest): number {
-  return request.kind === 'command' ? commandCount(request.payload) : 1
+  if (request.kind !== 'command') return 1
+  const { payload } = request
+  return isCommitRequest(payload) ? commitCommandCount(payload) : commandCount(payload)
 }
 
 /** Whether a request may wait for changes, and can be abandoned with its connection. */

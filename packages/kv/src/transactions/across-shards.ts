@@ -29,7 +29,7 @@ export function transactAcrossShards(
   return untilCommitted<TransactOutcome>(context, options, async (attempt) => {
     if (!attempt.takesTurn(conflict)) return { conflict, awaitsTurn: true }
     const parts = partsOf(context.router, body)
-    const committed = await commit(attempt, parts).catch((cause: unknown) => {
+    const committed = await commit(attempt, parts, true).catch((cause: unknown) => {
       if (parts.size === 1 || !isQuorateError(cause, 'NOT_SUPPORTED')) throw cause
       // Programs written for earlier releases handle this code, and must keep working during an upgrade.
       throw new QuorateError('CROSS_SHARD', cause.message, {

@@ -6,6 +6,7 @@ import {
   backoffMs,
   checkSignal,
   createRandom,
+  isQuorateError,
   offAbort,
   onAbort,
   randomSeed,
@@ -42,6 +43,8 @@ export interface Attempt
   readonly reservations: Reservations
   /** The options of the next request; throws once the transaction has timed out or was aborted. */
   left(): CallOptions & { readonly timeoutMs: number }
+  /** The same options without throwing, for a commit that may have happened. */
+  leftAnyway(): CallOptions
   timeoutError(): QuorateError
   /** Whether to commit. If not, another transaction of this process uses the keys, and the attempt must end with `awaitsTurn`. */
   takesTurn(footprint: Footprint): boolean
@@ -66,11 +69,12 @@ export async function untilCommitted<T>(
   const startMs = clock.now()
   let conflicts = 0
   let wanted: Footprint | undefined
-  const timeoutError = (): QuorateError => {
+  const timeoutError = (cause?: QuorateError): QuorateError => {
     const bypass =
       conflicts > 1 ? ', and check that its function writes its keys only through tx' : ''
-    const message = `${WHAT} did not commit within ${timeoutMs} ms, after ${conflicts} conflicts; shorten it or raise timeoutMs${bypass}`
-    return new QuorateError('TIMEOUT', message, { details: { conflicts } })
+    const last = cause?.cause instanceof Error ? ` (last error: ${cause.cause.message})` : ''
+    const message = `${WHAT} did not commit within ${timeoutMs} ms, after ${conflicts} conflicts${last}; shorten it or raise timeoutMs${bypass}`
+    return new QuorateError('TIMEOUT', message, { cause, details: { conflicts } })
   }
   const left: Attempt['left'] = () => {
     if (signal?.aborted === true) throw abortError(signal, WHAT)
@@ -78,6 +82,10 @@ export async function untilCommitted<T>(
     if (leftMs <= 0) throw timeoutError()
     return { signal, timeoutMs: leftMs }
   }
+  const leftAnyway = (): CallOptions => ({
+    signal,
+    timeoutMs: Math.max(1, Math.ceil(startMs + timeoutMs - clock.now())),
+  })
   const optionsFor = async (shard: ShardId): Promise<CallOptions> => {
     await onPhase?.('reserve', shard)
     return left()
@@ -106,6 +114,7 @@ export async function untilCommitted<T>(
         reservations,
         onPhase,
         left,
+        leftAnyway,
         timeoutError,
         takesTurn,
         endTurn,
@@ -128,6 +137,11 @@ export async function untilCommitted<T>(
         conflicts++
       }
     }
+  } catch (error) {
+    // A request knows only the time that was left for it. An earlier timeout is an error of the caller's function.
+    const isOver = clock.now() + 1 >= startMs + timeoutMs
+    const isInner = isQuorateError(error, 'TIMEOUT') && !('conflicts' in error.details)
+    throw isOver && isInner ? timeoutError(error) : error
   } finally {
     endTurn()
   }

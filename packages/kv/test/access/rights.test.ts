@@ -203,7 +203,7 @@ describe('the table of rules', () => {
   test('names what clients never send', () => {
     const hosts = (table: object): readonly string[] =>
       Object.entries(table).flatMap(([name, rule]) => (rule === 'hosts' ? [name] : []))
-    expect(hosts(QUESTIONS)).toEqual(['info', 'sent', 'middle'])
+    expect(hosts(QUESTIONS)).toEqual(['info', 'sent', 'middle', 'outcome'])
     expect(hosts(COMMANDS)).not.toContain('transaction')
     expect(hosts(COMMANDS).length).toBe(Object.keys(COMMANDS).length - 2)
   })

@@ -7,7 +7,14 @@ import type { Phase } from '../../src/machine/phase.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import { Log, put } from '../support/machine.ts'
 
-const PREPARE: Phase = { type: 'prepare', id: 't', primary: 1, since: 0, graceMs: 0, otherwise: 'abort' }
+const PREPARE: Phase = {
+  type: 'prepare',
+  id: 't',
+  primary: 1,
+  since: 0,
+  graceMs: 0,
+  otherwise: 'abort',
+}
 const RESOLVE: Phase = { type: 'resolve', id: 't', outcome: 'success' }
 
 function openShard(): { log: Log; vote: (phase: Phase, ...success: Op[]) => string | undefined } {
@@ -44,7 +51,12 @@ test('a key whose TTL runs out before the resolve is removed by the tick for its
 
 test('a forgotten abort that named a future revision rejects only earlier transactions', () => {
   const { log, vote } = openShard()
-  const decide = { type: 'decide', participants: [], ifHolds: 'success', otherwise: 'abort' } as const
+  const decide = {
+    type: 'decide',
+    participants: [],
+    ifHolds: 'success',
+    otherwise: 'abort',
+  } as const
   vote({ type: 'abort', id: 't', since: 1_000_000 })
   vote({ type: 'forget', ids: ['t'] })
   expect(vote({ ...decide, id: 'earlier', since: 1 })).toBe('rejected')

@@ -8,7 +8,7 @@ export const transactionsZh: LessonText<BankState> = {
   next: '到实验室里搭建集群并注入故障',
   problem: [
     '账户 ann 和 zoe 各有 100。它们位于不同的分片，每个分片有自己的 Raft 日志。一次转账必须同时修改两个账户，或者都不修改，但没有哪个日志条目能同时作用于两个分片。',
-    '解决办法是两阶段提交。协调者就是调用 transact 的客户端，而客户端随时可能崩溃。',
+    '解决办法是两阶段提交。这里的协调者是调用 transact 的客户端；通常由一台主机代为协调。两者都随时可能崩溃。',
   ],
   steps: [
     {
@@ -43,10 +43,10 @@ export const transactionsZh: LessonText<BankState> = {
       question: '这次读取返回什么？',
       answers: ['立即返回 100。', '协调者重启之前不会返回。', '稍等片刻后返回 130。'],
       after: (state) => [
-        `锁存在一秒多之后，分片 1 的领导者请求主分片中止事务，这就是条目“try abort”。主分片回答说事务已经提交。于是分片 1 也提交，读取返回了 ${state.read}。`,
+        `因为有读取在等待这把锁，分片 1 的领导者向主分片询问事务的结果。主分片回答说事务已经提交。于是分片 1 也提交，读取返回了 ${state.read}。`,
         '经典的两阶段提交会在这里阻塞，因为只有协调者知道决议。而这里的决议有多个副本。',
       ],
-      meaning: '持有锁的分片应用主分片返回的 `outcome`。计时器只决定何时询问。',
+      meaning: '持有锁的分片应用主分片返回的 `outcome`。',
     },
     {
       title: '协调者在决议之前崩溃',
@@ -56,7 +56,7 @@ export const transactionsZh: LessonText<BankState> = {
       question: '第二次转账会怎样？',
       answers: ['提交，因为分片 1 已经准备好了。', '中止，锁被释放。'],
       after: (state) => [
-        `主分片没有决议，于是记录了中止。分片 1 丢弃了暂存值：${balancesOf(state)}。`,
+        `一秒之后，分片 1 请求主分片中止事务，这就是条目“try abort”。主分片没有决议，于是记录了中止。分片 1 丢弃了暂存值：${balancesOf(state)}。`,
         '条目“forget”删除已经没有分片需要的决议记录。',
       ],
       meaning: '决议和中止经过同一份日志，先到者生效。如果没有 `decision`，后面几行就记录中止。',
@@ -75,7 +75,8 @@ export const transactionsZh: LessonText<BankState> = {
     },
   ],
   ending: {
-    before: '让持有锁的分片超时后自行中止，不再询问主分片。和第 3 步一样，协调者在决议之后崩溃。',
+    before:
+      '让持有锁的分片超时后自行中止，不再询问主分片。和第 3 步一样，协调者在决议之后崩溃，但没有人读取 zoe。',
     violation: (state) => `转账只完成了一半：${balancesOf(state)}。`,
     after:
       '分片 0 提交了，分片 1 却中止了，30 就此消失。已准备的分片不能自行决定：超时并不能说明事务的结果。',

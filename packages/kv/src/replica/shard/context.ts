@@ -25,6 +25,8 @@ export interface ShardReplicaContext {
   readonly sampled: boolean
   /** The shard map version for responses. */
   mapVersion(): number
+  /** Reports that a request waits for the locks of a prepared transaction. */
+  readonly onBlocked?: ((id: string) => void) | undefined
   /** Whether all hosts can apply log entries with several commands. Default: no. */
   mayBatch?(): boolean
   /** The feature that a command of a newer version needs; throws if it is over a limit. */

@@ -135,7 +135,9 @@ export class TransactionLoad {
       return held
     }
     const timeoutMs = DEADLINES_MS[random.below(DEADLINES_MS.length)]
-    const calling = call(store, { timeoutMs, onPhase }, `caller-${index}`).then(
+    // Without `onPhase`, a host coordinates the commit.
+    const options = random.below(2) === 0 ? { timeoutMs } : { timeoutMs, onPhase }
+    const calling = call(store, options, `caller-${index}`).then(
       () => this.count(isAcrossShards ? 'calls decided across shards' : 'other calls'),
       (error: unknown) => this.#failed('calls', error),
     )

@@ -43,6 +43,8 @@ export interface SimKvOptions extends Omit<SimClusterOptions, 'program' | 'promi
   readonly balanceLeaders: boolean
   /** Absent where shards are hash slots. */
   readonly ranges?: SimRanges | undefined
+  /** Called at each start of a host, before it serves clients. */
+  readonly onStart?: ((kv: Kv) => void) | undefined
   readonly loggerOf?: ((host: NodeId) => Logger) | undefined
   /** How often replicas are compared; absent: never. */
   readonly compareEveryMs?: number | undefined
@@ -97,6 +99,7 @@ export async function simKv(options: SimKvOptions): Promise<SimKv> {
         database: databaseCacheBytes === undefined ? undefined : simDatabase(files),
         databaseCacheBytes,
       })
+      options.onStart?.(kv)
       await serveKv({ kv, listener, advertise: host.id })
       stores.set(host.id, kv)
     },

@@ -6,6 +6,7 @@ import {
   CALLERS,
   TransactionLoad,
 } from '../../../../../packages/quorate/src/dev/transactions/transaction-load.ts'
+import { stopCoordinator } from '../../../../../packages/kv/test/support/coordinator-steps.ts'
 import { dial } from '../store/clients.ts'
 import type { SimKv } from '../store/store.ts'
 import { simKv } from '../store/store.ts'
@@ -24,7 +25,9 @@ export interface Result {
 }
 
 export async function runSchedule(schedule: Schedule): Promise<Result> {
-  return new Run(await simKv(schedule.store), schedule).run()
+  const onStart = (kv: Kv): void => run.watchCoordinator(kv)
+  const run = new Run(await simKv({ ...schedule.store, onStart }), schedule)
+  return run.run()
 }
 
 class Run {
@@ -35,6 +38,7 @@ class Run {
   readonly #counts: Record<string, number> = {}
   #moments: Moments | undefined
   #startMs = 0
+  #hasStoppedCoordinator = false
 
   constructor(store: SimKv, schedule: Schedule) {
     this.#store = store
@@ -77,6 +81,23 @@ class Run {
         simulatedMs: Math.round(nowMs),
       },
     }
+  }
+
+  /** Counts the commits that a host coordinates, and kills it at the step of the schedule. */
+  watchCoordinator(kv: Kv): void {
+    const { cluster } = this.#store
+    const { kill } = this.#schedule
+    stopCoordinator(kv, (step) => {
+      if (step === 'decide') this.#load.count('decides of coordinating hosts')
+      const isDue = step === kill.step && cluster.nowMs - this.#startMs >= kill.fromMs
+      if (!isDue || this.#hasStoppedCoordinator || this.#stopping.signal.aborted) return false
+      this.#hasStoppedCoordinator = true
+      cluster.plan([{ atMs: kill.delayMs, kind: 'crash', host: kv.host, power: true, downMs: 300 }])
+      cluster.after(kill.delayMs + 1, () => {
+        if (this.#store.kv(kv.host) !== kv) this.#load.count(`coordinator killed before ${step}`)
+      })
+      return true
+    })
   }
 
   async #exercise(): Promise<void> {

@@ -3,6 +3,8 @@ import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import type { Fault } from '@quorate/sim'
+import { COORDINATOR_STEPS } from '../../../../../packages/kv/test/support/coordinator-steps.ts'
+import type { CoordinatorStep } from '../../../../../packages/kv/test/support/coordinator-steps.ts'
 import type { AlgorithmName } from '../store/plan.ts'
 import { drawAlgorithm, drawDisk, drawFault, drawNetwork, pick } from '../store/plan.ts'
 import { drawDatabases } from '../store/simulated-database.ts'
@@ -20,6 +22,12 @@ export interface Schedule {
   readonly commands: readonly { readonly atMs: number; run(client: KvClient): Promise<unknown> }[]
   readonly backupAtMs: number
   readonly isWatched: boolean
+  /** The first coordinating host to reach `step` after `fromMs` stops there, and crashes `delayMs` later. */
+  readonly kill: {
+    readonly step: CoordinatorStep
+    readonly fromMs: number
+    readonly delayMs: number
+  }
 }
 
 export function drawSchedule(name: AlgorithmName, seed: number): Schedule {
@@ -64,6 +72,11 @@ export function drawSchedule(name: AlgorithmName, seed: number): Schedule {
     commands: commands.map((run) => ({ atMs: random.below(DURATION_MS / 2), run })),
     backupAtMs: random.below(DURATION_MS),
     isWatched: random.below(4) === 0,
+    kill: {
+      step: pick(random, COORDINATOR_STEPS),
+      fromMs: random.below(DURATION_MS / 2),
+      delayMs: random.below(20),
+    },
   }
 }
 

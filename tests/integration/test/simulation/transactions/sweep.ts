@@ -1,5 +1,6 @@
 // Runs many transaction schedules, prints what happened in them, and checks that they reached every interruption.
 import { interruptions } from '../../../../../packages/quorate/src/dev/transactions/transaction-load.ts'
+import { COORDINATOR_STEPS } from '../../../../../packages/kv/test/support/coordinator-steps.ts'
 import type { AlgorithmName } from '../store/plan.ts'
 import { runSchedule } from './run.ts'
 import { DURATION_MS, drawSchedule } from './schedule.ts'
@@ -20,6 +21,7 @@ const COVERAGE: readonly (readonly [number, readonly string[]])[] = [
     4,
     [
       'calls decided across shards',
+      'decides of coordinating hosts',
       'backups contain whole transactions',
       'backups are one moment',
       'read-only transactions are one moment',
@@ -30,6 +32,7 @@ const COVERAGE: readonly (readonly [number, readonly string[]])[] = [
     200,
     [
       ...interruptions,
+      ...COORDINATOR_STEPS.map((step) => `coordinator killed before ${step}`),
       'killed with its host',
       'partition',
       'moves',

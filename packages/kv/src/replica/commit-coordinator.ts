@@ -1,0 +1,148 @@
+// Sends the phases of clients' commits in shared batches (ADR 87). It sends each command once, and hands a commit back
+// to its client at the first unexpected response. It keeps nothing that the client could not get from the shards.
+import type { Clock, NodeId, Timer } from '@quorate/core'
+import { decodeResult } from '../machine/result.ts'
+import { encodeReplies, omittedReply } from '../protocol/batch-reply.ts'
+import type { AddressedCommand, CommitRequest } from '../protocol/commit-request.ts'
+import { okReply } from '../protocol/wire.ts'
+import type { Forward, KvReply, KvRequest, Respond } from '../protocol/wire.ts'
+import { RequestBatcher } from '../routing/request-batcher.ts'
+
+/** A commit is handed back after this long, or after half of its timeout, so that its client has time to finish it. */
+const HAND_BACK_MS = 500
+
+/** What a coordinator needs of its store. */
+export interface CoordinatorContext {
+  readonly clock: Clock
+  readonly commandBytesMax: number
+  readonly forward: Forward
+  mapVersion(): number
+}
+
+/** The coordinator of one host. */
+export class CommitCoordinator {
+  readonly #context: CoordinatorContext
+  readonly #batcher: RequestBatcher
+
+  constructor(context: CoordinatorContext) {
+    const { clock, commandBytesMax, forward } = context
+    this.#context = context
+    this.#batcher = new RequestBatcher({
+      clock,
+      commandBytesMax,
+      exchange: {
+        send: (to, request, respond) => forward(to, request, respond),
+        nearest: () => undefined,
+      },
+    })
+  }
+
+  /**
+   * Runs a commit, and calls `respond` once.
+   *
+   * @param checkAndSend - checks the client's permissions for a command, and passes it to {@link send}
+   */
+  coordinate(
+    request: CommitRequest,
+    timeoutMs: number,
+    checkAndSend: Forward,
+    respond: Respond,
+  ): void {
+    new Coordination(this.#context, request, timeoutMs, checkAndSend, respond).start()
+  }
+
+  /** Adds a command to the batch for its shard. */
+  send(to: NodeId, request: KvRequest, respond: Respond): void {
+    this.#batcher.send(to, request, respond, { untilMs: 0, isRetry: false, unanswered: [] })
+  }
+
+  /** Sends the open batches now. */
+  flush(): void {
+    this.#batcher.flush()
+  }
+}
+
+/** One commit at its coordinator. */
+class Coordination {
+  readonly #context: CoordinatorContext
+  readonly #request: CommitRequest
+  readonly #timeoutMs: number
+  readonly #send: Forward
+  readonly #respond: Respond
+  readonly #timer: Timer
+  /** One for each command that was sent; `undefined` until it arrives. */
+  readonly #replies: (KvReply | undefined)[] = []
+  #hasResponded = false
+
+  constructor(
+    context: CoordinatorContext,
+    request: CommitRequest,
+    timeoutMs: number,
+    send: Forward,
+    respond: Respond,
+  ) {
+    this.#context = context
+    this.#request = request
+    this.#timeoutMs = timeoutMs
+    this.#send = send
+    this.#respond = respond
+    this.#timer = context.clock.setTimer(Math.min(HAND_BACK_MS, timeoutMs / 2), () =>
+      this.#finish(),
+    )
+  }
+
+  start(): void {
+    const { commands, awaitsResolves } = this.#request
+    const participants = commands.length >> 1
+    const resolve = (): void => {
+      if (!awaitsResolves) this.#finish()
+      this.#sendNext(participants, 'success', () => this.#finish())
+    }
+    this.#sendNext(participants, 'prepared', () => this.#sendNext(1, 'success', resolve))
+  }
+
+  /** Sends the commands of a phase, and proceeds if all get the expected vote. */
+  #sendNext(count: number, expected: 'prepared' | 'success', proceed: () => void): void {
+    const first = this.#replies.length
+    let left = count
+    let isExpected = true
+    for (let at = first; at < first + count; at++) {
+      const { to, payload } = this.#request.commands[at] as AddressedCommand
+      this.#replies.push(undefined)
+      this.#send(to, { kind: 'command', timeoutMs: this.#timeoutMs, payload }, (reply) => {
+        // The client relies on the response: a decide that it reports as unsent must never follow.
+        if (this.#hasResponded) return
+        this.#replies[at] = reply
+        isExpected &&= hasVote(reply, expected)
+        if (--left > 0) return
+        if (isExpected) proceed()
+        else this.#finish()
+      })
+    }
+  }
+
+  #finish(): void {
+    this.#hasResponded = true
+    this.#timer.cancel()
+    const version = this.#context.mapVersion()
+    const replies = this.#replies.map((reply) => reply ?? omittedReply(version))
+    this.#respond(okReply(version, encodeReplies(replies, this.#context.commandBytesMax)))
+  }
+}
+
+/** Whether a shard has voted so, with conditions that hold and branches that can run. */
+function hasVote(reply: KvReply, status: 'prepared' | 'success'): boolean {
+  if (!reply.ok) return false
+  try {
+    const result = decodeResult(reply.body)
+    return (
+      result.ok &&
+      result.succeeded &&
+      result.vote?.status === status &&
+      !result.vote.errors.some(Boolean)
+    )
+  } catch {
+    // The client gets the same bytes, and treats their outcome as unknown.
+    return false
+  }
+}

@@ -1,0 +1,198 @@
+// Hands the commands of a commit to a host in one request (ADR 87). Each has its sequence number in a session of this
+// client, so the client can repeat whatever the host has sent, and gets the first result.
+import type { RoutedCalls } from '@quorate/cluster/internal'
+import { QuorateError, isQuorateError } from '@quorate/core'
+import type { CallOptions, Clock, ShardId, Timer } from '@quorate/core'
+import { BATCH_BYTES_MAX } from '../machine/command-batch.ts'
+import type { TransactionBody } from '../machine/command.ts'
+import { SentTransaction } from '../machine/compose.ts'
+import type { KvResult } from '../machine/result.ts'
+import { decodeReplies } from '../protocol/batch-reply.ts'
+import { encodeCommitRequest } from '../protocol/commit-request.ts'
+import type { KvReply, KvRequest } from '../protocol/wire.ts'
+import type { CallSpec } from './call-types.ts'
+import type { SessionWrite } from './session-write.ts'
+
+/** The most that a command adds to the size of its part: header, phase and host ID. */
+const COMMAND_BYTES = 256
+/** How long the client coordinates after a host of an earlier release has refused, and after a missing response. */
+const UNSUPPORTED_MS = 60_000
+const UNANSWERED_MS = 1_000
+/**
+ * How long the sequence number of a resolve is kept after the response. Once it is released, a later write that
+ * overtakes the resolve makes the shard refuse it, and hosts must recover the part.
+ */
+const RESOLVE_MS = 100
+
+type Done = KvResult & { readonly ok: true }
+
+/** A commit for a host to coordinate. */
+export interface DelegatedCommit {
+  /** The prepares, the decide, and a resolve for each prepare. */
+  readonly commands: readonly (readonly [ShardId, TransactionBody])[]
+  /** The size of all parts. */
+  readonly bytes: number
+  readonly awaitsResolves: boolean
+  /** When the first attempt of the transaction began. */
+  readonly startMs: number
+}
+
+/** A command that the host has sent, or may have sent. Without a result it must be repeated or released. */
+export interface DelegatedCommand {
+  readonly result: Done | undefined
+  /** Whether it may have been applied although it has no result. */
+  readonly mayHaveRun: boolean
+  /** Sends a command with the same sequence number. Only the first to reach the log runs, and both get its result. */
+  repeat(body: TransactionBody, options: CallOptions): Promise<Done>
+  release(): void
+}
+
+/** What delegation needs of its router. */
+export interface DelegationContext {
+  readonly clock: Clock
+  readonly calls: RoutedCalls<KvRequest>
+  readonly commandBytesMax: number
+  newWrite(shard: ShardId, body: TransactionBody, options: CallOptions, what: string): SessionWrite
+  send(write: SessionWrite, options: CallOptions): Promise<Done>
+}
+
+/** The delegated commits of one client. */
+export class CommitDelegation {
+  readonly #context: DelegationContext
+  readonly #timers = new Set<Timer>()
+  /** The client coordinates all attempts of transactions that began before this time. */
+  #pausedUntilMs = Number.NEGATIVE_INFINITY
+
+  constructor(context: DelegationContext) {
+    this.#context = context
+  }
+
+  /**
+   * Returns the first commands of the commit; the host will send no others, except resolves that it need not await.
+   *
+   * @throws QuorateError `TIMEOUT` if a session could not be opened
+   */
+  async send(
+    commit: DelegatedCommit,
+    options: CallOptions,
+    what: string,
+  ): Promise<DelegatedCommand[]> {
+    const { calls, commandBytesMax, newWrite } = this.#context
+    const bytes = commit.bytes + COMMAND_BYTES * commit.commands.length
+    if (bytes > Math.min(BATCH_BYTES_MAX, commandBytesMax) || commit.startMs < this.#pausedUntilMs)
+      return []
+    const writes = commit.commands.map(([shard, body]) => newWrite(shard, body, options, what))
+    let sent: DelegatedCommand[] = []
+    try {
+      sent = await calls.run(this.#call(writes, commit.awaitsResolves), options, placesOf(writes))
+    } catch (error) {
+      if (isQuorateError(error, 'TIMEOUT')) throw error
+      if (isQuorateError(error, 'MALFORMED')) this.#pause(UNSUPPORTED_MS)
+      if (isQuorateError(error, 'OUTCOME_UNKNOWN'))
+        sent = writes.map((write) => this.#command(write))
+    } finally {
+      const rest = writes.slice(sent.length)
+      const isResolving = rest.length > 0 && sent.at(-1)?.result?.vote?.status === 'success'
+      if (isResolving) this.#releaseLater(rest)
+      else release(rest)
+    }
+    for (const command of sent) if (command.result !== undefined) command.release()
+    return sent
+  }
+
+  close(): void {
+    for (const timer of this.#timers) timer.cancel()
+  }
+
+  #call(writes: readonly SessionWrite[], awaitsResolves: boolean): CallSpec<DelegatedCommand[]> {
+    const { route, what } = writes[writes.length >> 1] as SessionWrite
+    return {
+      route,
+      what,
+      write: true,
+      anyReplica: false,
+      // With a second coordinator, neither response would tell which commands were sent.
+      once: true,
+      isFinal: ({ code }) => code !== 'OUTCOME_UNKNOWN',
+      request(timeoutMs) {
+        const commands = writes.map((write) => ({
+          to: write.route.leader ?? write.route.members[0] ?? '',
+          payload: write.request(timeoutMs).payload,
+        }))
+        return {
+          kind: 'command',
+          timeoutMs,
+          payload: encodeCommitRequest({ commands, awaitsResolves }),
+        }
+      },
+      read: (body) => ({
+        value: decodeReplies({ ok: true, mapVersion: 0, body }).map((reply, at) =>
+          this.#command(writes[at] as SessionWrite, reply),
+        ),
+      }),
+    }
+  }
+
+  #command(write: SessionWrite, reply?: KvReply): DelegatedCommand {
+    const read = reply?.ok === true ? write.read(reply.body) : reply
+    const mayHaveRun =
+      read === undefined || ('error' in read && read.error.code === 'OUTCOME_UNKNOWN')
+    if (mayHaveRun) this.#pause(UNANSWERED_MS)
+    return {
+      result: read !== undefined && 'value' in read ? read.value : undefined,
+      mayHaveRun,
+      repeat: (body, options) => {
+        write.sent = new SentTransaction(body)
+        write.mayHaveRun = mayHaveRun
+        return this.#context.send(write, options).finally(() => write.release())
+      },
+      release: () => write.release(),
+    }
+  }
+
+  #pause(ms: number): void {
+    this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#context.clock.now() + ms)
+  }
+
+  #releaseLater(writes: readonly SessionWrite[]): void {
+    const timer = this.#context.clock.setTimer(RESOLVE_MS, () => {
+      this.#timers.delete(timer)
+      release(writes)
+    })
+    this.#timers.add(timer)
+  }
+}
+
+/** Takes a sequence number for every write, or for none: one that waited for another shard would hold up its session. */
+function placesOf(
+  writes: readonly SessionWrite[],
+): Pick<SessionWrite, 'tryAcquire' | 'acquire' | 'release'> {
+  const tryAcquire = (): boolean => {
+    if (writes.every((write) => write.tryAcquire())) return true
+    release(writes)
+    return false
+  }
+  return {
+    tryAcquire,
+    acquire(ready, refused) {
+      // The resolves use the sessions of the prepares.
+      const opening = writes.slice(0, (writes.length >> 1) + 1)
+      let left = opening.length
+      for (const write of opening) {
+        const onOpen = (): void => {
+          write.release()
+          if (--left > 0) return
+          if (tryAcquire()) ready()
+          else refused(new QuorateError('UNAVAILABLE', 'a session is busy'))
+        }
+        write.acquire(onOpen, refused)
+      }
+    },
+    // The numbers outlast the request.
+    release() {},
+  }
+}
+
+function release(writes: readonly SessionWrite[]): void {
+  for (const write of writes) write.release()
+}
