@@ -305,9 +305,9 @@ describe.each([
         write: () => client.put('z', ''),
         transaction: () => client.transact(INCREMENTS),
       }
-      const call = outcomeOf<unknown>(calls[kind]())
-      await fleet.pass(200)
-      expect(call.state).toBe(state)
+      const startMs = fleet.clock.now()
+      await fleet.run<unknown>(calls[kind]())
+      expect(fleet.clock.now() - startMs < 500 ? 'done' : 'waits').toBe(state)
     },
   )
 })
