@@ -59,6 +59,7 @@ export const longTests = [
   'packages/kv/test/machine/snapshot.test.ts',
   'packages/kv/test/operations/get-many.test.ts',
   'packages/kv/test/operations/long-values.test.ts',
+  'packages/kv/test/operations/merged-pages.test.ts',
   'packages/kv/test/operations/operations.test.ts',
   'packages/kv/test/placement/bootstrap/began-alone.test.ts',
   'packages/kv/test/placement/bootstrap/founders-gone.test.ts',

@@ -29,7 +29,10 @@ export function boundBytes(key: Key, what: string): Uint8Array {
     throw new TypeError(`${what} must be a string or a Uint8Array, got ${typeof key}`)
   }
   const bytes = typeof key === 'string' ? textBytes(key, what) : key
-  return new Uint8Array(bytes.subarray(0, kvLimits.keyBytesMax + 1))
+  // A view of a short array moves it out of the heap, which costs more than the copy.
+  return new Uint8Array(
+    bytes.length > kvLimits.keyBytesMax ? bytes.subarray(0, kvLimits.keyBytesMax + 1) : bytes,
+  )
 }
 
 function textBytes(text: string, what: string): Uint8Array {
@@ -77,10 +80,16 @@ const argumentLists = Array.from({ length: 65 }, (_, length) => [...new Uint8Arr
 
 /** One character for each byte. */
 export function rawKey(bytes: Uint8Array): RawKey {
-  const codes = bytes.length < argumentLists.length ? argumentLists[bytes.length] : undefined
+  return rawKeyAt(bytes, 0, bytes.length)
+}
+
+/** The raw key of a part of a buffer. */
+export function rawKeyAt(bytes: Uint8Array, start: number, end: number): RawKey {
+  const codes = end - start < argumentLists.length ? argumentLists[end - start] : undefined
   // A key has at most 4,096 bytes, well below what engines allow as arguments.
-  if (codes === undefined) return String.fromCharCode.apply(null, bytes as unknown as number[])
-  for (let at = 0; at < codes.length; at++) codes[at] = bytes[at] as number
+  if (codes === undefined)
+    return String.fromCharCode.apply(null, bytes.subarray(start, end) as unknown as number[])
+  for (let at = 0; at < codes.length; at++) codes[at] = bytes[start + at] as number
   return String.fromCharCode.apply(null, codes)
 }
 
@@ -110,7 +119,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   let length = prefix.length
   while (length > 0 && prefix[length - 1] === 0xff) length--
   // Not `slice`, which in Node's own kind of bytes is a view.
-  const end = new Uint8Array(prefix.subarray(0, length))
+  const end = new Uint8Array(length < prefix.length ? prefix.subarray(0, length) : prefix)
   if (length > 0) end[length - 1] = (end[length - 1] as number) + 1
   return end
 }

@@ -7,6 +7,7 @@ import { decodeCommand } from '../machine/command.ts'
 import type { KvCommand, Op, TransactionBody } from '../machine/command.ts'
 import { decodeQuery } from '../machine/query.ts'
 import type { KvQuery } from '../machine/query.ts'
+import { decodeMergedQuery, isMerged } from '../protocol/merged-page.ts'
 import type { KvRequest } from '../protocol/wire.ts'
 import { keyNeed, prefixNeed, rangeNeed } from '../users/rights.ts'
 import type { KvNeed, KvRight } from '../users/rights.ts'
@@ -167,6 +168,7 @@ export function demandOf(request: KvRequest): Demand {
     case 'command':
       return demandOfCommand(decodeCommand(request.payload))
     case 'query':
+      if (isMerged(request.payload)) return demandOfQuery(decodeMergedQuery(request.payload).query)
       return demandOfQuery(decodeQuery(request.payload))
     case 'watch':
       return demandOfWatch(request.prefix)

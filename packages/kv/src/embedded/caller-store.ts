@@ -71,6 +71,10 @@ class CheckedRouter implements Router {
     return this.#router.ranged
   }
 
+  get hashTags(): Router['hashTags'] {
+    return this.#router.hashTags
+  }
+
   get routes(): Router['routes'] {
     return this.#router.routes
   }
@@ -126,6 +130,16 @@ class CheckedRouter implements Router {
       () => demandOfQuery(query),
       options,
       (own) => this.#router.query<Type>(shard, query, own, what),
+    )
+  }
+
+  hostPages(
+    ...[query, isWhole, options]: Parameters<ClusterRouter['hostPages']>
+  ): ReturnType<ClusterRouter['hostPages']> {
+    return this.checked(
+      () => demandOfQuery(query),
+      options,
+      (own) => this.#router.hostPages(query, isWhole, own),
     )
   }
 

@@ -92,7 +92,7 @@ export async function scanHeld(
   options: CallOptions,
 ): Promise<readonly Held[]> {
   const held: Held[] = []
-  for await (const entry of readRange(router, rangeOf(plainValues, bounds), {
+  for await (const entry of await readRange(router, rangeOf(plainValues, bounds), {
     ...bounds,
     ...options,
   }))

@@ -1,6 +1,6 @@
 // A sorted run of entries in one fixed-size buffer. As objects, a small entry takes several times its bytes,
 // and the garbage collector has to visit each one.
-import { rawKey } from '../key.ts'
+import { rawKeyAt } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { Stored } from './stored.ts'
 
@@ -58,7 +58,7 @@ export class EntryPage {
   }
 
   /** The slot of a key. If the key is absent, the complement (`~`) of the slot where it belongs. */
-  find(key: RawKey): number {
+  find(key: RawKey, guesses: number = GUESSES): number {
     let low = 0
     let high = this.#count
     const bytes = this.#bytes
@@ -66,7 +66,7 @@ export class EntryPage {
     let lowShared = 0
     let highShared = 0
     let guess = this.#hint
-    const guessEnd = guess + GUESSES
+    const guessEnd = guess + guesses
     while (low < high) {
       const slot = guess < guessEnd && guess < high ? guess++ : (low + high) >>> 1
       const start = this.#offset(slot) + KEY_AT
@@ -90,12 +90,13 @@ export class EntryPage {
 
   /** The first slot whose key is not below `key`. */
   lowerBound(key: RawKey): number {
-    const slot = this.find(key)
+    // The bounds of a scan are unrelated to the last write.
+    const slot = this.find(key, 0)
     return slot < 0 ? ~slot : slot
   }
 
   key(slot: number): RawKey {
-    return rawKey(this.#bytes.subarray(this.#offset(slot) + KEY_AT, this.#keyEnd(slot)))
+    return rawKeyAt(this.#bytes, this.#offset(slot) + KEY_AT, this.#keyEnd(slot))
   }
 
   /** The entry in a slot. Its value is a view, valid until the page changes. */

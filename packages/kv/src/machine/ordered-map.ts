@@ -30,6 +30,15 @@ type TreeNode<V> = Leaf<V> | Branch<V>
 /** Called by a scan for each entry; `false` ends the scan. */
 export type Visit<V> = (key: string, value: V) => boolean
 
+/** A position in a range of a map, valid until the map changes. */
+export interface KeyCursor<V> {
+  /** The current key; `undefined` after the last one. */
+  readonly key: string | undefined
+  /** The value of the current key. */
+  read(): V
+  next(): void
+}
+
 /** A map in ascending order of keys that can only be read. */
 export interface OrderedView<V> {
   /** How many entries there are. */

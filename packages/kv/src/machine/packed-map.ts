@@ -4,9 +4,11 @@ import { BytePool } from '@quorate/core'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { EntryPage, PAGE_BYTES } from './entry-page.ts'
+import type { KeyRange } from './key-range.ts'
 import { orderedMap } from './ordered-map.ts'
 import type {
   CapturedView,
+  KeyCursor,
   OrderedMap,
   OrderedTree,
   OrderedView,
@@ -27,6 +29,8 @@ const LONG: Stored = { value: new Uint8Array(0), version: 0, expiresMs: 0 }
 export interface PackedMap extends OrderedMap<Stored> {
   /** The memory that its pages take, in bytes. */
   readonly pageBytes: number
+  /** A cursor at the first entry of a range, or at its last. */
+  cursor(range: KeyRange, reverse: boolean): KeyCursor<Stored>
 }
 
 /** Makes an empty map. */
@@ -54,7 +58,7 @@ class View<
     const page = this.pageOf(key)
     if (page === undefined) return undefined
     const slot = page.find(key)
-    return slot < 0 ? undefined : this.#read(page, slot, key)
+    return slot < 0 ? undefined : readEntry(this.long, page, slot, key)
   }
 
   scan(from: RawKey, to: RawKey | undefined, visit: Visit<Stored>): void {
@@ -62,7 +66,7 @@ class View<
       const end = to === undefined ? page.count : page.lowerBound(to)
       for (let slot = page.lowerBound(from); slot < end; slot++) {
         const key = page.key(slot)
-        if (!visit(key, this.#read(page, slot, key))) return false
+        if (!visit(key, readEntry(this.long, page, slot, key))) return false
       }
       return to === undefined || bound < to
     })
@@ -75,7 +79,7 @@ class View<
       const end = to === undefined ? page.count : page.lowerBound(to)
       for (let slot = end - 1; slot >= start; slot--) {
         const key = page.key(slot)
-        if (!visit(key, this.#read(page, slot, key))) return false
+        if (!visit(key, readEntry(this.long, page, slot, key))) return false
       }
       return true
     })
@@ -85,10 +89,49 @@ class View<
   protected pageOf(key: RawKey): EntryPage | undefined {
     return this.pages.ceiling(key)
   }
+}
 
-  #read(page: EntryPage, slot: number, key: RawKey): Stored {
-    const stored = page.read(slot)
-    return stored.version === LONG.version ? (this.long.get(key) as Stored) : stored
+class Cursor implements KeyCursor<Stored> {
+  key: RawKey | undefined
+  readonly #pages: TreeView<EntryPage>
+  readonly #long: OrderedView<Stored>
+  readonly #range: KeyRange
+  readonly #reverse: boolean
+  #page: EntryPage | undefined
+  #slot: number
+
+  constructor(
+    pages: TreeView<EntryPage>,
+    long: OrderedView<Stored>,
+    range: KeyRange,
+    reverse: boolean,
+  ) {
+    this.#pages = pages
+    this.#long = long
+    this.#range = range
+    this.#reverse = reverse
+    const bound = reverse ? (range.end ?? LAST_BOUND) : range.start
+    this.#page = pages.ceiling(bound)
+    this.#slot = (this.#page?.lowerBound(bound) ?? 0) - (reverse ? 0 : 1)
+    this.next()
+  }
+
+  read(): Stored {
+    return readEntry(this.#long, this.#page as EntryPage, this.#slot, this.key as RawKey)
+  }
+
+  next(): void {
+    const reverse = this.#reverse
+    this.#slot += reverse ? -1 : 1
+    while (this.#page !== undefined && (this.#slot < 0 || this.#slot >= this.#page.count)) {
+      this.#page = reverse
+        ? pageBefore(this.#pages, this.#page)
+        : pageAfter(this.#pages, this.#page)
+      this.#slot = reverse ? (this.#page?.count ?? 0) - 1 : 0
+    }
+    const key = this.#page?.key(this.#slot)
+    const { start, end = LAST_BOUND } = this.#range
+    this.key = key !== undefined && (reverse ? key >= start : key < end) ? key : undefined
   }
 }
 
@@ -99,6 +142,10 @@ class Entries extends View<OrderedTree<EntryPage>, OrderedMap<Stored>> implement
 
   get pageBytes(): number {
     return this.pages.size * PAGE_BYTES
+  }
+
+  cursor(range: KeyRange, reverse: boolean): KeyCursor<Stored> {
+    return new Cursor(this.pages, this.long, range, reverse)
   }
 
   capture(): CapturedView<Stored> {
@@ -205,18 +252,32 @@ class Entries extends View<OrderedTree<EntryPage>, OrderedMap<Stored>> implement
 
   /** A page and a neighbour of at most `bytesMax`, writable and in key order. */
   #withNeighbour(page: EntryPage, bytesMax: number): readonly [EntryPage, EntryPage] | undefined {
-    let previous: EntryPage | undefined
-    this.pages.scanReverse('', page.bound, (_, found) => {
-      previous = found
-      return false
-    })
+    const previous = pageBefore(this.pages, page)
     if (previous !== undefined && previous.usedBytes <= bytesMax)
       return [this.#writable(previous), page]
-    const next = page.bound === LAST_BOUND ? undefined : this.pageOf(after(page))
+    const next = pageAfter(this.pages, page)
     return next !== undefined && next.usedBytes <= bytesMax
       ? [page, this.#writable(next)]
       : undefined
   }
+}
+
+function readEntry(long: OrderedView<Stored>, page: EntryPage, slot: number, key: RawKey): Stored {
+  const stored = page.read(slot)
+  return stored.version === LONG.version ? (long.get(key) as Stored) : stored
+}
+
+function pageBefore(pages: TreeView<EntryPage>, page: EntryPage): EntryPage | undefined {
+  let previous: EntryPage | undefined
+  pages.scanReverse('', page.bound, (_, found) => {
+    previous = found
+    return false
+  })
+  return previous
+}
+
+function pageAfter(pages: TreeView<EntryPage>, page: EntryPage): EntryPage | undefined {
+  return page.bound === LAST_BOUND ? undefined : pages.ceiling(after(page))
 }
 
 /** The least key above the bound of a page. */

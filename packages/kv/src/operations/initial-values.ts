@@ -42,7 +42,10 @@ export async function* withInitialValues<Out>(
     end: exact === true ? successor(prefix) : undefined,
   })
   const skipped = new Set<RawKey>()
-  for await (const { key, value, version } of readRange(router, range, { signal, shard: only })) {
+  for await (const { key, value, version } of await readRange(router, range, {
+    signal,
+    shard: only,
+  })) {
     if (signal.aborted) return
     const shard = context.shardOf(key)
     if (version > (positions.get(shard) ?? 0)) skipped.add(rawKey(relativeKey(format, key)))

@@ -41,6 +41,7 @@ import type {
 } from '../kv-store.ts'
 import type { KeysOnlyScanOptions, KvView, KvWatch, ListedResult } from '../kv-view.ts'
 import type { Op, TransactionBody } from '../machine/command.ts'
+import type { FoundEntry } from '../machine/query.ts'
 import type { FoundValue, OpResult } from '../machine/result.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
 import type { SessionCallOptions } from '../routing/session.ts'
@@ -471,13 +472,17 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     checkCallOptions('scan', options, SCAN)
     const range = rangeOf(this.#format, options)
     const format = range.keysOnly ? { ...plainValues, prefix: this.#format.prefix } : this.#format
+    const shown = (found: FoundEntry): KvEntry<unknown> => {
+      if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')
+      return entryOf<unknown>(format, found.key, found)
+    }
     this.#calls.check()
     this.#calls.enter()
     try {
-      for await (const found of readRange(this.#steady(), range, options)) {
-        if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')
-        yield entryOf<unknown>(format, found.key, found)
-      }
+      const entries = await readRange(this.#steady(), range, options)
+      // `for await` would add two promises to each entry of a list.
+      if (Symbol.iterator in entries) for (const found of entries) yield shown(found)
+      else for await (const found of entries) yield shown(found)
     } finally {
       this.#calls.leave()
     }

@@ -5,6 +5,7 @@ import type { ScanOptions } from '../kv.ts'
 import { kvLimits } from '../limits.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
 import type { Router } from '../routing/router.ts'
+import { shardsOfRange } from '../routing/tagged-range.ts'
 import { checkCount } from './bounds.ts'
 import { rangedScan } from './ranged-scan.ts'
 import { mergedScan } from './scan.ts'
@@ -13,15 +14,35 @@ import type { Page } from './scan.ts'
 type PageReader = (shard: ShardId, part: RangeQuery, within?: CallOptions) => Promise<Page>
 
 /** The entries of a range, in order. The bounds in `options` are ignored. */
-export function readRange(
+export async function readRange(
   router: Router,
   range: RangeQuery,
   options: ScanOptions,
-): AsyncIterable<FoundEntry> {
+): Promise<readonly FoundEntry[] | AsyncIterable<FoundEntry>> {
   const type = options.lifetimes === true ? 'lasting' : 'range'
-  return readPages(router, range, options, (shard, part, within = options) =>
-    router.query(shard, { type, ...part }, within, 'scan'),
+  const page: PageReader = (shard, part, within = options) =>
+    router.query(shard, { type, ...part }, within, 'scan')
+  const limit = options.limit ?? Number.POSITIVE_INFINITY
+  const shards = router.ranged ? 1 : shardsToScan(router, range, options.shard).length
+  if (shards === 1 || limit === 0) return readPages(router, range, options, page)
+  // A longer scan is merged only by hosts that have at most one page of it.
+  const isWhole = limit > Math.min(range.limit * shards, kvLimits.pageEntriesMax)
+  const merged = await router.hostPages?.(
+    { type, ...range, limit: isWhole ? range.limit : limit },
+    isWhole,
+    options,
   )
+  if (merged === undefined) return readPages(router, range, options, page)
+  const { pages, unread, leftMs } = merged
+  if (pages.length === 1 && unread.length === 0) return pages[0] as readonly FoundEntry[]
+  const first = { ...options, timeoutMs: leftMs }
+  return mergedScan({
+    shards: unread,
+    loaded: pages,
+    range,
+    limit,
+    page: (shard, part) => page(shard, part, part === range ? first : options),
+  })
 }
 
 /** The number of keys in a range. Hosts return one key per page, as the cursor, and the number of the others. */
@@ -63,14 +84,18 @@ function readPages(
   page: PageReader,
 ): AsyncIterable<FoundEntry> {
   const limit = options.limit ?? Number.POSITIVE_INFINITY
-  const shards = shardsToScan(router, options.shard)
+  const shards = shardsToScan(router, range, options.shard)
   return router.ranged
     ? rangedScan({ router, range, limit, options, page })
     : mergedScan({ shards, range, limit, page })
 }
 
-function shardsToScan(router: Router, only: ShardId | undefined): readonly ShardId[] {
-  if (only === undefined) return router.routes.all.map(({ shard }) => shard)
+function shardsToScan(
+  router: Router,
+  range: RangeQuery,
+  only: ShardId | undefined,
+): readonly ShardId[] {
+  if (only === undefined) return shardsOfRange(router, range)
   if (router.ranged) {
     const message = 'sorted ranges cannot be scanned by shard, since they split; use start and end'
     throw new QuorateError('INVALID_OPTIONS', message)

@@ -11,6 +11,7 @@ import type { ReadCheck, Verdict } from '../machine/read-check.ts'
 import type { FoundValue } from '../machine/result.ts'
 import { byShard, retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
+import { shardsOfRange } from '../routing/tagged-range.ts'
 import { WHAT } from '../transactions/attempts.ts'
 import type { Attempt } from '../transactions/attempts.ts'
 import { checkTotal } from '../transactions/parts.ts'
@@ -101,7 +102,7 @@ export class ReadSet {
     const scan = { range, limit: Number.POSITIVE_INFINITY, page }
     const entries = router.ranged
       ? rangedScan({ ...scan, router, options: this.#attempt.left() })
-      : mergedScan({ ...scan, shards: router.routes.all.map(({ shard }) => shard) })
+      : mergedScan({ ...scan, shards: shardsOfRange(router, range) })
     const recorded = { range: rangeOfBytes(range), pages, entries, seen: undefined }
     this.scans.push(recorded)
     return recorded

@@ -2,6 +2,8 @@
 // is fetched before the one before it is used up.
 import type { ShardId } from '@quorate/core'
 import { rawKey } from '../key.ts'
+import type { RawKey } from '../key.ts'
+import { KeyHeap } from '../key-heap.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
 import { rangeAfter } from './bounds.ts'
 
@@ -16,6 +18,8 @@ export interface Page {
 /** What a merged scan needs. */
 export interface MergeContext {
   readonly shards: readonly ShardId[]
+  /** Sorted entries of other shards, which have been read already. */
+  readonly loaded?: readonly (readonly FoundEntry[])[]
   /** What to read of each. */
   readonly range: RangeQuery
   /** At most this many entries in total. */
@@ -30,44 +34,35 @@ const FETCHES_MAX = 32
 /** The entries of all shards in order. */
 export async function* mergedScan(context: MergeContext): AsyncGenerator<FoundEntry> {
   if (context.limit < 1) return
-  const cursors = context.shards.map((shard) => new Cursor(context, shard))
+  const cursors = context.shards.map(
+    (shard) => new Cursor(context.range, (range) => context.page(shard, range)),
+  )
+  for (const entries of context.loaded ?? [])
+    cursors.push(new Cursor(context.range, () => Promise.resolve({ entries, more: false })))
   for (let at = 0; at < cursors.length; at += FETCHES_MAX) {
     await Promise.all(cursors.slice(at, at + FETCHES_MAX).map((cursor) => cursor.fill()))
   }
-  const before = context.range.reverse
-    ? (a: Cursor, b: Cursor): boolean => a.key > b.key
-    : (a: Cursor, b: Cursor): boolean => a.key < b.key
-  const heap = cursors.filter((cursor) => cursor.current !== undefined)
-  for (let at = heap.length >> 1; at >= 0; at--) sink(heap, at, before)
+  const heap = new KeyHeap(cursors, context.range.reverse)
   let left = context.limit
-  while (heap.length > 0) {
-    const top = heap[0] as Cursor
+  for (let { top } = heap; top !== undefined; top = heap.reorder()) {
     yield top.current as FoundEntry
     if (--left === 0) return
     if (!top.next()) await top.fill()
-    if (top.current === undefined) {
-      const last = heap.pop() as Cursor
-      if (heap.length === 0) return
-      heap[0] = last
-    }
-    sink(heap, 0, before)
   }
 }
 
 class Cursor {
-  readonly #context: MergeContext
-  readonly #shard: ShardId
+  readonly #page: (range: RangeQuery) => Promise<Page>
   #range: RangeQuery | undefined
   #entries: readonly FoundEntry[] = []
   #at = 0
   #fetch: Promise<Page> | undefined
   current: FoundEntry | undefined
-  key = ''
+  key: RawKey | undefined
 
-  constructor(context: MergeContext, shard: ShardId) {
-    this.#context = context
-    this.#shard = shard
-    this.#range = context.range
+  constructor(range: RangeQuery, page: (range: RangeQuery) => Promise<Page>) {
+    this.#range = range
+    this.#page = page
   }
 
   /** Moves on within the page; `false` where the next page has to be waited for. */
@@ -94,28 +89,13 @@ class Cursor {
 
   #show(): void {
     this.current = this.#entries[this.#at]
-    if (this.current !== undefined) this.key = rawKey(this.current.key)
+    this.key = this.current && rawKey(this.current.key)
   }
 
   #prefetch(): void {
     if (this.#fetch !== undefined || this.#range === undefined) return
-    this.#fetch = this.#context.page(this.#shard, this.#range)
+    this.#fetch = this.#page(this.#range)
     // A scan that ends early ignores the error; one that continues gets it in `fill`.
     this.#fetch.catch(() => {})
-  }
-}
-
-function sink(heap: Cursor[], from: number, before: (a: Cursor, b: Cursor) => boolean): void {
-  let at = from
-  for (;;) {
-    let best = at
-    for (const child of [2 * at + 1, 2 * at + 2]) {
-      if (child < heap.length && before(heap[child] as Cursor, heap[best] as Cursor)) best = child
-    }
-    if (best === at) return
-    const moved = heap[at] as Cursor
-    heap[at] = heap[best] as Cursor
-    heap[best] = moved
-    at = best
   }
 }

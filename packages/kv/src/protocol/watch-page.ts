@@ -5,6 +5,7 @@ import { CHANGE_BYTES_MIN, readChange, writeChange } from '../machine/change.ts'
 import type { ReadChange } from '../machine/change.ts'
 import type { Change } from '../machine/change.ts'
 import { shortAnswer } from '../machine/query.ts'
+import { isMerged } from './merged-page.ts'
 import { errorReply } from './wire.ts'
 import type { KvReply, KvRequest } from './wire.ts'
 
@@ -58,7 +59,8 @@ export function sendable({ kind }: KvRequest, reply: KvReply, frameBytesMax: num
   if (reply.body.length + REPLY_OVERHEAD_BYTES <= frameBytesMax) return reply
   if (kind !== 'watch') {
     const bytesMax = frameBytesMax - REPLY_OVERHEAD_BYTES
-    const body = kind === 'query' ? shortAnswer(reply.body, bytesMax) : undefined
+    const body =
+      kind === 'query' && !isMerged(reply.body) ? shortAnswer(reply.body, bytesMax) : undefined
     if (body !== undefined) return { ...reply, body }
     const isWrite = kind === 'command' || kind === 'admin'
     const why =

@@ -8,10 +8,12 @@ import { peekHeader } from '../machine/command.ts'
 import { keyCountOfGet } from '../machine/query.ts'
 import { answerBatch } from '../protocol/batch-reply.ts'
 import type { CommandRequest } from '../protocol/batch-reply.ts'
+import { isMerged } from '../protocol/merged-page.ts'
 import { errorReply, okReply } from '../protocol/wire.ts'
 import type { KvRequest, Respond } from '../protocol/wire.ts'
 import { encodeMap } from '../routing/routes.ts'
 import type { RouteTable } from '../routing/routes.ts'
+import { MergedReads } from './merged-reads.ts'
 import { encodeJson } from './report.ts'
 import type { RequestTimes } from './request-times.ts'
 import type { ShardReplica } from './shard-replica.ts'
@@ -20,7 +22,7 @@ import type { WatchStreams } from './watch-streams.ts'
 
 /** The handlers of a store on one host. */
 export interface DispatcherContext {
-  readonly host: Pick<Host, 'id'>
+  readonly host: Pick<Host, 'id' | 'clock'>
   readonly routes: RouteTable
   readonly shards: ReadonlyMap<ShardId, ShardReplica>
   readonly reports: StoreReports
@@ -33,9 +35,11 @@ export interface DispatcherContext {
 /** Dispatches requests by kind and shard. */
 export class Dispatcher {
   readonly #context: DispatcherContext
+  readonly #merged: MergedReads
 
   constructor(context: DispatcherContext) {
     this.#context = context
+    this.#merged = new MergedReads(context)
   }
 
   /** Calls `respond` once, or throws. */
@@ -55,11 +59,15 @@ export class Dispatcher {
           request.isBatched,
         )
       }
-      case 'query':
-        return this.#replicaOf(request.shard).query(
-          request,
-          this.#context.times.timed('query', respond, keyCountOfGet(request.payload) || 1),
+      case 'query': {
+        const served = this.#replicaOf(request.shard)
+        const timed = this.#context.times.timed(
+          'query',
+          respond,
+          keyCountOfGet(request.payload) || 1,
         )
+        return (isMerged(request.payload) ? this.#merged : served).query(request, timed)
+      }
       case 'watch':
         return this.#replicaOf(request.shard).watch(request, respond)
       case 'stream':

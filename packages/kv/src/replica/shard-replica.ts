@@ -14,6 +14,7 @@ import type { ShardReplicaContext } from './shard/context.ts'
 import { Expiry } from './shard/expiry.ts'
 import { RangeFeed } from './shard/range-feed.ts'
 import { ShardReads } from './shard/reads.ts'
+import type { Query } from './shard/reads.ts'
 import { RequestStats } from './shard/request-stats.ts'
 import { ShardReservations } from './shard/reservations.ts'
 import { ShardWatches } from './shard/watches.ts'
@@ -138,7 +139,7 @@ export class ShardReplica {
     return this.replica.propose(payload, options)
   }
 
-  query(request: KvRequest & { readonly kind: 'query' }, respond: Respond): void {
+  query(request: Query, respond: Respond): void {
     this.#reads.query(request, respond)
   }
 

@@ -37,6 +37,7 @@ import { createRouter } from '../routing/router.ts'
 import type { ClusterRouter } from '../routing/router.ts'
 import { routeTable } from '../routing/routes.ts'
 import type { ClusterMap, RouteTable } from '../routing/routes.ts'
+import { usesHashTags } from '../routing/tagged-range.ts'
 import { isIdlePoll } from '../compat/idle-poll-call.ts'
 import { errorReply } from '../protocol/wire.ts'
 import type { Forward, KvReply, KvRequest, Respond } from '../protocol/wire.ts'
@@ -198,6 +199,7 @@ export class Store implements PlacedStore {
       routes: this.routes,
       commandBytesMax: this.commandBytesMax,
       shardOf: (key) => partitioner.shardOf(key),
+      hashTags: usesHashTags(partitioner),
       refresh: () => {
         this.#learnLocalLeaders()
         this.#administration.refresh()

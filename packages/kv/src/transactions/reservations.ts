@@ -4,10 +4,11 @@ import type { CallOptions, ShardId, Timer } from '@quorate/core'
 import { rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { Footprint } from '../machine/footprint.ts'
-import { holds } from '../machine/key-range.ts'
+import { holds, rangeBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import { shardOf } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
+import { shardsOfRange } from '../routing/tagged-range.ts'
 
 const RENEW_MS = 300
 const RANGES_MAX = 1_024
@@ -133,7 +134,8 @@ function byShard(
   for (const [key, isExclusive] of keys)
     withRoom(shardOf(router, rawKeyBytes(key)), key.length)?.keys.set(key, isExclusive)
   for (const [range, isExclusive] of ranges) {
-    for (const { shard, range: served } of router.routes.all) {
+    for (const shard of shardsOfRange(router, rangeBytes(range))) {
+      const served = router.routes.all[shard]?.range
       const overlaps =
         served !== undefined && (holds(served, range.start) || holds(range, served.start))
       if (router.ranged && !overlaps) continue

@@ -7,6 +7,7 @@ import { jsonCodec, prefixEnd, textCodec } from '../../src/index.ts'
 import type { KvStore, ReadOptions, ScanOptions } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { decodeQuery } from '../../src/machine/query.ts'
+import { isMerged } from '../../src/protocol/merged-page.ts'
 import type { KvRequest } from '../../src/protocol/wire.ts'
 import { shownShard } from '../../src/operations/operations.ts'
 import { collect, keysOf } from '../contract/context.ts'
@@ -40,7 +41,9 @@ const numbered = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, at) => `${prefix}${String(at).padStart(4, '0')}`)
 const deletes = (keys: readonly string[]) => keys.map((key) => ({ type: 'delete', key }) as const)
 const queries = (requests: readonly KvRequest[]) =>
-  requests.flatMap((one) => (one.kind === 'query' ? [decodeQuery(one.payload)] : []))
+  requests.flatMap((one) =>
+    one.kind === 'query' && !isMerged(one.payload) ? [decodeQuery(one.payload)] : [],
+  )
 /** The number of steps of each transaction. */
 const steps = (requests: readonly KvRequest[]): number[] =>
   requests

@@ -48,8 +48,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'full-connections-answer-not-shortened',
     file: 'packages/kv/src/protocol/watch-page.ts',
-    find: "kind === 'query' ? shortAnswer",
-    replace: "kind === 'map' ? shortAnswer",
+    find: "kind === 'query' && !isMerged",
+    replace: "kind === 'map' && !isMerged",
     breaks: '`getMany` fails on hosts with small frames.',
     killedBy: [{ file: FRAMES, name: 'by getMany' }],
   },

@@ -28,8 +28,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-bound-not-copied',
     file: 'packages/kv/src/key.ts',
-    find: 'return new Uint8Array(bytes.subarray(0, kvLimits.keyBytesMax + 1))',
-    replace: 'return bytes.subarray(0, kvLimits.keyBytesMax + 1)',
+    find: 'return new Uint8Array(\n',
+    replace: 'return ((same: Uint8Array) => same)(\n',
     breaks: 'A scan keeps to the bounds that it was given, whatever becomes of their buffer.',
     killedBy: [owned],
   },

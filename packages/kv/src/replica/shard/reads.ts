@@ -1,6 +1,6 @@
 // The read path of one replica: provides the requested consistency, waits for locks, and hides expired keys.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
-import type { ReadMode } from '@quorate/core'
+import type { ConsensusStatus, ReadMode } from '@quorate/core'
 import {
   decodeQuery,
   isTransactionQuery,
@@ -27,7 +27,23 @@ const EXPIRY_WAIT_MS = 1_000
 /** Error codes that a leader itself returns for a barrier. */
 const DECIDED: ReadonlySet<string> = new Set(['EPOCH_MISMATCH', 'LIMIT_EXCEEDED'])
 
-type Query = KvRequest & { readonly kind: 'query' }
+/** A query to a replica. */
+export type Query = KvRequest & {
+  readonly kind: 'query'
+  /** Takes over once the replica is as fresh as the read requires. Only an earlier error gets a response. */
+  readonly onReady?: ((read: ReadyRead) => void) | undefined
+  /** Whether `onReady` may be called at once, if the barrier would have nothing to wait for. */
+  readonly maySkipBarrier?: boolean
+}
+
+/** A read of a range that has passed its barrier. */
+export interface ReadyRead {
+  readonly machine: ShardReplicaContext['machine']
+  /** Whether a cursor of the machine gives the right result at this moment. */
+  isDirect(): boolean
+  /** Continues as an ordinary query. */
+  finish(respond: Respond): void
+}
 
 /** What reads depend on. */
 export interface ShardReadsContext extends ShardReplicaContext {
@@ -105,6 +121,7 @@ export class ShardReads {
 
   /** Responds once the result contains no expired key; `isFresh` as for {@link #readUnexpired}. */
   #read(request: Query, mode: ReadMode, isFresh: boolean, respond: Respond): void {
+    if (request.onReady !== undefined) return this.#handOver(request, mode, isFresh, respond)
     const { epoch, payload, timeoutMs } = request
     this.#context.replica.query(payload, { mode, timeoutMs }).then(
       (body) => {
@@ -132,11 +149,37 @@ export class ShardReads {
         }
         this.#readUnexpired(request, timeMs, isFresh, respond)
       },
-      (error: unknown) => {
-        if (typeof mode === 'object') this.#context.stall.noteFailedRead(mode.maxStalenessMs)
-        this.#replies.refuse(respond, error)
-      },
+      (error: unknown) => this.#fail(mode, error, respond),
     )
+  }
+
+  #fail(mode: ReadMode, error: unknown, respond: Respond): void {
+    if (typeof mode === 'object') this.#context.stall.noteFailedRead(mode.maxStalenessMs)
+    this.#replies.refuse(respond, error)
+  }
+
+  #handOver(request: Query, mode: ReadMode, isFresh: boolean, respond: Respond): void {
+    const { replica, machine } = this.#context
+    const read: ReadyRead = {
+      machine,
+      isDirect: () => this.#isDirect(request),
+      finish: (then) => this.#read({ ...request, onReady: undefined }, 'local', isFresh, then),
+    }
+    if (request.maySkipBarrier === true && isAloneAndCurrent(replica.consensus()))
+      return request.onReady?.(read)
+    replica.readBarrier(mode, { timeoutMs: request.timeoutMs }).then(
+      () => request.onReady?.(read),
+      (error: unknown) => this.#fail(mode, error, respond),
+    )
+  }
+
+  /** Whether none of the checks of {@link #read} would refuse, delay or filter the result. */
+  #isDirect({ epoch, payload }: Query): boolean {
+    const { replica, machine, gate, expiry } = this.#context
+    if (!machine.hasCursors || replica.status !== 'open' || epoch < machine.epoch) return false
+    if (machine.transactions.prepared.size > 0 && gate.lockedRead(payload) !== undefined)
+      return false
+    return expiry.nextMs === Infinity || (expiry.now() ?? Infinity) < expiry.nextMs
   }
 
   /** Queues a read whose keys a transaction may have written. A `local` read may be stale, and does not wait. */
@@ -244,4 +287,17 @@ export class ShardReads {
       this.#replies.refuse(respond, new QuorateError('UNAVAILABLE', message))
     })
   }
+}
+
+/** Whether a leader is its group's only voter and has applied its whole log. Nothing else can have been committed then. */
+function isAloneAndCurrent({
+  id,
+  role,
+  membership,
+  appliedIndex,
+  lastIndex,
+}: ConsensusStatus): boolean {
+  const { voters, outgoing } = membership
+  const isAlone = voters.length === 1 && voters[0] === id && outgoing.length === 0
+  return role === 'leader' && isAlone && appliedIndex === lastIndex
 }
