@@ -208,7 +208,7 @@ module.exports = {
         pathNot: [
           ...entryPoints,
           '^packages/kv/test/contract/',
-          '^packages/kv/test/support/(?:cluster|eventually|fleet|still-hosts|turns)\\.ts$',
+          '^packages/kv/test/support/(?:cluster|coordinator-steps|eventually|fleet|still-hosts|turns)\\.ts$',
           '^packages/runtime/test/support/(?:manual-clock|wires|list-machine|scripted-storage|world)\\.ts$',
           '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
           // All tests of a worker take their ports from one range.
@@ -220,7 +220,7 @@ module.exports = {
           '^packages/kv/src/machine/command(-batch)?\\.ts$',
           '^packages/runtime/src/lanes/envelope\\.ts$',
           // The simulator runs the workloads of `quorate chaos`.
-          '^packages/quorate/src/dev/transactions/transaction-load\\.ts$',
+          '^packages/quorate/src/dev/transactions/(?:transaction-load|workload)\\.ts$',
           // The lab draws with the console's chart and colours.
           '^packages/quorate/web/design/',
           // The operator test runs the start path and topics on a simulated network and disk.

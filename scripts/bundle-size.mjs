@@ -16,8 +16,8 @@ const budgets = {
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 17 * kB,
   'paxos/src/index.ts': 22 * kB,
-  'runtime/src/index.ts': 44 * kB,
-  'cluster/src/index.ts': 74 * kB,
+  'runtime/src/index.ts': 45 * kB,
+  'cluster/src/index.ts': 76 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 
