@@ -23,7 +23,7 @@ export class DiskRoom {
   }
 
   /** Takes the report of a host. A host that reports no figure has no limit. */
-  reported(host: NodeId, spareBytes = Infinity): void {
+  reported(host: NodeId, spareBytes: number = Infinity): void {
     this.#spare.set(host, spareBytes)
     const incoming = this.#incoming.get(host)
     for (const shard of incoming ?? [])
