@@ -10,6 +10,8 @@ import { RequestBatcher } from '../routing/request-batcher.ts'
 
 /** A commit is handed back after this long, or after half of its timeout, so that its client has time to finish it. */
 const HAND_BACK_MS = 500
+/** The commits of separate clients arrive one by one, so they need a longer wait than one client's writes. */
+const ROUNDS = { waitMs: 25, callsMin: 6, shardsMin: 1 }
 
 /** What a coordinator needs of its store. */
 export interface CoordinatorContext {
@@ -30,6 +32,7 @@ export class CommitCoordinator {
     this.#batcher = new RequestBatcher({
       clock,
       commandBytesMax,
+      rounds: ROUNDS,
       exchange: {
         send: (to, request, respond) => forward(to, request, respond),
         nearest: () => undefined,

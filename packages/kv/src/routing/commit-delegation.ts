@@ -11,6 +11,7 @@ import { decodeReplies } from '../protocol/batch-reply.ts'
 import { encodeCommitRequest } from '../protocol/commit-request.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import type { CallSpec } from './call-types.ts'
+import type { Route, RouteTable } from './routes.ts'
 import type { SessionWrite } from './session-write.ts'
 
 /** The most that a command adds to the size of its part: header, phase and host ID. */
@@ -23,6 +24,10 @@ const UNANSWERED_MS = 1_000
  * overtakes the resolve makes the shard refuse it, and hosts must recover the part.
  */
 const RESOLVE_MS = 100
+/** A call with this much time left can still finish after a frozen coordinator. */
+const PATIENT_MS = 4_000
+/** How long after a pause the shared coordinator is avoided. */
+const DISTRUST_MS = 10_000
 
 type Done = KvResult & { readonly ok: true }
 
@@ -50,6 +55,7 @@ export interface DelegatedCommand {
 /** What delegation needs of its router. */
 export interface DelegationContext {
   readonly clock: Clock
+  readonly routes: RouteTable
   readonly calls: RoutedCalls<KvRequest>
   readonly commandBytesMax: number
   newWrite(shard: ShardId, body: TransactionBody, options: CallOptions, what: string): SessionWrite
@@ -84,7 +90,11 @@ export class CommitDelegation {
     const writes = commit.commands.map(([shard, body]) => newWrite(shard, body, options, what))
     let sent: DelegatedCommand[] = []
     try {
-      sent = await calls.run(this.#call(writes, commit.awaitsResolves), options, placesOf(writes))
+      sent = await calls.run(
+        this.#call(writes, commit.awaitsResolves, options),
+        options,
+        placesOf(writes),
+      )
     } catch (error) {
       if (isQuorateError(error, 'TIMEOUT')) throw error
       if (isQuorateError(error, 'MALFORMED')) this.#pause(UNSUPPORTED_MS)
@@ -104,10 +114,27 @@ export class CommitDelegation {
     for (const timer of this.#timers) timer.cancel()
   }
 
-  #call(writes: readonly SessionWrite[], awaitsResolves: boolean): CallSpec<DelegatedCommand[]> {
+  /**
+   * The route whose leader coordinates. Batches grow if clients agree, so it is the first one that is led by a host of the
+   * primary. That host may be otherwise uninvolved, which is a risk after a failure or close to the deadline.
+   */
+  #coordinatorOf(primary: Route, { timeoutMs = 0 }: CallOptions): Route {
+    const { clock, routes } = this.#context
+    if (timeoutMs < PATIENT_MS || clock.now() < this.#pausedUntilMs + DISTRUST_MS) return primary
+    const first = routes.all.find(
+      ({ leader }) => leader !== undefined && primary.members.includes(leader),
+    )
+    return first === undefined || first.leader === primary.leader ? primary : first
+  }
+
+  #call(
+    writes: readonly SessionWrite[],
+    awaitsResolves: boolean,
+    options: CallOptions,
+  ): CallSpec<DelegatedCommand[]> {
     const { route, what } = writes[writes.length >> 1] as SessionWrite
     return {
-      route,
+      route: this.#coordinatorOf(route, options),
       what,
       write: true,
       anyReplica: false,

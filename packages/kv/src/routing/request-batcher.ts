@@ -16,6 +16,7 @@ import { okReply } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import type { Exchange } from './call-types.ts'
 import { WriteRounds } from './write-rounds.ts'
+import type { RoundLimits } from './write-rounds.ts'
 
 /** How long a host that could not read a batch gets single commands. It may have been upgraded by then. */
 const UNBATCHED_MS = 60_000
@@ -98,6 +99,7 @@ export interface RequestBatcherContext {
   readonly clock: Clock
   readonly exchange: Exchange
   readonly commandBytesMax: number
+  readonly rounds?: RoundLimits
   /** The host of this process, whose replicas batch commands themselves. */
   readonly own?: NodeId | undefined
 }
@@ -116,7 +118,7 @@ export class RequestBatcher implements Exchange {
   constructor(context: RequestBatcherContext) {
     this.#context = context
     this.#bytesMax = Math.min(BATCH_BYTES_MAX, context.commandBytesMax)
-    this.#rounds = new WriteRounds(context.clock, () => this.#schedule())
+    this.#rounds = new WriteRounds(context.clock, () => this.#schedule(), context.rounds)
   }
 
   nearest(hosts: readonly NodeId[]): NodeId | undefined {

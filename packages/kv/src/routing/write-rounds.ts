@@ -2,10 +2,17 @@
 // left after each response, they would spread over all shards again, and batches would shrink to one or two calls.
 import type { Clock, ShardId, Timer } from '@quorate/core'
 
-/** The longest wait for the previous round, which may include an unavailable shard. */
-const WAIT_MS = 5
-/** With fewer calls in two consecutive rounds, nothing waits. */
-const BUSY_CALLS = 16
+/** When batches wait for the previous round. */
+export interface RoundLimits {
+  /** The longest wait. The round may include an unavailable shard. */
+  readonly waitMs: number
+  /** With fewer calls in two consecutive rounds, nothing waits. */
+  readonly callsMin: number
+  /** Batches for fewer shards do not wait. */
+  readonly shardsMin: number
+}
+
+const CALLER_LIMITS: RoundLimits = { waitMs: 5, callsMin: 16, shardsMin: 2 }
 
 type Batches = ReadonlyMap<ShardId, { readonly calls: readonly unknown[] }>
 
@@ -13,21 +20,27 @@ type Batches = ReadonlyMap<ShardId, { readonly calls: readonly unknown[] }>
 export class WriteRounds {
   readonly #clock: Pick<Clock, 'setTimer'>
   readonly #wake: () => void
+  readonly #limits: RoundLimits
   #round = { calls: 0, unanswered: 0 }
   #timer: Timer | undefined
 
   /** @param wake - called when batches that were held may leave */
-  constructor(clock: Pick<Clock, 'setTimer'>, wake: () => void) {
+  constructor(
+    clock: Pick<Clock, 'setTimer'>,
+    wake: () => void,
+    limits: RoundLimits = CALLER_LIMITS,
+  ) {
+    this.#limits = limits
     this.#clock = clock
     this.#wake = wake
   }
 
-  /** Whether batches wait for the responses to the previous round. The batch of a single shard never does. */
+  /** Whether batches wait for the responses to the previous round. */
   holds(batches: Batches): boolean {
     const round = this.#round
-    if (batches.size < 2 || round.unanswered <= 0) return false
-    if (round.calls + callsOf(batches) < BUSY_CALLS) return false
-    this.#timer ??= this.#clock.setTimer(WAIT_MS, () => {
+    if (batches.size < this.#limits.shardsMin || round.unanswered <= 0) return false
+    if (round.calls + callsOf(batches) < this.#limits.callsMin) return false
+    this.#timer ??= this.#clock.setTimer(this.#limits.waitMs, () => {
       round.unanswered = 0
       this.#wake()
     })

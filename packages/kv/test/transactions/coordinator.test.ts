@@ -77,6 +77,19 @@ test('the commits of separate clients take one request each, and share their bat
   expect(handle.mock.calls.filter(([{ kind }]) => kind === 'command')).toHaveLength(5)
 })
 
+test('commits share a coordinator, except those with a short deadline', async () => {
+  const { fleet, remote, kv } = await servedBank('abc')
+  await fleet.run(balances(remote, 'amz'))
+  const leaders = [0, 1, 2].map((shard) => kv.replica(shard)?.consensus().leader)
+  const other = leaders.findIndex((leader) => leader !== leaders[0])
+  const used: string[] = []
+  for (const id of 'abc')
+    stopCoordinator(fleet.kv(id), (step) => step === 'decide' && used.push(id) < 0)
+  for (const timeoutMs of [10_000, 1_000])
+    await fleet.run(transfer(remote, KEYS[other]!, 'a', { timeoutMs }))
+  expect(used).toEqual([leaders[0], leaders[other]])
+})
+
 test('the host sends the resolves of a client that has closed', async () => {
   const { fleet, client, remote, kv, locks } = await servedBank()
   const steps: string[] = []
