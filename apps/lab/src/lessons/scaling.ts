@@ -40,7 +40,7 @@ export const scalingLesson: Lesson = {
       },
       code: {
         file: 'packages/cluster/src/plan/planner.ts',
-        text: `        if (this.#loadOf(from) - this.#loadOf(target) < 2) break`,
+        text: `      if (loads.loadOf(from) - loads.loadOf(target) < 2) break`,
         meaning:
           'A replica moves from one host to another only if the first has at least two more. Otherwise the move would gain nothing.',
       },
