@@ -168,3 +168,37 @@ test.each(['TIMEOUT', 'ABORTED', 'CLOSED'])(
     ])
   },
 )
+
+test.each([
+  ['the target', 'a', 1],
+  ['a gateway', undefined, 2],
+])(
+  'only the target ends its silence: %s responds to anyHost calls',
+  async (_, direct, attempts) => {
+    let reads = 0
+    const calls = new RoutedCalls<boolean>({
+      clock: systemClock(),
+      exchange: {
+        nearest: () => direct,
+        send(_to, anyHost, respond) {
+          if (anyHost || ++reads > 1) respond(okReply(1, new Uint8Array(0)))
+        },
+      },
+    })
+    onTestFinished(() => calls.close())
+    const route = { shard: 0, epoch: 1, leader: 'a', members: ['a'] }
+    const spec = {
+      route,
+      what: 'the call',
+      write: false,
+      anyReplica: false,
+      read: () => ({ value: 0 }),
+    }
+    void codeOf(calls.run({ ...spec, request: () => false }, { timeoutMs: 60_000 }))
+    for (let round = 0; round < 25; round++) {
+      await calls.run({ ...spec, anyHost: true, request: () => true }, {})
+      await pass(200)
+    }
+    expect(reads).toBe(attempts)
+  },
+)

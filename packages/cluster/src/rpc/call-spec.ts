@@ -55,6 +55,8 @@ export interface RequestSpec<T, Request> {
   readonly mayHaveRun?: boolean | undefined
   /** Whether any replica may respond. */
   readonly anyReplica: boolean
+  /** Whether the first host to receive the request responds, even a gateway. The response says nothing about the route. */
+  readonly anyHost?: boolean | undefined
   /** Whether the host may hold the request, so that its silence means nothing. */
   readonly polls?: boolean | undefined
   /** Whether an attempt gets all the remaining time, since a retry would restart its work. */

@@ -212,12 +212,13 @@ export class RoutedCall<T, Request> implements Expiring {
     this.#attempt++
     const waiting = { target, sentMs: now, checks: 0 }
     this.#waiting = waiting
-    if (this.#spec.polls !== true) silence.asked(target, now)
+    const reachesTarget = this.#spec.anyHost !== true || exchange.nearest([target]) === target
+    if (reachesTarget && this.#spec.polls !== true) silence.asked(target, now)
     this.deadline = this.#nextCheck(now, now)
     deadlines.add(this)
     const timeoutMs = Math.min(remaining, this.#attemptMs())
     const respond = (reply: Reply): void => {
-      if (reply.ok || reply.mapVersion > 0) {
+      if (reachesTarget && (reply.ok || reply.mapVersion > 0)) {
         silence.answered(target)
         this.#measure(clock.now() - now, reply.ok)
       }
@@ -231,8 +232,8 @@ export class RoutedCall<T, Request> implements Expiring {
 
   /** Records whether the route is slow. A quick refusal, or a quick read at any replica, says nothing about the leader. */
   #measure(tookMs: number, isDone: boolean): void {
-    const { route, anyReplica } = this.#spec
-    if (anyReplica) return
+    const { route, anyReplica, anyHost } = this.#spec
+    if (anyReplica || anyHost === true) return
     if (tookMs > SLOW_MS) route.isSlow = true
     else if (isDone && route.isSlow === true) route.isSlow = false
   }
@@ -280,7 +281,7 @@ export class RoutedCall<T, Request> implements Expiring {
       return this.#end(new QuorateError(code, message, { cause }))
     }
     if ('error' in read) return this.#onError(target, read.error, true)
-    if (!this.#spec.anyReplica) {
+    if (!this.#spec.anyReplica && this.#spec.anyHost !== true) {
       this.#spec.route.leader = target
       this.#spec.route.failed = undefined
     }

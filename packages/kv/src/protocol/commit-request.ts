@@ -1,7 +1,8 @@
 // All commands of a commit across shards as one request, for a host to send in order (ADR 87). The response is that of a
 // batch, and covers the commands that the host has sent.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
-import type { NodeId } from '@quorate/core'
+import type { NodeId, ShardId } from '@quorate/core'
+import { BATCH_BYTES_MAX } from '../machine/command-batch.ts'
 import { isTransaction, peekHeader } from '../machine/command.ts'
 import { transientBytes } from '../transient-bytes.ts'
 
@@ -52,20 +53,26 @@ export function encodeCommitRequest({ commands, awaitsResolves }: CommitRequest)
  * @throws QuorateError `MALFORMED`
  */
 export function decodeCommitRequest(bytes: Uint8Array): CommitRequest {
+  if (bytes.length > BATCH_BYTES_MAX) throw malformed(`more than ${BATCH_BYTES_MAX} bytes`)
   const reader = new ByteReader(bytes)
   reader.uint8()
   const count = reader.uint8()
   if (count < 3 || count % 2 === 0) throw malformed(`${count} commands`)
   const awaitsResolves = reader.uint8() > 0
   const commands: AddressedCommand[] = []
+  const shards: ShardId[] = []
   while (commands.length < count) {
     const command = { to: reader.text(), payload: reader.bytes() }
     // Throws for a nested batch or commit request.
-    peekHeader(command.payload)
+    shards.push(peekHeader(command.payload).shard)
     if (!isTransaction(command.payload)) throw malformed('a command that is not a transaction')
     commands.push(command)
   }
   reader.end()
+  const resolved = shards.splice((count >> 1) + 1)
+  if (new Set(shards).size < shards.length) throw malformed('a repeated shard')
+  if (resolved.some((shard, at) => shard !== shards[at]))
+    throw malformed('resolves that do not match the prepares')
   return { commands, awaitsResolves }
 }
 

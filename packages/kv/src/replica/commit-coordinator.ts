@@ -1,5 +1,5 @@
-// Sends the phases of clients' commits in shared batches (ADR 87). It sends each command once, and hands a commit back
-// to its client at the first unexpected response. It keeps nothing that the client could not get from the shards.
+// Sends the phases of clients' commits in shared batches (ADR 87). It hands a commit back to its client at the first
+// unexpected response. It keeps nothing that the client could not get from the shards.
 import type { Clock, NodeId, Timer } from '@quorate/core'
 import { decodeResult } from '../machine/result.ts'
 import { encodeReplies, omittedReply } from '../protocol/batch-reply.ts'
@@ -44,14 +44,16 @@ export class CommitCoordinator {
    * Runs a commit, and calls `respond` once.
    *
    * @param checkAndSend - checks the client's permissions for a command, and passes it to {@link send}
+   * @param onEnd - called after `respond`, once no command of the commit is in flight
    */
   coordinate(
     request: CommitRequest,
     timeoutMs: number,
     checkAndSend: Forward,
     respond: Respond,
+    onEnd: () => void,
   ): void {
-    new Coordination(this.#context, request, timeoutMs, checkAndSend, respond).start()
+    new Coordination(this.#context, request, timeoutMs, checkAndSend, respond, onEnd).start()
   }
 
   /** Adds a command to the batch for its shard. */
@@ -72,10 +74,13 @@ class Coordination {
   readonly #timeoutMs: number
   readonly #send: Forward
   readonly #respond: Respond
+  readonly #onEnd: () => void
   readonly #timer: Timer
   /** One for each command that was sent; `undefined` until it arrives. */
   readonly #replies: (KvReply | undefined)[] = []
   #hasResponded = false
+  /** The commands in flight, plus one until the response. */
+  #pending = 1
 
   constructor(
     context: CoordinatorContext,
@@ -83,12 +88,14 @@ class Coordination {
     timeoutMs: number,
     send: Forward,
     respond: Respond,
+    onEnd: () => void,
   ) {
     this.#context = context
     this.#request = request
     this.#timeoutMs = timeoutMs
     this.#send = send
     this.#respond = respond
+    this.#onEnd = onEnd
     this.#timer = context.clock.setTimer(Math.min(HAND_BACK_MS, timeoutMs / 2), () =>
       this.#finish(),
     )
@@ -98,8 +105,9 @@ class Coordination {
     const { commands, awaitsResolves } = this.#request
     const participants = commands.length >> 1
     const resolve = (): void => {
-      if (!awaitsResolves) this.#finish()
-      this.#sendNext(participants, 'success', () => this.#finish())
+      if (awaitsResolves) return this.#sendNext(participants, 'success', () => this.#finish())
+      this.#finish()
+      for (const command of commands.slice(-participants)) this.#resolveUnawaited(command)
     }
     this.#sendNext(participants, 'prepared', () => this.#sendNext(1, 'success', resolve))
   }
@@ -110,9 +118,8 @@ class Coordination {
     let left = count
     let isExpected = true
     for (let at = first; at < first + count; at++) {
-      const { to, payload } = this.#request.commands[at] as AddressedCommand
       this.#replies.push(undefined)
-      this.#send(to, { kind: 'command', timeoutMs: this.#timeoutMs, payload }, (reply) => {
+      this.#sendCommand(this.#request.commands[at] as AddressedCommand, (reply) => {
         // The client relies on the response: a decide that it reports as unsent must never follow.
         if (this.#hasResponded) return
         this.#replies[at] = reply
@@ -124,12 +131,35 @@ class Coordination {
     }
   }
 
+  /** Follows one redirect, because the client does not retry this resolve. Recovery handles other failures. */
+  #resolveUnawaited(command: AddressedCommand): void {
+    this.#sendCommand(command, (reply) => {
+      if (reply.ok || reply.error.code !== 'NOT_LEADER') return
+      const { leader } = reply.error
+      if (leader !== undefined && leader !== command.to)
+        this.#sendCommand({ ...command, to: leader }, () => {})
+    })
+  }
+
+  #sendCommand({ to, payload }: AddressedCommand, onReply: Respond): void {
+    this.#pending++
+    this.#send(to, { kind: 'command', timeoutMs: this.#timeoutMs, payload }, (reply) => {
+      onReply(reply)
+      this.#settle()
+    })
+  }
+
+  #settle(): void {
+    if (--this.#pending === 0) this.#onEnd()
+  }
+
   #finish(): void {
     this.#hasResponded = true
     this.#timer.cancel()
     const version = this.#context.mapVersion()
     const replies = this.#replies.map((reply) => reply ?? omittedReply(version))
     this.#respond(okReply(version, encodeReplies(replies, this.#context.commandBytesMax)))
+    this.#settle()
   }
 }
 

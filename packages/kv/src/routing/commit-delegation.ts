@@ -9,6 +9,7 @@ import { SentTransaction } from '../machine/compose.ts'
 import type { KvResult } from '../machine/result.ts'
 import { decodeReplies } from '../protocol/batch-reply.ts'
 import { encodeCommitRequest } from '../protocol/commit-request.ts'
+import type { AddressedCommand } from '../protocol/commit-request.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import type { CallSpec } from './call-types.ts'
 import type { Route, RouteTable } from './routes.ts'
@@ -133,16 +134,18 @@ export class CommitDelegation {
     options: CallOptions,
   ): CallSpec<DelegatedCommand[]> {
     const { route, what } = writes[writes.length >> 1] as SessionWrite
+    let commands: readonly AddressedCommand[] = []
     return {
       route: this.#coordinatorOf(route, options),
       what,
       write: true,
       anyReplica: false,
+      anyHost: true,
       // With a second coordinator, neither response would tell which commands were sent.
       once: true,
       isFinal: ({ code }) => code !== 'OUTCOME_UNKNOWN',
       request(timeoutMs) {
-        const commands = writes.map((write) => ({
+        commands = writes.map((write) => ({
           to: write.route.leader ?? write.route.members[0] ?? '',
           payload: write.request(timeoutMs).payload,
         }))
@@ -153,9 +156,12 @@ export class CommitDelegation {
         }
       },
       read: (body) => ({
-        value: decodeReplies({ ok: true, mapVersion: 0, body }).map((reply, at) =>
-          this.#command(writes[at] as SessionWrite, reply),
-        ),
+        value: decodeReplies({ ok: true, mapVersion: 0, body }).map((reply, at) => {
+          const write = writes[at] as SessionWrite
+          const to = commands[at]?.to
+          if (reply.ok && to !== write.route.failed) write.route.leader ??= to
+          return this.#command(write, reply)
+        }),
       }),
     }
   }

@@ -8,7 +8,7 @@ import { isBatch } from '../machine/command-batch.ts'
 import { withUser } from '../protocol/admin.ts'
 import { answerBatch } from '../protocol/batch-reply.ts'
 import type { CommandRequest } from '../protocol/batch-reply.ts'
-import { decodeCommitRequest, isCommitRequest } from '../protocol/commit-request.ts'
+import { decodeCommitRequest } from '../protocol/commit-request.ts'
 import type { CommitRequest } from '../protocol/commit-request.ts'
 import { decodeResult } from '../machine/result.ts'
 import { errorReply } from '../protocol/wire.ts'
@@ -33,9 +33,6 @@ export function handleFor(
   signIn?: SignIn,
   forward: Forward = store.passOn,
 ): void {
-  // Never forwarded, whatever its target: a message between hosts can arrive twice.
-  if (request.kind === 'command' && isCommitRequest(request.payload))
-    return coordinateFor(store, caller, request, respond, signIn)
   const go = (then: Respond): void => {
     if (target === '') store.handle(request, then)
     else forward(target, request, then)
@@ -100,25 +97,31 @@ export function handleFor(
   owners.find(shard, id).then(goIfOwn, refuse)
 }
 
-/** Coordinates a commit. Each command is checked as if the client had sent it alone. */
-function coordinateFor(
+/**
+ * Coordinates a commit. Each command is checked as if the client had sent it alone.
+ *
+ * @param onEnd - called after `respond`, once no command of the commit is in flight
+ */
+export function coordinateFor(
   store: Store,
   caller: KvCaller | undefined,
   { payload, timeoutMs }: CommandRequest,
   respond: Respond,
-  signIn: SignIn | undefined,
+  onEnd: () => void,
+  signIn?: SignIn,
 ): void {
   let commit: CommitRequest
   try {
     commit = decodeCommitRequest(payload)
   } catch (error) {
-    return respond(errorReply(store.routes.version, error))
+    respond(errorReply(store.routes.version, error))
+    return onEnd()
   }
   const { coordinator } = store
   const send: Forward = (to, one, then) => coordinator.send(to, one, then)
   const checkAndSend: Forward = (to, one, then) =>
     handleFor(store, signIn?.callerOf(one) ?? caller, to, one, then, undefined, send)
-  coordinator.coordinate(commit, timeoutMs, checkAndSend, respond)
+  coordinator.coordinate(commit, timeoutMs, checkAndSend, respond, onEnd)
 }
 
 /** Withholds what an unchecked request has read if the host has learnt of users since, and they do not allow it. */

@@ -28,12 +28,13 @@ import type { Kv } from '../create-kv.ts'
 import type { KvOperations } from '../kv.ts'
 import { commandCount } from '../machine/command-batch.ts'
 import type { Store } from '../replica/store.ts'
+import type { CommandRequest } from '../protocol/batch-reply.ts'
 import { commitCommandCount, isCommitRequest } from '../protocol/commit-request.ts'
 import { sendable } from '../protocol/watch-page.ts'
 import { isIdlePoll } from '../compat/idle-poll-call.ts'
 import { errorReply } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
-import { handleFor } from './guarded.ts'
+import { coordinateFor, handleFor } from './guarded.ts'
 import { SignIn } from './sign-in.ts'
 import { FrameWriter, eachRecord, readHello, readRequestRecord } from '../client/frames.ts'
 import type { RequestRecord } from '../client/frames.ts'
@@ -396,6 +397,8 @@ class ClientConnection implements ConnectionHandlers {
     const untilMs = this.#clock.now() + request.timeoutMs
     const call = { id, target, request, bytes, untilMs, answerBytes: 0 }
     if (isIdlePoll(request)) this.#park(call)
+    else if (request.kind === 'command' && isCommitRequest(request.payload))
+      this.#coordinate(call, request)
     else if (request.kind === 'stream') {
       const origin = {
         connection: this.#name,
@@ -432,10 +435,29 @@ class ClientConnection implements ConnectionHandlers {
     handleFor(this.#server.store, signIn.callerOf(request), call.target, request, respond, signIn)
   }
 
-  #finish({ id, request, bytes }: Call, reply: KvReply): void {
+  /** A commit is never forwarded, whatever its target: a message between hosts can arrive twice. */
+  #coordinate(call: Call, request: CommandRequest): void {
+    const respond = (reply: KvReply): void => this.#respond(call, reply)
+    // Its commands can outlast the response, and count towards the limits until they end.
+    const onEnd = (): void => {
+      this.#release(call)
+      if (this.#isLeaving) this.leave()
+    }
+    coordinateFor(this.#server.store, this.caller, request, respond, onEnd, this.#signIn)
+  }
+
+  #release({ request, bytes }: Call): void {
     this.inFlight -= callsOf(request)
     if (isLongPoll(request)) this.#polls--
     this.#inFlightBytes -= bytes
+  }
+
+  #finish(call: Call, reply: KvReply): void {
+    this.#release(call)
+    this.#respond(call, reply)
+  }
+
+  #respond({ id, request }: Call, reply: KvReply): void {
     const restore = this.#signIn.observe(request, reply)
     if (restore !== undefined) this.#isLeaving = restore === 'ended'
     if (restore === 'granted' && this.#signInTimer === undefined && !this.#closed)

@@ -21,6 +21,8 @@ import { Reservations, merged } from './reservations.ts'
 import { turnsOf } from './turns.ts'
 
 const BACKOFF_MAX_MS = 200
+/** How long an aborted call may take to prevent its commit. */
+const ABORTED_WAIT_MS = 250
 export const WHAT = 'the transaction'
 
 /** What transactions need of a store or client. */
@@ -43,7 +45,7 @@ export interface Attempt
   readonly reservations: Reservations
   /** The options of the next request; throws once the transaction has timed out or was aborted. */
   left(): CallOptions & { readonly timeoutMs: number }
-  /** The same options without throwing, for a commit that may have happened. */
+  /** The same options without throwing, for a commit that may have happened. After an abort, a short timeout replaces the signal. */
   leftAnyway(): CallOptions
   timeoutError(): QuorateError
   /** Whether to commit. If not, another transaction of this process uses the keys, and the attempt must end with `awaitsTurn`. */
@@ -82,10 +84,11 @@ export async function untilCommitted<T>(
     if (leftMs <= 0) throw timeoutError()
     return { signal, timeoutMs: leftMs }
   }
-  const leftAnyway = (): CallOptions => ({
-    signal,
-    timeoutMs: Math.max(1, Math.ceil(startMs + timeoutMs - clock.now())),
-  })
+  const leftAnyway = (): CallOptions => {
+    const leftMs = Math.max(1, Math.ceil(startMs + timeoutMs - clock.now()))
+    if (signal?.aborted === true) return { timeoutMs: Math.min(leftMs, ABORTED_WAIT_MS) }
+    return { signal, timeoutMs: leftMs }
+  }
   const optionsFor = async (shard: ShardId): Promise<CallOptions> => {
     await onPhase?.('reserve', shard)
     return left()

@@ -19,7 +19,7 @@ export type CoordinatorStep = (typeof COORDINATOR_STEPS)[number]
 export function stopCoordinator(kv: Kv, stops: (step: CoordinatorStep) => boolean): void {
   const { coordinator } = storeOf(kv)
   const coordinate = coordinator.coordinate.bind(coordinator)
-  coordinator.coordinate = (request, timeoutMs, send, respond) => {
+  coordinator.coordinate = (request, timeoutMs, send, respond, onEnd) => {
     const decideAt = request.commands.length >> 1
     let sent = 0
     let isStopped = false
@@ -31,9 +31,15 @@ export function stopCoordinator(kv: Kv, stops: (step: CoordinatorStep) => boolea
         if (step !== 'decide' || passes('outcome')) then(reply)
       })
     }
-    coordinate(request, timeoutMs, sendUnlessStopped, (reply) => {
-      if (passes('response')) respond(reply)
-    })
+    coordinate(
+      request,
+      timeoutMs,
+      sendUnlessStopped,
+      (reply) => {
+        if (passes('response')) respond(reply)
+      },
+      onEnd,
+    )
   }
 }
 

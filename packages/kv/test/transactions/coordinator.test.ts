@@ -1,18 +1,19 @@
 // Commits that a host coordinates for a remote client: their requests, their permissions, and failures at each step.
+import { RoutedCalls } from '@quorate/cluster/internal'
 import { createRandom, isQuorateError } from '@quorate/core'
 import { describe, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { connect, jsonCodec, kvLimits, serveKv } from '../../src/index.ts'
-import type { KvServer } from '../../src/index.ts'
+import type { Kv, KvServer } from '../../src/index.ts'
 import { encodeBatch } from '../../src/machine/command-batch.ts'
+import { encodeCommand } from '../../src/machine/command.ts'
 import { encodeOpen } from '../../src/machine/compose.ts'
 import { hexOf } from '../../src/machine/key-range.ts'
 import { encodeCommitRequest } from '../../src/protocol/commit-request.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
-import { handleFor } from '../../src/server/guarded.ts'
+import { coordinateFor } from '../../src/server/guarded.ts'
 import { balances, openBank, stopBefore, transfer } from '../support/bank.ts'
 import { COORDINATOR_STEPS, stopCoordinator } from '../support/coordinator-steps.ts'
-import { Log } from '../support/machine.ts'
 import { outcomeOf } from '../support/outcome.ts'
 import { ROOT } from '../support/users.ts'
 
@@ -280,26 +281,120 @@ test.each(['a', 'z'])('a user who may not write %s commits nothing', async (forb
 
 test('a malformed commit request is refused', async () => {
   const { store } = await servedBank()
-  const valid = new Log().command(1, 1, [])
+  const put = (shard: number, bytes = 0): Uint8Array =>
+    encodeCommand({
+      type: 'transaction',
+      shard,
+      epoch: 1,
+      timeMs: 0,
+      session: 1,
+      seq: 1,
+      floor: 1,
+      comparisons: [],
+      success: [{ type: 'put', key: Uint8Array.of(1), value: new Uint8Array(bytes), ttlMs: 0 }],
+      failure: [],
+    })
+  const [a, b, c] = [put(0), put(1), put(2)]
   const request = (...payloads: Uint8Array[]): Uint8Array =>
     encodeCommitRequest({
       commands: payloads.map((payload) => ({ to: 'a', payload })),
       awaitsResolves: false,
     })
   for (const payload of [
-    request(valid),
-    request(valid, valid, valid, valid),
-    request(valid, valid, valid).subarray(0, 20),
-    request(valid, valid, request(valid)),
-    request(valid, valid, encodeBatch({ timeMs: 0, payloads: [valid, valid] })),
-    request(valid, valid, encodeOpen({ shard: 0, epoch: 1, timeMs: 0 })),
+    request(a),
+    request(a, b, c, a),
+    request(a, b, a).subarray(0, 20),
+    request(a, b, request(a)),
+    request(a, b, encodeBatch({ timeMs: 0, payloads: [a, a] })),
+    request(a, b, encodeOpen({ shard: 0, epoch: 1, timeMs: 0 })),
+    request(a, a, a),
+    request(a, a, c, a, a),
+    request(a, b, c, a, a),
+    request(a, b, put(0, 65_536)),
   ]) {
-    const replies: KvReply[] = []
-    handleFor(store, undefined, '', { kind: 'command', timeoutMs: 100, payload }, (reply) =>
-      replies.push(reply),
+    const events: (KvReply | 'end')[] = []
+    coordinateFor(
+      store,
+      undefined,
+      { kind: 'command', timeoutMs: 100, payload },
+      (reply) => events.push(reply),
+      () => events.push('end'),
     )
-    expect(replies).toMatchObject([{ error: { code: 'MALFORMED' } }])
+    expect(events).toMatchObject([{ error: { code: 'MALFORMED' } }, 'end'])
   }
+})
+
+/** Holds back one of the commands that hosts send as coordinators. Resolves with a function that sends it. */
+function holdCommand(hosts: readonly Kv[], position: number): Promise<() => void> {
+  let sent = 0
+  return new Promise((resolve) => {
+    for (const { coordinator } of hosts.map(storeOf)) {
+      const send = coordinator.send.bind(coordinator)
+      coordinator.send = (...command) =>
+        sent++ === position ? resolve(() => send(...command)) : send(...command)
+    }
+  })
+}
+
+test.each([0, 1, 2])(
+  'a commit counts as in flight until its command %i has ended',
+  async (late) => {
+    const { fleet, kv, remote, servers } = await servedBank()
+    const held = holdCommand([kv], late)
+    await fleet.run(transfer(remote, 'a', 'z'))
+    await fleet.pass(50)
+    expect(servers.get('a')?.inFlight).toBe(3)
+    const send = await held
+    send()
+    await fleet.pass(50)
+    expect(servers.get('a')?.inFlight).toBe(0)
+  },
+)
+
+test('a resolve that the client does not await follows a new leader', async () => {
+  const { fleet, kv, remote, locks } = await servedBank('abc')
+  const held = holdCommand(
+    ['a', 'b', 'c'].map((id) => fleet.kv(id)),
+    2,
+  )
+  await fleet.run(transfer(remote, 'a', 'z'))
+  const leader = kv.replica(2)!.consensus().leader!
+  await fleet.run(
+    fleet
+      .kv(leader)
+      .replica(2)!
+      .transferLeadership(leader === 'a' ? 'b' : 'a'),
+  )
+  await fleet.pass(20)
+  expect(locks()).toBe(1)
+  const send = await held
+  send()
+  await fleet.pass(200)
+  expect(locks()).toBe(0)
+})
+
+test.each([
+  ['ABORTED', 'responds'],
+  ['OUTCOME_UNKNOWN', 'is silent'],
+])('an abort during the prepares is %s if the primary %s', async (code, primary) => {
+  const { fleet, kv, client, store, accounts } = await servedBank()
+  const held = holdCommand([kv], 0)
+  const controller = new AbortController()
+  const call = client
+    .transact(INCREMENTS, { signal: controller.signal })
+    .catch((error: unknown) => error)
+  const send = await fleet.run(held)
+  const command = vi.spyOn(store.replica(0)!, 'command')
+  if (primary === 'is silent') command.mockImplementation(() => {})
+  const startMs = fleet.clock.now()
+  controller.abort()
+  expect(await fleet.run(call)).toMatchObject({ code })
+  expect(fleet.clock.now() - startMs).toBeLessThan(400)
+  command.mockRestore()
+  send()
+  await fleet.pass(100)
+  const value = code === 'ABORTED' ? 100 : (await fleet.run(balances(accounts)))[0]
+  expect(await fleet.run(balances(accounts, 'amz'))).toEqual([value, value, value])
 })
 
 describe.each([
@@ -337,4 +432,20 @@ test("a TIMEOUT names the transaction's own limit and conflicts, with the last r
   expect(isQuorateError(error.cause, 'TIMEOUT')).toBe(true)
   const own = client.atomically(() => client.get('z', { timeoutMs: 50 }))
   await expect(fleet.run(own)).rejects.toThrow('was not done within 50 ms')
+})
+
+test("a coordinator's late response does not replace a newer leader in the routes", async () => {
+  const { fleet, kv, remote } = await servedBank()
+  const held = holdCommand([kv], 1)
+  const run = vi.spyOn(RoutedCalls.prototype, 'run')
+  const call = transfer(remote, 'a', 'z')
+  const send = await fleet.run(held)
+  const [{ route }] = run.mock.calls.find(([{ once }]) => once)!
+  run.mockRestore()
+  const newer = { leader: 'b', failed: 'a', isSlow: false }
+  Object.assign(route, newer)
+  await fleet.pass(300)
+  send()
+  await fleet.run(call)
+  expect(route).toMatchObject(newer)
 })
