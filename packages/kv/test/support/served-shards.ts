@@ -9,6 +9,7 @@ import { createRouter } from '../../src/routing/router.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { routeTable } from '../../src/routing/routes.ts'
 import { isIdlePoll } from '../../src/compat/idle-poll-call.ts'
+import { isCommitRequest } from '../../src/protocol/commit-request.ts'
 import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { plainValues } from '../../src/operations/entry.ts'
 import { Operations } from '../../src/operations/operations.ts'
@@ -128,6 +129,9 @@ export class TwoShards {
       exchange: {
         nearest: () => 'a',
         send: (_, request, respond) => {
+          // Without a host, the client coordinates its commits.
+          if (request.kind === 'command' && isCommitRequest(request.payload))
+            return respond(refusal('MALFORMED'))
           this.requests.push(request)
           const shard = shardOf(request)
           const reply = this.instead(request, shard)
