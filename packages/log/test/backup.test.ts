@@ -261,3 +261,22 @@ it.each([
       expect(await all(log.read(kept, 0))).toHaveLength(2)
     }),
 )
+
+it('an import without overwrite replaces an unfinished topic, but not one that clients can use', () =>
+  simulated({ isManaged: true, hosts: ['a'] }, async ({ log, sections }) => {
+    const section = sections.get('a')!
+    await log.createTopic('t', { partitions: 1 })
+    await log.append('t', [{ value: 'saved' }])
+    const backup = await backUp(section)
+    await log.deleteTopic('t')
+    const restore = (count?: number) =>
+      section.import(streamOf(backup, count), { overwrite: false })
+    await expect(restore(2)).rejects.toThrow('interrupted')
+    await restore()
+    await log.append('t', [{ value: 'newer' }])
+    await expect(restore()).rejects.toMatchObject({ code: 'CONFLICT' })
+    expect((await all(log.read('t', 0))).map(({ value }) => text(value))).toEqual([
+      'saved',
+      'newer',
+    ])
+  }))

@@ -61,13 +61,14 @@ export async function restoreBackup(
       if (!job.includes(block.name)) continue
       const { name } = block
       const section = sections.get(name)
+      const options = { ...job.call, overwrite: job.overwrite }
       for (let attempt = 1; ; attempt++) {
-        // The check has passed, so a retry replaces only what the interrupted attempt has written. Only users pass it although they exist.
-        const overwrite = job.overwrite || (attempt > 1 && name !== 'users')
         try {
-          await section?.import(recordsOf(cursor.records()), { ...job.call, overwrite })
+          await section?.import(recordsOf(cursor.records()), options)
           break
         } catch (error) {
+          if (attempt > 1 && !job.overwrite && isQuorateError(error, 'CONFLICT'))
+            throw interrupted(name, error)
           if (!mayRetrySection(error, attempt)) throw error
         }
         await cursor.close()
@@ -80,6 +81,12 @@ export async function restoreBackup(
     await cursor.close()
   }
   return job.progress
+}
+
+/** The existing data may come from the interrupted attempt or from a client, so only the caller may discard it. */
+function interrupted(section: string, cause: QuorateError): QuorateError {
+  const message = `the restore of ${section} was interrupted, and its retry was refused: ${cause.message}; the restore is incomplete: list what a repeat discards with overwrite and dryRun (--overwrite --dry-run), then repeat it with overwrite`
+  return new QuorateError('CONFLICT', message, { cause, details: cause.details })
 }
 
 /** Returns the sections that the job's options select, and warns of what is left out. */

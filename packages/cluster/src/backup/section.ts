@@ -54,7 +54,7 @@ export interface BackupSection {
   ): Promise<readonly Discarded[] | undefined>
   /** Throws if `import` would be refused: `CONFLICT` for existing data without `overwrite`. It must not change anything. */
   check(summary: SectionSummary, options: SectionRestoreOptions): Promise<void>
-  /** Imports the exported records, with their order and boundaries. After `UNAVAILABLE` it is called again with `overwrite`, possibly on another host. */
+  /** Imports the exported records, with their order and boundaries. After `UNAVAILABLE` it is called again with the same options, possibly on another host. */
   import(records: AsyncIterable<Uint8Array>, options: SectionRestoreOptions): Promise<void>
 }
 

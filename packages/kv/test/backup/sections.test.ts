@@ -204,9 +204,27 @@ describe('restore', () => {
       }
       await all.run((await all.client('x')).restore(source))
       expect(next.texts).toEqual(TEXTS)
-      expect(imported.mock.calls).toMatchObject([[{}, { overwrite: true }]])
+      expect(imported.mock.calls).toMatchObject([[{}, { overwrite: false }]])
     },
   )
+
+  test('fails with CONFLICT if the retry of a section finds data', async () => {
+    const { all, source } = await backedUp()
+    await all.start('xyz')
+    await all.serve('x', 'x')
+    const stopping = await notesOn(all, 'y')
+    const next = new Notes()
+    vi.spyOn(next, 'import').mockRejectedValue(new QuorateError('CONFLICT', 'a note exists'))
+    stopping.onRecord = async () => {
+      if (stopping.texts.length > 1) return
+      registerBackupSection(await all.host('z'), next)
+      await all.kv('y').close()
+    }
+    await expect(all.run((await all.client('x')).restore(source))).rejects.toMatchObject({
+      code: 'CONFLICT',
+      message: expect.stringMatching(/was interrupted.*a note exists.*--overwrite/),
+    })
+  })
 
   test('is not retried when a newer restore replaces it', async () => {
     const { all, source, original } = await backedUp()

@@ -136,7 +136,8 @@ export class TopicsSection implements BackupSection {
     await this.#withList(options, async (list) => {
       const existing = [...list.topics.values()].find((topic) => topic.name === name)
       if (existing === undefined) return
-      if (!options.overwrite) throw nameInUse(name)
+      // No client can have written to a topic that an interrupted attempt has left unfinished.
+      if (!options.overwrite && !existing.restoring) throw nameInUse(name)
       await list.delete(existing.id)
     })
     return this.#withList(options, (list) => {
