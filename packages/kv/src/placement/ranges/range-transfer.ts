@@ -52,6 +52,10 @@ export interface RangeTransferContext extends TimeShiftContext {
    * @param isUrgent - counts them without a wait, since the keys are served by no shard meanwhile
    */
   limitRate(bytes: number, isUrgent: boolean): Promise<void>
+  /** Called before the source stops serving the keys. */
+  onYield?(): void
+  /** Waits, briefly, until no other transfer keeps keys unserved. */
+  giveWay?(): Promise<unknown> | undefined
   /** Whether every host refuses a `yield` that names an epoch which the shard has left behind. */
   refusesOutdated(): Promise<boolean>
   /** Whether every host knows the steps that abandon a split. */
@@ -96,7 +100,7 @@ export async function hasYielded(
 
 /** Makes a shard delete transferred keys. */
 export async function forgetGiven(
-  { router, change, isStopped }: RangeTransferContext,
+  { router, change, isStopped, giveWay }: RangeTransferContext,
   shard: ShardId,
   handover: number,
 ): Promise<void> {
@@ -104,6 +108,7 @@ export async function forgetGiven(
   const command = { type: 'forget', handover, max: FORGET_MAX } as const
   // One at a time, since the shard's writes wait behind them.
   do {
+    await giveWay?.()
     if (isStopped()) throw stopped()
   } while (!(await router.propose(command, route, CALL)).succeeded)
   await change({ type: 'forgotten', shard, handover })
@@ -172,6 +177,7 @@ class RangeTransfer {
     if (!this.#isGiven) {
       if (!isAsMapped(source, giver)) throw notAsMapped(this.#from)
       await this.#copyWhileServed()
+      this.#context.onYield?.()
       await this.#installing
       const given = { type: 'yield', handover: id, to, next: giverEpoch, ...this.#range } as const
       // Replicas of the first release apply it with any version, and all replicas must do the same.
@@ -241,6 +247,7 @@ class RangeTransfer {
     let count = 0
     for (let { start } = this.#range, pages = 1; ; pages++) {
       if (isStopped()) throw stopped()
+      await this.#context.giveWay?.()
       const { entries, more } = await this.#page(this.#from, start, this.#range.end, false)
       await this.#send(await this.#inTargetTime(entries))
       count += entries.length

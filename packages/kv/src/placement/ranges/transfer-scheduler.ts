@@ -1,6 +1,6 @@
 // Runs the range transfers of splits and merges in the background, a few at a time.
 import type { ShardMap, ShardPlacement } from '@quorate/cluster'
-import { isQuorateError } from '@quorate/core'
+import { finishesWithin, isQuorateError } from '@quorate/core'
 import type { Logger, ShardId } from '@quorate/core'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import type { RangeTransferContext } from './range-transfer.ts'
@@ -8,6 +8,8 @@ import type { RangeTransferContext } from './range-transfer.ts'
 const RANGE_TRANSFERS_MAX = 2
 /** Each call of an attempt has a timeout of at most a minute, so one that lasts this long is making progress. */
 const RECOVERED_AFTER_MS = 180_000
+/** Other transfers pause for at most this long while one has yielded: their work would delay each of its last steps. */
+const GIVE_WAY_MS = 750
 
 /** The range transfers on the leader of the map. */
 export class RangeTransfers {
@@ -32,6 +34,8 @@ export class RangeTransfers {
   readonly #tooLarge = new Map<ShardId, number | undefined>()
   /** The shard at which the search for the next range transfer begins. */
   #nextTransfer = 0
+  /** Resolves once the transfer that yielded last has ended, or has had its time. */
+  #yielded: Promise<unknown> | undefined
 
   constructor(context: RangeTransferContext, logger: Logger) {
     this.#context = context
@@ -90,11 +94,18 @@ export class RangeTransfers {
       await context.limitRate(bytes, isUrgent)
       this.copied.set(shard, (this.copied.get(shard) ?? 0) + bytes)
     }
+    const own: RangeTransferContext = {
+      ...context,
+      limitRate,
+      onYield: () =>
+        void (this.#yielded = finishesWithin(context.router.clock, ended, GIVE_WAY_MS)),
+      giveWay: () => this.#yielded,
+    }
     const run =
       forgetting === undefined
-        ? transferRange({ ...context, limitRate }, shard, held, receiver, failures)
-        : forgetGiven(context, shard, forgetting)
-    const ended = run
+        ? transferRange(own, shard, held, receiver, failures)
+        : forgetGiven(own, shard, forgetting)
+    const ended: Promise<void> = run
       .then(() => void this.#transferFailures.delete(shard))
       .catch((error: unknown) => {
         this.#transferFailures.set(shard, { count: failures + 1, error })

@@ -53,6 +53,28 @@ test('a put does not wait for moveBytesPerSecond while no shard serves its key',
   expect(kv.shardOf('z')).toBe(1)
 })
 
+test('a copy pauses while another split yields, and resumes if that split stalls', async () => {
+  const still = new StillHosts('a')
+  const partitioner = rangeTable({ members: ['a'], splits: ['m'], replicas: 1 })
+  const managed = { intervalMs: 20, ranges: false, moveBytesPerSecond: 4_000_000 } as const
+  const kv = await still.store('a', { partitioner, managed })
+  for (let at = 0; at < 40; at++) await still.run(kv.put(`d${at}`, new Uint8Array(250_000)))
+  const copied = (): number => storeOf(kv).replica(2)?.machine.info().keys ?? 0
+  let resume: (() => void) | undefined
+  beforeYield(kv, () => (resume ? Promise.resolve() : new Promise<void>((done) => (resume = done))))
+  await still.run(kv.admin.split('c'))
+  await still.run(kv.admin.split('t'))
+  await until(still, () => resume !== undefined)
+  await pass(still.clock, 200, 10)
+  const before = copied()
+  await pass(still.clock, 400, 10)
+  expect(copied()).toBe(before)
+  await until(still, () => copied() > before)
+  resume?.()
+  await until(still, async () => !(await still.run(kv.admin.placement())).shards.some(isBusy))
+  expect(copied()).toBe(40)
+})
+
 describe('a split ends, and the other keys are served, where thousands are deleted', () => {
   const keys = Array.from({ length: 10_000 }, (_, at) => `k/${String(at).padStart(5, '0')}`)
   const DELETED = 6_000
