@@ -58,8 +58,8 @@ export function createOutbox(
     deferred = false
     for (const frame of dirty) {
       if (frame.isUrgent) frame.piggyback.followed()
-      if (frame.isUrgent || isDraining || !(areNoticesScheduled || frame.piggyback.hold()))
-        send(frame)
+      if (frame.isUrgent || isDraining) send(frame)
+      else if (!areNoticesScheduled && !frame.piggyback.hold()) sendInNextTurn(frame)
     }
     dirty.clear()
   }
@@ -74,6 +74,11 @@ export function createOutbox(
     hand(frame.to, frame.lane, frame.writer.finish())
     frame.writer.reset()
   }
+  // Responses to clients leave after the flush. They must not wait for the writes of notices, nor for the followers that these wake.
+  const sendInNextTurn = (frame: Pending): void =>
+    turns.clock.defer(() => {
+      if (!frame.isUrgent) send(frame)
+    })
   const frameOf = (to: NodeId, lane: Lane): Pending => {
     let pair = frames.get(to)
     if (pair === undefined) {

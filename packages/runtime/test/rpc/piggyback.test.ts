@@ -7,8 +7,9 @@ import { world } from '../support/world.ts'
 
 const [NOTICE, MESSAGE] = [0, 1]
 
-async function busyLink() {
+function newLink() {
   const { clock } = world()
+  const turns = createTurns(clock)
   const frames: string[] = []
   const send = (_: string, frame: Uint8Array): 'queued' => {
     frames.push(frame.subarray(1).join(''))
@@ -18,11 +19,16 @@ async function busyLink() {
   }
   const counter = { add() {} }
   const outbox = createOutbox(
-    createTurns(clock),
+    turns,
     defaultLimits,
     { send },
     { sent: { fast: counter, bulk: counter } },
   )
+  return { clock, turns, frames, outbox }
+}
+
+async function busyLink() {
+  const { clock, frames, outbox } = newLink()
   /** Returns the frames that leave within a millisecond. */
   const append = async (record: number): Promise<string[]> => {
     outbox.append('b', 'fast', (writer) => writer.uint8(record), record === NOTICE)
@@ -35,6 +41,14 @@ async function busyLink() {
   expect(await append(NOTICE)).toEqual([])
   return { clock, frames, outbox, append }
 }
+
+it('sends a notice on a quiet link after the responses of its turn, without a timer', async () => {
+  const { clock, turns, frames, outbox } = newLink()
+  outbox.append('b', 'fast', (writer) => writer.uint8(NOTICE), true)
+  turns.atEnd(() => queueMicrotask(() => frames.push('response')))
+  await clock.settle()
+  expect(frames).toEqual(['response', '0'])
+})
 
 it('sends a waiting notice with the next message, in order', async () => {
   const { append } = await busyLink()
