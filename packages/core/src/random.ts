@@ -73,9 +73,15 @@ class Xoshiro128 implements Random {
   }
 }
 
+/** A call to the platform costs far more than its bytes, and each transaction ID takes four words. */
+const ENTROPY_WORDS = 256
+let unusedEntropy: number[] = []
+
 /** A seed from the platform's entropy, if none was given; print it. */
 export function randomSeed(): number {
-  return crypto.getRandomValues(new Uint32Array(1))[0] as number
+  if (unusedEntropy.length === 0)
+    unusedEntropy = [...crypto.getRandomValues(new Uint32Array(ENTROPY_WORDS))]
+  return unusedEntropy.pop() as number
 }
 
 function splitmix32(value: number): number {

@@ -68,6 +68,11 @@ describe('createRandom', () => {
 })
 
 describe('randomSeed', () => {
+  it('uses each word of entropy once, also across refills', () => {
+    // Two equal words are possible by chance.
+    expect(new Set(Array.from({ length: 1_000 }, randomSeed)).size).toBeGreaterThan(997)
+  })
+
   it('is a 32-bit seed', () => {
     const seed = randomSeed()
     expect(() => createRandom(seed)).not.toThrow()

@@ -1,5 +1,5 @@
 // Other users must not be able to derive a transaction's ID from a seed.
-import { createRandom } from '@quorate/core'
+import { createRandom, randomSeed } from '@quorate/core'
 import { afterEach, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { connect, jsonCodec, serveKv } from '../../src/index.ts'
@@ -18,6 +18,8 @@ test.each([
   const store = storeOf(kv)
   await fleet.run(serveKv({ kv, listener: network.listener('a'), advertise: 'a' }))
   vi.spyOn(crypto, 'getRandomValues').mockReturnValue(Uint32Array.of(35))
+  // Uses up the entropy that was fetched before.
+  while (randomSeed() !== 35) continue
   const random = caller === 'seeded client' ? createRandom(1) : undefined
   const client = await fleet.run(
     connect({ addresses: ['a'], dialer: network.dialer(), clock, random }),
