@@ -2,6 +2,7 @@
 // the platform that could make two runs differ is touched while they go on.
 // After a change that is meant to alter what happens: QUORATE_REWRITE=1, and read the difference.
 import { readFileSync, writeFileSync } from 'node:fs'
+import { randomSeed } from '@quorate/core'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { registerMap, registerWorkload, simulate } from '../src/index.ts'
 import { toy } from './fixtures/toy.ts'
@@ -41,7 +42,10 @@ describe('a trace hash', () => {
     vi.spyOn(Date, 'now').mockImplementation(trap('Date.now'))
     vi.spyOn(Math, 'random').mockImplementation(trap('Math.random'))
     vi.spyOn(performance, 'now').mockImplementation(trap('performance.now'))
-    vi.spyOn(crypto, 'getRandomValues').mockImplementation(trap('crypto.getRandomValues'))
+    const entropy = vi.spyOn(crypto, 'getRandomValues').mockReturnValue(Uint32Array.of(35))
+    // Uses up the entropy that was fetched before.
+    while (randomSeed() !== 35) continue
+    entropy.mockImplementation(trap('crypto.getRandomValues'))
     vi.spyOn(globalThis, 'setTimeout').mockImplementation(trap('setTimeout') as never)
     vi.spyOn(globalThis, 'setInterval').mockImplementation(trap('setInterval') as never)
     const result = await simulate({
