@@ -1,6 +1,7 @@
 // Latency as a small service sees it: fresh hosts without a warm-up, and one call at a time with pauses, beside etcd.
 //
 //   bench light-load [--rounds 10] [--calls 30] [--shards auto,16] [--consensus raft] [--dir DIRECTORY] [--port 17400]
+//                    [--baseline CLI]
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { checkInteger } from '@quorate/core'
@@ -12,6 +13,7 @@ import {
   quorateClusters,
 } from './durable-puts/compare.ts'
 import type { ReadableStore } from './durable-puts/etcd.ts'
+import { startQuorate } from './durable-puts/quorate.ts'
 import { median, record, round } from './record.ts'
 import { alternate, ratio, withStores } from './slices.ts'
 
@@ -21,6 +23,7 @@ const SETTLE_MS = 3_000
 const { values } = parseArgs({
   options: {
     ...clusterOptions,
+    baseline: { type: 'string' },
     rounds: { type: 'string', default: '10' },
     calls: { type: 'string', default: '30' },
   },
@@ -57,6 +60,13 @@ function byRound(all: readonly Latencies[]): Latencies[] {
 }
 
 const clusters = [...quorateClusters(values), ...etcdCluster()]
+const cli = values.baseline
+if (cli !== undefined) {
+  clusters.push(async (directory, port) => ({
+    ...(await startQuorate(directory, port, { consensus: 'raft', shards: 'auto', cli })),
+    name: 'baseline (raft, auto shards)',
+  }))
+}
 await withStores(onPorts(clusters, Number(values.port)), values.dir, async (stores) => {
   await sleep(SETTLE_MS)
   const times = await alternate(stores, rounds * calls, putAndGet)

@@ -24,6 +24,8 @@ export interface QuorateSetup {
   readonly connections?: number
   /** Options for Node in each host. */
   readonly execArgv?: readonly string[]
+  /** The `quorate` command of another build. Default: this checkout's. */
+  readonly cli?: string
 }
 
 /** The hosts' names, in order of their ports. */
@@ -39,7 +41,7 @@ export function forkQuorate(
   directory: string,
   port: number,
   at: number,
-  { consensus, shards, state = 'memory', execArgv = [] }: QuorateSetup,
+  { consensus, shards, state = 'memory', execArgv = [], cli }: QuorateSetup,
 ): ChildProcess {
   const peers = HOSTS.map((host, of) => `${host}=ws://127.0.0.1:${port + 10 + of}`)
   const options = {
@@ -53,15 +55,17 @@ export function forkQuorate(
     state,
     cluster: 'bench',
   }
-  return forkNode(options, execArgv)
+  return forkNode(options, execArgv, cli)
 }
 
 /** Runs `quorate node` with these flags. */
 export function forkNode(
   options: Record<string, string>,
   execArgv: readonly string[] = [],
+  cli: string = fileURLToPath(
+    new URL('bin/quorate.mjs', import.meta.resolve('quorate/package.json')),
+  ),
 ): ChildProcess {
-  const cli = fileURLToPath(new URL('bin/quorate.mjs', import.meta.resolve('quorate/package.json')))
   const set = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value])
   return fork(cli, ['node', ...set], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
