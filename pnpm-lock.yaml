@@ -60,6 +60,9 @@ catalogs:
     ajv:
       specifier: 8.20.0
       version: 8.20.0
+    arktype:
+      specifier: 3.0.7
+      version: 3.0.7
     axe-core:
       specifier: 4.14.1
       version: 4.14.1
@@ -225,6 +228,9 @@ catalogs:
     uplot:
       specifier: 1.6.32
       version: 1.6.32
+    valibot:
+      specifier: 1.6.0
+      version: 1.6.0
     vitepress:
       specifier: 1.6.4
       version: 1.6.4
@@ -237,6 +243,9 @@ catalogs:
     yaml:
       specifier: 2.9.1
       version: 2.9.1
+    zod:
+      specifier: 4.6.7
+      version: 4.6.7
 
 overrides:
   '@keyv/test-suite>@vitest/coverage-v8': '-'
@@ -659,9 +668,18 @@ importers:
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../transport-memory
+      arktype:
+        specifier: 'catalog:'
+        version: 3.0.7
       classic-level:
         specifier: 'catalog:'
         version: 3.0.0
+      valibot:
+        specifier: 'catalog:'
+        version: 1.6.0(typescript@7.1.2)
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
 
   packages/kv-etcd:
     dependencies:
@@ -1281,6 +1299,9 @@ importers:
       quorate:
         specifier: workspace:^
         version: link:../../packages/quorate
+      zod:
+        specifier: 'catalog:'
+        version: 4.6.7
 
   tests/mutations:
     devDependencies:
@@ -3600,6 +3621,10 @@ packages:
   argparse@2.0.1:
     resolution: {integrity: sha512-8+9WqebbFzpX9OR+Wa6O29asIogeRMzcGtAINdpMHHyAg10f05aSFVBbcEqGf/PXw1EjAZ+q2/bEBg3DvurK3Q==}
 
+  arktype@3.0.7:
+    resolution: {integrity: sha512-IEVnYOc2NbEVUktQ6TfIhZL7zzHhl5vZnSQDCjjsZrqZ4BEuHwXLf9wlAjAbPqgRotNE9u3rh6er1+bJ0iCsLA==}
+    hasBin: true
+
   array-union@2.1.0:
     resolution: {integrity: sha512-HGyxoOTYUyCM6stUe6EJgnd4EoewAI7zMdfqO+kGjnlZmBDz/cR5pf8r/cR4Wq60sL/p0IkcjUEEPwS3GFrIyw==}
     engines: {node: '>=8'}
@@ -5656,6 +5681,14 @@ packages:
 
   util-deprecate@1.0.2:
     resolution: {integrity: sha512-EPD5q1uXyFxJpCrLnCc1nHnq3gOa6DZBocAIiI2TaSCA7VCJ1UJDMagCzIkXNsUYfD1daK//LTEQ8xiIbrHtcw==}
+
+  valibot@1.6.0:
+    resolution: {integrity: sha512-r8Cpu38zehdfONp8KbtWDDAFR3S3sklmSm0hAn61yC5WUKJvMr4LTds+c3kQqkjw4bKliHlo29doqZk0mbiTXQ==}
+    peerDependencies:
+      typescript: '>=5'
+    peerDependenciesMeta:
+      typescript:
+        optional: true
 
   validate-npm-package-name@5.0.1:
     resolution: {integrity: sha512-OljLrQ9SQdOUqTaQxqL5dEfZWrXExyyWsozYlAWFawPVNuD83igl7uJD2RTkNMbniIYgt8l81eCJGIdQF7avLQ==}
@@ -7784,6 +7817,8 @@ snapshots:
       sprintf-js: 1.0.3
 
   argparse@2.0.1: {}
+
+  arktype@3.0.7: {}
 
   array-union@2.1.0: {}
 
@@ -9934,6 +9969,10 @@ snapshots:
   uplot@1.6.32: {}
 
   util-deprecate@1.0.2: {}
+
+  valibot@1.6.0(typescript@7.1.2):
+    optionalDependencies:
+      typescript: 7.1.2
 
   validate-npm-package-name@5.0.1: {}
 

@@ -26,6 +26,7 @@ catalog:
   '@types/sql.js': 1.4.11
   '@types/ws': 8.18.2
   ajv: 8.20.0
+  arktype: 3.0.7
   axe-core: 4.14.1
   better-sqlite3: 12.11.1
   buffer: 6.0.3
@@ -83,10 +84,12 @@ catalog:
   typescript-7: npm:typescript@7.1.2
   unstorage: 1.17.6
   uplot: 1.6.32
+  valibot: 1.6.0
   vitepress: 1.6.4
   vitest: 4.1.12
   ws: 8.23.0
   yaml: 2.9.1
+  zod: 4.6.7
 
 onlyBuiltDependencies:
   - esbuild

@@ -56,7 +56,7 @@ const layers = {
     'protocol',
     'kv-view.ts',
     'kv-transaction.ts',
-    'kv-store.ts',
+    'kv-store.ts kv-locks.ts',
     'users disk+compat/page-format.ts kv.ts',
     'machine time',
     '*.ts',
@@ -73,6 +73,7 @@ const layers = {
   ],
   quorate: [
     'cli.ts index.ts browser.ts',
+    'kv.ts',
     'cli/command-groups.ts',
     'cli/data cli/cluster cli/host cli/topics cli/stores cli/blobs cli/users cli/tools cli/top',
     'cli/options dev/chaos dev/demo import/load',

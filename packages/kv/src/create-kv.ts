@@ -61,7 +61,6 @@ import type { KvEvents, KvLifetime } from './kv.ts'
 import type { KvView } from './kv-view.ts'
 import type { HistoryLimits } from './machine/history.ts'
 import { valueBytesMaxOf } from './limits.ts'
-import type { StoreLocks } from './locks/api.ts'
 import { LockingOperations } from './locks/locks.ts'
 import type { LockingContext } from './locks/locks.ts'
 import { shownShard } from './operations/operations.ts'
@@ -69,6 +68,7 @@ import { offerServiceAccess } from './embedded/service-access.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
 import { hostsOf, shardsOf } from './replica/initial-placement.ts'
 import { Store } from './replica/store.ts'
+import type { KvKey } from './tuple.ts'
 
 /** What a store is made of. */
 export interface KvOptions {
@@ -153,8 +153,12 @@ export interface KvOptions {
   readonly quotaBytes?: number | undefined
 }
 
-/** A store, as it is embedded in a host. */
-export interface Kv extends KvView, StoreLocks, KvBackups, KvLifetime, EventSource<KvEvents> {
+/**
+ * An embedded store, whose `identity` may be missing.
+ *
+ * @deprecated Use `Kv` of `quorate` for any store or view, and {@link HostedKv} for the members of a host.
+ */
+export interface Kv extends KvView, KvBackups, KvLifetime, EventSource<KvEvents> {
   /** Hosts, moves and leaders, for operators. */
   readonly admin: KvAdmin
   /** The cluster of a managed store, which also places topics, blobs and custom stores; otherwise `undefined`. */
@@ -177,12 +181,12 @@ export interface Kv extends KvView, StoreLocks, KvBackups, KvLifetime, EventSour
    */
   announce(service: string, address: string | undefined): void
   /** The shard of a key. */
-  shardOf(key: Uint8Array | string): ShardId
+  shardOf(key: KvKey): ShardId
   /** This host's replica of a shard, where it has one. */
   replica(shard: ShardId): Replica | undefined
 }
 
-/** The store that {@link createKv} returns. */
+/** An embedded store, as {@link createKv} returns it: a {@link KvView} with administration, backups and events. */
 export interface HostedKv extends Kv {
   /** How this host has started, and its cluster and disk ids. */
   readonly identity: KvIdentity
@@ -504,7 +508,7 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
     else this.#store.services.set(service, address)
   }
 
-  shardOf(key: Uint8Array | string): ShardId {
+  shardOf(key: KvKey): ShardId {
     return shownShard(this.#store.router, key)
   }
 

@@ -11,7 +11,7 @@ export type RawKey = string
 /** The bytes of a key that a caller gave, checked. */
 export function keyBytes(key: Key): Uint8Array {
   if (typeof key !== 'string' && !isBytes(key)) {
-    throw new TypeError(`a key must be a string or a Uint8Array, got ${typeof key}`)
+    throw new TypeError(`a key must be a string, a Uint8Array or a tuple, got ${typeof key}`)
   }
   // The caller may reuse its buffer as soon as the call has returned.
   const bytes = typeof key === 'string' ? textBytes(key, 'a key') : new Uint8Array(key)
@@ -59,7 +59,9 @@ export function checkKeyLength(length: number): void {
 export function valueBytes(value: Uint8Array | string, limit?: number): Uint8Array {
   if (typeof value === 'string') return checkedValue(textBytes(value, 'a value'), limit)
   if (isBytes(value)) return transientBytes.copy(checkedValue(value, limit))
-  throw new TypeError(`a value must be a string or a Uint8Array, got ${typeof value}`)
+  throw new TypeError(
+    `a value must be a string or a Uint8Array, got ${typeof value}; to store JSON, use a view: kv.at('prefix/', schema) or kv.at('prefix/', jsonCodec())`,
+  )
 }
 
 /** Returns `bytes`; throws unless a value may have as many. */

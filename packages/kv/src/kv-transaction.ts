@@ -2,6 +2,7 @@
 import type { CallOptions, Key, ShardId } from '@quorate/core'
 import type { Condition, KvEntry, KvOperations, KvValue, ScanOptions } from './kv.ts'
 import type { WriteStep } from './kv-store.ts'
+import type { KvKey } from './tuple.ts'
 
 /** Options of `atomically`. `timeoutMs` covers all attempts; default 10,000. */
 export interface AtomicallyOptions extends CallOptions {
@@ -35,40 +36,50 @@ export interface TransactionPutOptions {
 
 /** The bounds, order and limit of `tx.scan`. The transaction sets the deadline and consistency. */
 export type TransactionScanOptions = Omit<
-  ScanOptions,
+  ScanOptions<KvKey>,
   keyof CallOptions | 'consistency' | 'lifetimes' | 'shard' | 'keysOnly'
 >
 
 /**
  * One attempt of a transaction. Reads see its own writes, which are buffered until the commit. A view of the same store as the first
- * argument selects the prefix and codec; the default is the view whose `atomically` was called.
+ * argument selects the prefix and codec; the default is the view whose `atomically` was called. Only the library creates
+ * transactions, so this type may gain methods.
  */
 export interface KvTransaction<In = KvValue, Out = Uint8Array> {
   /** The value of a key, or `undefined`. Concurrent reads of one shard share a request. */
-  get(key: Key): Promise<Out | undefined>
+  get(key: KvKey): Promise<Out | undefined>
   /** The value of a key of a view, or `undefined`. */
-  get<I, O>(view: KvOperations<I, O>, key: Key): Promise<O | undefined>
+  get<I, O>(view: KvOperations<I, O>, key: KvKey): Promise<O | undefined>
   /** The entry of a key, or `undefined`. An uncommitted write has version 0. */
-  getEntry(key: Key): Promise<KvEntry<Out> | undefined>
+  getEntry(key: KvKey): Promise<KvEntry<Out> | undefined>
   /** The entry of a key of a view, or `undefined`. */
-  getEntry<I, O>(view: KvOperations<I, O>, key: Key): Promise<KvEntry<O> | undefined>
+  getEntry<I, O>(view: KvOperations<I, O>, key: KvKey): Promise<KvEntry<O> | undefined>
   /** Iterates over a range, with the writes made before the iteration. Any change to the iterated part is a conflict. */
   scan(options?: TransactionScanOptions): AsyncIterable<KvEntry<Out>>
   /** Iterates over a range of a view. */
   scan<I, O>(view: KvOperations<I, O>, options?: TransactionScanOptions): AsyncIterable<KvEntry<O>>
   /** Sets a value at commit. */
-  put(key: Key, value: In, options?: TransactionPutOptions): void
+  put(key: KvKey, value: In, options?: TransactionPutOptions): void
   /** Sets a value of a view at commit. */
   put<I, O>(
     view: KvOperations<I, O>,
-    key: Key,
+    key: KvKey,
     value: NoInfer<I>,
     options?: TransactionPutOptions,
   ): void
   /** Deletes a key at commit. */
-  delete(key: Key): void
+  delete(key: KvKey): void
   /** Deletes a key of a view at commit. */
-  delete<I, O>(view: KvOperations<I, O>, key: Key): void
+  delete<I, O>(view: KvOperations<I, O>, key: KvKey): void
+  /**
+   * Adds to a decimal integer at commit, without reading it: concurrent increments do not conflict. An absent key counts as 0,
+   * and the key keeps its TTL. The transaction fails with `INVALID_ARGUMENT` if the value is not an integer.
+   *
+   * @param by - a safe integer; default 1
+   */
+  increment(key: KvKey, by?: number): void
+  /** Adds to a decimal integer of a view at commit. */
+  increment<I, O>(view: KvOperations<I, O>, key: KvKey, by?: number): void
   /**
    * Buffers any step, for a key that the transaction has not written and does not use again.
    *
@@ -78,9 +89,9 @@ export interface KvTransaction<In = KvValue, Out = Uint8Array> {
 }
 
 /** A condition on a decimal integer, as `increment` and `jsonCodec` store it. An absent key counts as 0; another value fails. */
-export interface IntegerCondition {
+export interface IntegerCondition<K = Key> {
   /** The key whose value is the left side. */
-  readonly key: Key
+  readonly key: K
   /** The right side, a safe integer. */
   readonly integer: number
   /** Default `=`. */
@@ -88,12 +99,15 @@ export interface IntegerCondition {
 }
 
 /** The condition that a key does not exist. */
-export interface AbsentCondition {
+export interface AbsentCondition<K = Key> {
   /** The key to check. */
-  readonly key: Key
+  readonly key: K
   /** `false`: the key must exist. */
   readonly absent: boolean
 }
 
 /** Any condition of `transact`. */
-export type KvCondition<V = KvValue> = Condition<V> | IntegerCondition | AbsentCondition
+export type KvCondition<V = KvValue, K = Key> =
+  | Condition<V, K>
+  | IntegerCondition<K>
+  | AbsentCondition<K>

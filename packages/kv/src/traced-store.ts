@@ -2,7 +2,6 @@
 // this wrapper, nothing is spent.
 import { isQuorateError } from '@quorate/core'
 import type { KvView } from './kv-view.ts'
-import type { KvLocks } from './locks/api.ts'
 
 /** What is used of a span of OpenTelemetry. */
 export interface KvSpan {
@@ -25,7 +24,7 @@ const CLIENT = 2
 const ERROR = 2
 
 /** The calls that end, and so have a span. Those that hold something, such as a lock, have one until they have it. */
-const CALLS: readonly (keyof KvView | keyof KvLocks)[] = [
+const CALLS: readonly (keyof KvView)[] = [
   'put',
   'get',
   'getMany',
@@ -36,6 +35,7 @@ const CALLS: readonly (keyof KvView | keyof KvLocks)[] = [
   'atomically',
   'increment',
   'touch',
+  'page',
   'count',
   'deleteRange',
   'lock',

@@ -22,7 +22,7 @@ const DESCRIPTIONS = { values: 'values that differ from the backup' }
 
 /** The store that a backup is restored through. */
 export interface RestoreContext {
-  readonly store: KvOperations
+  readonly store: Omit<KvOperations, 'withCodec'>
   readonly router: Router
   readonly commandBytesMax: number
   /** Throws if the store would refuse a put for its size. */

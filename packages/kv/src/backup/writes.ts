@@ -12,7 +12,7 @@ const BATCHES_MAX = 8
 
 /** Concurrent batches, within a limit. */
 export class Writes {
-  readonly #store: KvOperations
+  readonly #store: Omit<KvOperations, 'withCodec'>
   readonly #options: CallOptions
   readonly #bytesMax: number
   readonly #onWritten: (entries: readonly BackupEntry[]) => void
@@ -26,7 +26,7 @@ export class Writes {
   readonly #undecided = new Set<readonly BackupEntry[]>()
 
   constructor(
-    store: KvOperations,
+    store: Omit<KvOperations, 'withCodec'>,
     options: CallOptions,
     bytesMax: number,
     onWritten: (entries: readonly BackupEntry[]) => void,

@@ -5,7 +5,6 @@ import type { CallOptions, ShardId } from '@quorate/core'
 import type { KvBackups } from '../backup/backup.ts'
 import type { KvStatus } from '../kv.ts'
 import type { KvView } from '../kv-view.ts'
-import type { StoreLocks } from '../locks/api.ts'
 import { LockingOperations } from '../locks/locks.ts'
 import type { LockingContext } from '../locks/locks.ts'
 import type { TransactionBody } from '../machine/command.ts'
@@ -26,7 +25,7 @@ import type { Subscriber, Subscription } from '../watch/subscription.ts'
 import { CallerSubscriptions } from './caller-subscriptions.ts'
 
 /** A store with the rights of one user: what it may not do is refused with `UNAUTHORIZED`. */
-export interface KvUserStore extends KvView, StoreLocks, KvBackups {
+export interface KvUserStore extends KvView, KvBackups {
   /** Hosts, moves, leaders and users. */
   readonly admin: KvAdmin
 }

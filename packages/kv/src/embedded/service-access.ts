@@ -6,8 +6,7 @@ import type { KvCaller } from '../access/access.ts'
 import type { KvView } from '../kv-view.ts'
 import type { FoundValue } from '../machine/result.ts'
 import type { KvAnswer, KvQuery } from '../machine/query.ts'
-import { plainValues } from '../operations/entry.ts'
-import { Operations } from '../operations/operations.ts'
+import { LockingOperations } from '../locks/locks.ts'
 import type { ClusterRouter, Router } from '../routing/router.ts'
 import { storeFor } from './caller-store.ts'
 import type { KvUserStore, UserStoreContext } from './caller-store.ts'
@@ -58,7 +57,7 @@ export function offerServiceAccess(
     get responses() {
       return budget()
     },
-    trusted: (share) => new Operations(charging(share), plainValues),
+    trusted: (share) => new LockingOperations(charging(share)),
     forCaller: (caller, share) => storeFor({ ...context, store: charging(share) }, caller),
   })
 }

@@ -12,7 +12,6 @@ import type { Clock, Lifecycle, OptionNames, Random } from '@quorate/core'
 import type { BackupOptions, KvBackups } from '../backup/backup.ts'
 import type { KvLifetime } from '../kv.ts'
 import type { KvView } from '../kv-view.ts'
-import type { StoreLocks } from '../locks/api.ts'
 import { LockingOperations } from '../locks/locks.ts'
 import type { KvEngine } from './engine.ts'
 import { EngineRouter } from './engine-router.ts'
@@ -32,7 +31,7 @@ export interface EngineStoreOptions {
 }
 
 /** A store on another database. `backup` is refused with `NOT_SUPPORTED`; `restore` works. */
-export interface EngineStore extends KvView, StoreLocks, KvBackups, KvLifetime {}
+export interface EngineStore extends KvView, KvBackups, KvLifetime {}
 
 const OPTIONS: OptionNames<EngineStoreOptions> = {
   name: true,

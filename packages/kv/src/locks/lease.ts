@@ -1,15 +1,18 @@
 // Keys that live as long as their owner: a lease gives them a lifetime and renews it, those of each shard
 // together. The rule over shards is that of one key: without renewals each is gone after the lifetime.
 import { QuorateError, equalBytes, isQuorateError, offAbort, onAbort } from '@quorate/core'
-import type { CallOptions, Clock, Key, ShardId, Timer } from '@quorate/core'
-import { keyBytes, rawKey, valueBytes } from '../key.ts'
+import type { CallOptions, Clock, ShardId, Timer } from '@quorate/core'
+import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { KvValue, WriteResult } from '../kv.ts'
 import type { KvStore, TransactionStep } from '../kv-store.ts'
+import { plainValues, storedKey } from '../operations/entry.ts'
+import type { ValueFormat } from '../operations/entry.ts'
 import { renewalStep } from '../operations/steps.ts'
 import type { Router } from '../routing/router.ts'
+import type { KvKey } from '../tuple.ts'
 import { isUncertain } from '../uncertain.ts'
-import type { Lease } from './api.ts'
+import type { Lease } from '../kv-locks.ts'
 import { FailedPuts } from './failed-puts.ts'
 import { earlier, momentOf, remainingMs } from './lifetime.ts'
 import type { Moment } from './lifetime.ts'
@@ -46,7 +49,8 @@ interface Leased {
   isDeleted?: boolean
 }
 
-export class KeptKeys implements Lease {
+export class KeptKeys<V = KvValue> implements Lease<V> {
+  readonly #format: ValueFormat<V, unknown>
   readonly #context: LeaseContext
   readonly #ttlMs: number
   readonly #keys = new Map<RawKey, Leased>()
@@ -65,7 +69,13 @@ export class KeptKeys implements Lease {
   /** Whether renewals keep the version. On engines and older hosts each one is a write. */
   #keepsVersions: boolean
 
-  constructor(context: LeaseContext, ttlMs: number, keepsVersions = false) {
+  constructor(
+    context: LeaseContext,
+    ttlMs: number,
+    keepsVersions = false,
+    format: ValueFormat<V, unknown> = plainValues as ValueFormat<never, unknown>,
+  ) {
+    this.#format = format
     this.#keepsVersions = keepsVersions
     this.#context = context
     this.#ttlMs = ttlMs
@@ -85,13 +95,13 @@ export class KeptKeys implements Lease {
     return this.#lost.signal
   }
 
-  async put(key: Key, value: KvValue, options: CallOptions = {}): Promise<WriteResult> {
+  async put(key: KvKey, value: V, options: CallOptions = {}): Promise<WriteResult> {
     this.#check()
     if (this.#hasEnded) throw new QuorateError('CLOSED', 'the lease has ended: acquire another one')
     const leased = {
-      key: keyBytes(key),
+      key: storedKey(this.#format, key),
       // Pooled bytes would keep their whole buffer alive for as long as the lease.
-      value: new Uint8Array(valueBytes(value)),
+      value: new Uint8Array(this.#format.toBytes(value, undefined, this.#format.isStrict)),
       sent: momentOf(this.#context.clock),
     }
     const raw = rawKey(leased.key)
@@ -122,8 +132,8 @@ export class KeptKeys implements Lease {
     }
   }
 
-  async delete(key: Key, options: CallOptions = {}): Promise<boolean> {
-    const raw = rawKey(keyBytes(key))
+  async delete(key: KvKey, options: CallOptions = {}): Promise<boolean> {
+    const raw = rawKey(storedKey(this.#format, key))
     const leased = this.#keys.get(raw)
     if (leased !== undefined) await this.#write([leased], 'delete', options)
     if (this.#keys.get(raw) === leased) this.#keys.delete(raw)

@@ -54,7 +54,8 @@ export function runAtomically<In, Out, T>(
     if (writes.length > 0) {
       // If this transaction is nested in the function of another one, it would wait for that one's turn.
       await bypassing.held(writes.map(({ key }) => key))
-      if (!attempt.takesTurn(conflict)) return { conflict, awaitsTurn: true }
+      const contended = tx.contended()
+      if (!attempt.takesTurn(contended)) return { conflict: contended, awaitsTurn: true }
     }
     if (await commits({ ...attempt, left }, reads, writes)) return { value }
     calls.check()

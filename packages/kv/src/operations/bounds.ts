@@ -4,15 +4,19 @@ import { prefixEnd, rawKey } from '../key.ts'
 import type { ScanOptions } from '../kv.ts'
 import { kvLimits } from '../limits.ts'
 import type { RangeQuery } from '../machine/query.ts'
-import { storedBound } from './entry.ts'
+import type { KvKey } from '../tuple.ts'
+import { storedBound, storedPrefix } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
 
 /** The request for the first page of a scan. */
-export function rangeOf(format: ValueFormat<never, unknown>, options: ScanOptions): RangeQuery {
+export function rangeOf(
+  format: ValueFormat<never, unknown>,
+  options: ScanOptions<KvKey>,
+): RangeQuery {
   const { reverse = false, keysOnly = false, limit, pageEntries = 256 } = options
   checkCount(limit ?? 0, 'limit', 0)
   checkCount(pageEntries, 'pageEntries', 1)
-  const prefix = storedBound(format, options.prefix ?? '', 'a prefix')
+  const prefix = storedPrefix(format, options.prefix ?? '')
   let start = later(prefix, storedBound(format, options.start ?? '', 'a bound'))
   let end = prefixEnd(prefix)
   const bound = storedBound(format, options.end ?? '', 'a bound')

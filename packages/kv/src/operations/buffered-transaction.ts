@@ -1,6 +1,6 @@
 // The `tx` of `atomically`: it buffers writes, and lays them over what it reads.
 import { QuorateError, isBytes } from '@quorate/core'
-import type { Key, OptionNames } from '@quorate/core'
+import type { OptionNames } from '@quorate/core'
 import { rawKey, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { KvEntry } from '../kv.ts'
@@ -13,7 +13,9 @@ import type { FoundEntry } from '../machine/query.ts'
 import type { FoundValue } from '../machine/result.ts'
 import { checkTotal } from '../transactions/parts.ts'
 import type { UnawaitedCalls } from '../transactions/unawaited-calls.ts'
+import type { KvKey } from '../tuple.ts'
 import { rangeOf } from './bounds.ts'
+import { mergedOps, valueAfter } from './buffered-writes.ts'
 import { checkCallOptions } from './call-options.ts'
 import { answeredEntry, formatOf, storedKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
@@ -50,21 +52,23 @@ export class BufferedTransaction {
     this.#calls = calls
   }
 
-  async get(...args: InView<[Key]>): Promise<unknown> {
+  async get(...args: InView<[KvKey]>): Promise<unknown> {
     return (await this.getEntry(...args))?.value
   }
 
-  async getEntry(...args: InView<[Key]>): Promise<KvEntry<unknown> | undefined> {
-    const [format, key] = this.#inView<[Key]>(args)
+  async getEntry(...args: InView<[KvKey]>): Promise<KvEntry<unknown> | undefined> {
+    const [format, key] = this.#inView<[KvKey]>(args)
     const bytes = storedKey(format, key)
     const raw = rawKey(bytes)
     const written = this.#writes.get(raw)
     // An own write takes a microtask too, so that a function without `await` returns before the result is delivered.
-    const found = await this.#calls.read(() =>
-      written === undefined ? this.#reads.get(raw) : Promise.resolve(written).then(valueOf),
+    const stored = await this.#calls.read(() =>
+      written === undefined || written.type === 'increment'
+        ? this.#reads.get(raw)
+        : Promise.resolve(undefined),
     )
-    const entry = found && answeredEntry(format, bytes, found)
-    return entry && found?.ttlMs && this.#reads.lifetimes ? { ...entry, ttlMs: found.ttlMs } : entry
+    const found = written === undefined ? stored : valueAfter(written, stored)
+    return found && answeredEntry(format, bytes, found, this.#reads.lifetimes ? found.ttlMs : 0)
   }
 
   async *scan(...args: InView<[TransactionScanOptions?]>): AsyncGenerator<KvEntry<unknown>> {
@@ -87,16 +91,21 @@ export class BufferedTransaction {
     scan.seen = scan.range
   }
 
-  put(...args: InView<[Key, unknown, TransactionPutOptions?]>): void {
+  put(...args: InView<[KvKey, unknown, TransactionPutOptions?]>): void {
     const [format, key, value, options = {}] =
-      this.#inView<[Key, unknown, TransactionPutOptions?]>(args)
+      this.#inView<[KvKey, unknown, TransactionPutOptions?]>(args)
     checkCallOptions('a put in a transaction', options, PUT)
     this.#write(opOf(format, { type: 'put', key, value, ttlMs: options.ttlMs }))
   }
 
-  delete(...args: InView<[Key]>): void {
-    const [format, key] = this.#inView<[Key]>(args)
+  delete(...args: InView<[KvKey]>): void {
+    const [format, key] = this.#inView<[KvKey]>(args)
     this.#write(opOf(format, { type: 'delete', key }))
+  }
+
+  increment(...args: InView<[KvKey, number?]>): void {
+    const [format, key, by] = this.#inView<[KvKey, number?]>(args)
+    this.#write(opOf(format, { type: 'increment', key, by }))
   }
 
   finishKey(step: WriteStep<unknown>): void {
@@ -111,7 +120,17 @@ export class BufferedTransaction {
 
   /** What the next attempt will probably use. It may write other keys of a range, such as the next item of a queue. */
   footprint(): Footprint {
-    const written = [...this.#writes.keys()]
+    return this.#footprint([...this.#writes.keys()])
+  }
+
+  /** The footprint without the keys that are only incremented: transactions need not take turns for those. */
+  contended(): Footprint {
+    const isContended = ([key, { type }]: [RawKey, Op]): boolean =>
+      type !== 'increment' || this.#reads.has(key)
+    return this.#footprint([...this.#writes].filter(isContended).map(([key]) => key))
+  }
+
+  #footprint(written: readonly RawKey[]): Footprint {
     const keys = new Map<RawKey, boolean>()
     for (const key of this.#reads.versions.keys()) keys.set(key, false)
     for (const key of written) keys.set(key, true)
@@ -127,15 +146,11 @@ export class BufferedTransaction {
     const key = rawKey(op.key)
     const before = this.#writes.get(key)
     if (before === undefined) this.#reads.countKey()
-    const bytes = this.#bytes + sizeOf(op) - (before === undefined ? 0 : sizeOf(before))
+    const merged = before === undefined ? op : mergedOps(before, op)
+    const bytes = this.#bytes + sizeOf(merged) - (before === undefined ? 0 : sizeOf(before))
     checkTotal('bytes', bytes)
     this.#bytes = bytes
-    // The TTL to keep is that of the earlier write.
-    const inherits = op.type === 'rewrite' && before !== undefined && before.type !== 'rewrite'
-    this.#writes.set(
-      key,
-      inherits ? { ...op, type: 'put', ttlMs: before.type === 'put' ? before.ttlMs : 0 } : op,
-    )
+    this.#writes.set(key, merged)
   }
 
   #inView<Args extends unknown[]>(args: InView<Args>): [Format, ...Args] {
@@ -153,7 +168,7 @@ export class BufferedTransaction {
   }
 }
 
-/** Stored entries and buffered writes in the order of a scan; a write replaces the entry of its key. */
+/** Stored entries and buffered writes in the order of a scan; a write changes the entry of its key. */
 async function* overlaid(
   stored: AsyncIterable<FoundEntry>,
   written: [RawKey, Op][],
@@ -169,15 +184,11 @@ async function* overlaid(
       next !== undefined && !precedes(key, next[0]);
       next = written[++at]
     ) {
-      yield [next[0], valueOf(next[1])]
+      yield [next[0], valueAfter(next[1], next[0] === key ? entry : undefined)]
     }
     if (written[at - 1]?.[0] !== key) yield [key, entry]
   }
-  for (const [key, op] of written.slice(at)) yield [key, valueOf(op)]
-}
-
-function valueOf(op: Op): FoundValue | undefined {
-  return 'value' in op ? { version: 0, value: op.value } : undefined
+  for (const [key, op] of written.slice(at)) yield [key, valueAfter(op, undefined)]
 }
 
 function sizeOf(op: Op): number {

@@ -16,6 +16,7 @@ import type {
   WriteOptions,
 } from '../kv-store.ts'
 import type { AtomicallyOptions, TransactOptions } from '../kv-transaction.ts'
+import type { PageOptions } from '../kv-view.ts'
 
 export const CALL: OptionNames<CallOptions> = { signal: true, timeoutMs: true }
 export const PUT: OptionNames<WriteOptions> = { ...CALL, ttlMs: true }
@@ -43,6 +44,13 @@ export const SCAN: OptionNames<ScanOptions> = {
   keysOnly: true,
   pageEntries: true,
   shard: true,
+}
+export const PAGE: OptionNames<PageOptions> = {
+  ...READ,
+  ...BOUNDS,
+  limit: true,
+  cursor: true,
+  reverse: true,
 }
 export const BACKUP: OptionNames<BackupOptions> = {
   ...CALL,

@@ -6,6 +6,11 @@ import { strictCodec } from '../codecs.ts'
 import { boundBytes, checkKeyLength, checkedValue, keyBytes, shownKey, valueBytes } from '../key.ts'
 import type { KvEntry, KvValue } from '../kv.ts'
 import type { FoundValue } from '../machine/result.ts'
+import { checkIncrement, decodeChecked, encodeChecked } from '../schema.ts'
+import type { KvSchema } from '../schema.ts'
+import { flatKey, flatPrefix } from '../tuple.ts'
+import type { KvKey } from '../tuple.ts'
+import { Readable } from './readable.ts'
 
 /** Marks `jsonCodec` of the runtime, which has the name and type of this package's codec but another format. */
 const RUNTIME_JSON = Symbol.for('quorate.lengthPrefixedJson')
@@ -21,6 +26,8 @@ export interface ValueFormat<In, Out> {
   /** The bytes of a value, checked against a limit; default `kvLimits.valueBytesMax`. `isExact` refuses a lossy encoding. */
   toBytes(value: In, limit?: number, isExact?: boolean): Uint8Array
   fromBytes(bytes: Uint8Array): Out
+  /** Throws if an increment could store a value that `fromBytes` rejects. */
+  checkIncrement?(by: number): void
 }
 
 /** All keys; bytes and strings in, bytes out. */
@@ -37,7 +44,9 @@ export function codecValues<T>(
   isStrict: boolean | undefined,
 ): ValueFormat<T, T> {
   if (typeof codec?.write !== 'function' || typeof codec.read !== 'function') {
-    throw new TypeError('a codec must have the methods write and read, as jsonCodec() has')
+    throw new TypeError(
+      'a codec must have the methods write and read, as jsonCodec() has; at also takes a Standard Schema',
+    )
   }
   if (isStrict && RUNTIME_JSON in codec) {
     const message =
@@ -54,6 +63,20 @@ export function codecValues<T>(
   }
 }
 
+/** JSON values of a schema, under a prefix. */
+export function schemaValues<In, Out>(
+  schema: KvSchema<In, Out>,
+  prefix: Uint8Array,
+): ValueFormat<In, Out> {
+  return {
+    prefix,
+    isStrict: true,
+    toBytes: (value, limit) => checkedValue(encodeChecked(schema, value), limit),
+    fromBytes: (bytes) => decodeChecked(schema, bytes),
+    checkIncrement: (by) => checkIncrement(schema, by),
+  }
+}
+
 /** The format of a store or view, also behind `tracedStore`. */
 export function formatOf<In, Out>(view: object): ValueFormat<In, Out> {
   const format = (view as { readonly format?: ValueFormat<In, Out> } | null)?.format
@@ -62,20 +85,26 @@ export function formatOf<In, Out>(view: object): ValueFormat<In, Out> {
 }
 
 /** The checked, full key for a key of a view. The empty key of a view is its prefix. */
-export function storedKey({ prefix }: ValueFormat<never, unknown>, key: Key): Uint8Array {
+export function storedKey({ prefix }: ValueFormat<never, unknown>, given: KvKey): Uint8Array {
+  const key = flatKey(given)
   if (prefix.length === 0) return keyBytes(key)
   const bytes = joined(prefix, key?.length === 0 ? boundBytes(key, 'a key') : keyBytes(key))
   checkKeyLength(bytes.length)
   return bytes
 }
 
-/** The full bytes of a prefix or bound in a view. */
+/** The full bytes of a prefix in a view. */
+export function storedPrefix(format: ValueFormat<never, unknown>, prefix: KvKey): Uint8Array {
+  return storedBound(format, flatPrefix(prefix), 'a prefix')
+}
+
+/** The full bytes of a bound in a view. */
 export function storedBound(
   format: ValueFormat<never, unknown>,
-  key: Key,
+  key: KvKey,
   what: string,
 ): Uint8Array {
-  return boundBytes(joined(format.prefix, boundBytes(key, what)), what)
+  return boundBytes(joined(format.prefix, boundBytes(flatKey(key), what)), what)
 }
 
 /** A full key without the prefix of its view. */
@@ -108,7 +137,8 @@ export function decodeValue<Out>(
     const reason = cause instanceof Error ? cause.message : String(cause)
     const message = `cannot decode the value of ${shownKey(key)}: ${reason}; overwrite or delete the key, or read it without a codec`
     const code = isQuorateError(cause) ? cause.code : 'MALFORMED'
-    throw new QuorateError(code, message, { cause, details: { key: textOrBytes(key) } })
+    const details = { ...(isQuorateError(cause) && cause.details), key: textOrBytes(key) }
+    throw new QuorateError(code, message, { cause, details })
   }
 }
 
@@ -128,8 +158,9 @@ export function answeredEntry<Out>(
   format: ValueFormat<never, Out>,
   key: Uint8Array,
   { version, value }: FoundValue,
+  ttlMs?: number,
 ): KvEntry<Out> {
-  return entryOf(format, key, { version, value: new Uint8Array(value) })
+  return entryOf(format, key, { version, value: new Uint8Array(value), ttlMs })
 }
 
 /** Makes an entry of a full key and what was found there. */
@@ -138,14 +169,25 @@ export function entryOf<Out>(
   key: Uint8Array,
   found: FoundValue,
 ): KvEntry<Out> {
-  const bytes = found.value
-  const relative = relativeKey(format, key)
-  const entry = {
-    key: relative,
-    value: decodeValue(format, key, bytes),
-    version: found.version,
-    text: () => decodeUtf8(bytes),
-    keyText: () => decodeUtf8(relative),
+  return new Entry(relativeKey(format, key), decodeValue(format, key, found.value), found)
+}
+
+/** Its methods are own properties, so they survive a spread and destructuring. */
+class Entry<Out> extends Readable implements KvEntry<Out> {
+  readonly key: Uint8Array
+  readonly value: Out
+  readonly version: number
+  readonly text: () => string
+  readonly keyText: () => string
+  declare readonly ttlMs?: number
+
+  constructor(key: Uint8Array, value: Out, { version, value: bytes, ttlMs }: FoundValue) {
+    super()
+    this.key = key
+    this.value = value
+    this.version = version
+    this.text = () => decodeUtf8(bytes)
+    this.keyText = () => decodeUtf8(key)
+    if (ttlMs) this.ttlMs = ttlMs
   }
-  return found.ttlMs ? { ...entry, ttlMs: found.ttlMs } : entry
 }

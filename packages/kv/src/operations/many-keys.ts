@@ -1,7 +1,10 @@
 // Deletes all keys of a range, in bounded steps on top of scans and batches: no command of a shard is
 // larger for it, and hosts of every release support it.
 import { QuorateError } from '@quorate/core'
-import type { DeleteRangeOptions, KvStore } from '../kv-store.ts'
+import type { DeleteRangeOptions } from '../kv-store.ts'
+import type { KvView } from '../kv-view.ts'
+import { flatKey } from '../tuple.ts'
+import type { KvKey } from '../tuple.ts'
 
 /** Most keys that one step removes, and most bytes of them. */
 const STEP_KEYS = 1_000
@@ -15,14 +18,14 @@ const KEY_OVERHEAD_BYTES = 24
  * @param commandBytesMax - most bytes of one command
  */
 export async function deleteKeys(
-  store: Pick<KvStore<never, unknown>, 'scan' | 'batch'>,
-  options: DeleteRangeOptions,
+  store: Pick<KvView<never, unknown>, 'scan' | 'batch'>,
+  options: DeleteRangeOptions<KvKey>,
   commandBytesMax: number,
 ): Promise<number> {
   const { prefix, start, end, timeoutMs, signal } = options
   // An empty end is no bound, and for a scan neither is the `null` of a program without types.
   const hasStart = (prefix ?? start ?? undefined) !== undefined
-  const isUnbounded = !hasStart && (end?.length ?? 0) === 0
+  const isUnbounded = !hasStart && flatKey(end ?? '').length === 0
   if (isUnbounded || prefix?.length === 0) {
     const message = "deleteRange needs a prefix, start or end; { start: '' } names all keys"
     throw new QuorateError('INVALID_ARGUMENT', message)

@@ -9,7 +9,7 @@ import {
   offAbort,
   onAbort,
 } from '@quorate/core'
-import type { CallOptions, Codec, Key, OptionNames, ShardId } from '@quorate/core'
+import type { CallOptions, OptionNames, ShardId } from '@quorate/core'
 import { keyBytes, rawKey, shownKey } from '../key.ts'
 import type {
   BatchOptions,
@@ -39,12 +39,14 @@ import type {
   WriteOptions,
   WriteStep,
 } from '../kv-store.ts'
-import type { KeysOnlyScanOptions, KvView, KvWatch, ListedResult } from '../kv-view.ts'
+import type { KeysOnlyScanOptions, KvPage, KvWatch, ListedResult, PageOptions } from '../kv-view.ts'
 import type { Op, TransactionBody } from '../machine/command.ts'
 import type { FoundEntry } from '../machine/query.ts'
 import type { FoundValue, OpResult } from '../machine/result.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
 import type { SessionCallOptions } from '../routing/session.ts'
+import { flatKey } from '../tuple.ts'
+import type { KvKey } from '../tuple.ts'
 import { isUncertain } from '../uncertain.ts'
 import {
   ATOMICALLY,
@@ -62,6 +64,7 @@ import {
   checkList,
   checkObject,
   checkStep,
+  PAGE,
   PUT,
   READ,
   RESTORE,
@@ -81,16 +84,10 @@ import type {
 } from '../backup/backup.ts'
 import { rangeOf } from './bounds.ts'
 import { deleteKeys } from './many-keys.ts'
-import {
-  answeredEntry,
-  codecValues,
-  entryOf,
-  plainValues,
-  relativeKey,
-  storedKey,
-} from './entry.ts'
+import { answeredEntry, entryOf, plainValues, relativeKey, storedKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
 import { byShard, retryIfKeysMoved, shardOf, unlessMoved } from '../routing/moved-keys.ts'
+import { readPage } from './page.ts'
 import { readKeys, readType } from './read-keys.ts'
 import { transactReadOnly } from './read-only.ts'
 import { countRange, readRange } from './read-range.ts'
@@ -135,8 +132,8 @@ export interface OperationsContext {
 
 const TRANSACTION: OptionNames<StepTransaction> = { if: true, do: true, else: true }
 
-/** The operations of a store. */
-export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
+/** The key-value calls of a store or view. */
+export class Operations<In, Out> implements KvBackups {
   readonly #context: OperationsContext
   readonly #calls: ActiveCalls
   readonly #format: ValueFormat<In, Out>
@@ -151,7 +148,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     }
   }
 
-  async put(key: Key, value: In, options: KvPutOptions = {}): Promise<KvPutResult<Out>> {
+  async put(key: KvKey, value: In, options: KvPutOptions = {}): Promise<KvPutResult<Out>> {
     checkCallOptions('put', options, KV_PUT)
     const op = this.#op({ type: 'put', key, value, ttlMs: options.ttlMs })
     if (options.previous !== true) {
@@ -167,7 +164,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     return { version: result.revision, previous: this.#found(op.key, result) }
   }
 
-  async get(key: Key, options: ReadOptions = {}): Promise<KvEntry<Out> | undefined> {
+  async get(key: KvKey, options: ReadOptions = {}): Promise<KvEntry<Out> | undefined> {
     checkCallOptions('get', options, READ)
     const bytes = storedKey(this.#format, key)
     const { router } = this.#context
@@ -181,7 +178,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
   }
 
   async getMany(
-    keys: readonly Key[],
+    keys: readonly KvKey[],
     options: ReadOptions = {},
   ): Promise<readonly (KvEntry<Out> | undefined)[]> {
     checkList('what getMany asks for', keys)
@@ -239,10 +236,10 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     return bytes.map((key) => entries.get(key))
   }
 
-  delete(key: Key, options?: CallOptions): Promise<boolean>
-  delete(key: Key, options: TakeOptions): Promise<KvEntry<Out> | undefined>
+  delete(key: KvKey, options?: CallOptions): Promise<boolean>
+  delete(key: KvKey, options: TakeOptions): Promise<KvEntry<Out> | undefined>
   async delete(
-    key: Key,
+    key: KvKey,
     options: CallOptions & Partial<TakeOptions> = {},
   ): Promise<boolean | KvEntry<Out> | undefined> {
     checkCallOptions('delete', options, DELETE)
@@ -266,7 +263,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
   }
 
   async compareAndSet(
-    key: Key,
+    key: KvKey,
     expected: Expected<In>,
     value: In | undefined,
     options: WriteOptions = {},
@@ -287,7 +284,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
   }
 
   async batch(
-    ops: readonly WriteStep<In>[],
+    ops: readonly WriteStep<In, KvKey>[],
     options: BatchOptions = {},
   ): Promise<readonly KvWriteResult[]> {
     checkList('a batch', ops)
@@ -395,12 +392,12 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     return this.#calls.run(() => runAtomically(this.#context, this.#format, run, options))
   }
 
-  transact<Do extends readonly TransactionStep<In>[]>(
-    transaction: Transaction<In, TransactionStep<In>, KvCondition<In>>,
+  transact<Do extends readonly TransactionStep<In, KvKey>[]>(
+    transaction: Transaction<In, TransactionStep<In, KvKey>, KvCondition<In, KvKey>>,
     options?: TransactOptions,
   ): Promise<ListedResult<Out, Do>>
   async transact(
-    transaction: Transaction<In, TransactionStep<In>, KvCondition<In>>,
+    transaction: Transaction<In, TransactionStep<In, KvKey>, KvCondition<In, KvKey>>,
     options: TransactOptions = {},
     // A transaction without a touch has no result of one.
   ): Promise<StepTransactionResult<Out> & TransactionResult<Out>> {
@@ -451,15 +448,15 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     }
   }
 
-  async increment(key: Key, by = 1, options: IncrementOptions = {}): Promise<number> {
+  async increment(key: KvKey, by = 1, options: IncrementOptions = {}): Promise<number> {
     checkCallOptions('increment', options, INCREMENT)
-    const body = countingBody(storedKey(this.#format, key), by, options.ttlMs)
+    const body = countingBody(this.#format, key, by, options.ttlMs)
     const result = await this.#write((body.success[0] as Op).key, body, options, 'increment')
     const isNew = body.comparisons.length > 0 && result.succeeded
     return isNew ? by : resultOf(result, 'increment').value
   }
 
-  async touch(key: Key, options: TouchOptions): Promise<boolean> {
+  async touch(key: KvKey, options: TouchOptions): Promise<boolean> {
     checkCallOptions('touch', options, TOUCH)
     const op = this.#op({ type: 'touch', key, ttlMs: options.ttlMs })
     const result = await this.#write(op.key, plain([op]), options, 'touch')
@@ -467,8 +464,8 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
   }
 
   scan(options: KeysOnlyScanOptions): AsyncGenerator<KvEntry>
-  scan(options?: ScanOptions): AsyncGenerator<KvEntry<Out>>
-  async *scan(options: ScanOptions = {}): AsyncGenerator<KvEntry<unknown>> {
+  scan(options?: ScanOptions<KvKey>): AsyncGenerator<KvEntry<Out>>
+  async *scan(options: ScanOptions<KvKey> = {}): AsyncGenerator<KvEntry<unknown>> {
     checkCallOptions('scan', options, SCAN)
     const range = rangeOf(this.#format, options)
     const format = range.keysOnly ? { ...plainValues, prefix: this.#format.prefix } : this.#format
@@ -488,7 +485,16 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     }
   }
 
-  async storedExpiry(key: Key, version: number, options: CallOptions): Promise<number | undefined> {
+  async page(options: PageOptions = {}): Promise<KvPage<Out>> {
+    checkCallOptions('page', options, PAGE)
+    return this.#calls.run(() => readPage(this.#steady(), this.#format, options))
+  }
+
+  async storedExpiry(
+    key: KvKey,
+    version: number,
+    options: CallOptions,
+  ): Promise<number | undefined> {
     const { router } = this.#context
     const start = storedKey(this.#format, key)
     const end = Uint8Array.of(...start, 0)
@@ -508,19 +514,19 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     return stored?.version === version ? stored.expiresMs : undefined
   }
 
-  async count(options: CountOptions = {}): Promise<number> {
+  async count(options: CountOptions<KvKey> = {}): Promise<number> {
     checkCallOptions('count', options, COUNT)
     return this.#calls.run(() =>
       countRange(this.#steady(), rangeOf(this.#format, options), options),
     )
   }
 
-  async deleteRange(options: DeleteRangeOptions): Promise<number> {
+  async deleteRange(options: DeleteRangeOptions<KvKey>): Promise<number> {
     checkCallOptions('deleteRange', options, DELETE_RANGE)
     return this.#calls.run(() => deleteKeys(this.#nested(), options, this.#context.commandBytesMax))
   }
 
-  watch(options: KvWatchOptions = {}): KvWatch<Out> {
+  watch(options: KvWatchOptions<Uint8Array, KvKey> = {}): KvWatch<Out> {
     return watchShards(this.#context.router, options, this.#format)
   }
 
@@ -561,22 +567,6 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
         .finally(() => offAbort(signal, end))
         .then(resolve, reject)
     })
-  }
-
-  withCodec<T>(codec: Codec<T>): KvView<T, T> {
-    return new Operations(
-      this.#context,
-      codecValues(codec, this.#format.prefix, this.#format.isStrict),
-    )
-  }
-
-  at(prefix: Key): KvView<In, Out>
-  at<T>(prefix: Key, codec: Codec<T>): KvView<T, T>
-  at<T>(prefix: Key, codec?: Codec<T>): KvView<In, Out> | KvView<T, T> {
-    const full = prefix?.length === 0 ? this.#format.prefix : storedKey(this.#format, prefix)
-    return codec === undefined
-      ? new Operations(this.#context, { ...this.#format, prefix: full, isStrict: true })
-      : new Operations(this.#context, codecValues(codec, full, true))
   }
 
   /** The prefix and codec, for `formatOf`. */
@@ -627,7 +617,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     return router.steady?.() ?? router
   }
 
-  #op(step: TransactionStep<In>): Op {
+  #op(step: TransactionStep<In, KvKey>): Op {
     return opOf(this.#format, step)
   }
 
@@ -680,8 +670,8 @@ function crossShard(shards: number): QuorateError {
 }
 
 /** The shard of a key for results: during a transfer, the previous one. */
-export function shownShard(router: Router, key: Key): ShardId {
-  const bytes = keyBytes(key)
+export function shownShard(router: Router, key: KvKey): ShardId {
+  const bytes = keyBytes(flatKey(key))
   const shard = router.shardOf(bytes)
   if (shard !== undefined) return shard
   const raw = rawKey(bytes)

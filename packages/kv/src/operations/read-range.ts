@@ -17,7 +17,7 @@ type PageReader = (shard: ShardId, part: RangeQuery, within?: CallOptions) => Pr
 export async function readRange(
   router: Router,
   range: RangeQuery,
-  options: ScanOptions,
+  options: ScanOptions<unknown>,
 ): Promise<readonly FoundEntry[] | AsyncIterable<FoundEntry>> {
   const type = options.lifetimes === true ? 'lasting' : 'range'
   const page: PageReader = (shard, part, within = options) =>
@@ -49,7 +49,7 @@ export async function readRange(
 export async function countRange(
   router: Router,
   range: RangeQuery,
-  options: ScanOptions,
+  options: ScanOptions<unknown>,
 ): Promise<number> {
   let count = 0
   let hostsCount = true
@@ -80,7 +80,7 @@ export async function countRange(
 function readPages(
   router: Router,
   range: RangeQuery,
-  options: ScanOptions,
+  options: ScanOptions<unknown>,
   page: PageReader,
 ): AsyncIterable<FoundEntry> {
   const limit = options.limit ?? Number.POSITIVE_INFINITY

@@ -4,6 +4,7 @@ import type { Key } from '@quorate/core'
 import type { Condition, Expected } from '../kv.ts'
 import type { TransactionStep } from '../kv-store.ts'
 import type { Comparison, Op, TransactionBody } from '../machine/command.ts'
+import type { KvKey } from '../tuple.ts'
 import { storedKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
 import type { AbsentCondition, IntegerCondition, KvCondition } from '../kv-transaction.ts'
@@ -18,7 +19,7 @@ export function renewalStep(key: Key, ttlMs: number): TransactionStep {
 }
 
 /** The operation of a step. */
-export function opOf<In>(format: ValueFormat<In, unknown>, step: TransactionStep<In>): Op {
+export function opOf<In>(format: ValueFormat<In, unknown>, step: TransactionStep<In, KvKey>): Op {
   const key = storedKey(format, step.key)
   switch (step.type) {
     case 'put': {
@@ -40,7 +41,7 @@ export function opOf<In>(format: ValueFormat<In, unknown>, step: TransactionStep
       )
     }
     case 'increment':
-      return { type: 'increment', key, by: checkedBy(step.by ?? 1) }
+      return { type: 'increment', key, by: checkedBy(format, step.by ?? 1) }
     case 'delete':
     case 'get':
       return { type: step.type, key }
@@ -54,11 +55,13 @@ export function opOf<In>(format: ValueFormat<In, unknown>, step: TransactionStep
  * can do it.
  */
 export function countingBody(
-  bytes: Uint8Array,
+  format: ValueFormat<never, unknown>,
+  key: KvKey,
   by: number,
   ttlMs: number | undefined,
 ): TransactionBody {
-  const increment: Op = { type: 'increment', key: bytes, by: checkedBy(by) }
+  const bytes = storedKey(format, key)
+  const increment: Op = { type: 'increment', key: bytes, by: checkedBy(format, by) }
   const lifetimeMs = checkTtl(ttlMs)
   if (lifetimeMs === 0) return { comparisons: [], success: [increment], failure: [] }
   const value = encodeUtf8(by.toString())
@@ -72,7 +75,7 @@ export function countingBody(
 /** The comparisons of a condition: two where it has a version and a value, which its type allows. */
 export function comparisonsOf<In>(
   format: ValueFormat<In, unknown>,
-  given: KvCondition<In>,
+  given: KvCondition<In, KvKey>,
 ): readonly Comparison[] {
   const key = storedKey(format, given.key)
   const { integer, absent } = given as Partial<IntegerCondition & AbsentCondition>
@@ -123,7 +126,7 @@ function refuseDigits(value: unknown, bytes: Uint8Array): void {
 }
 
 /** The condition of a compare-and-set. */
-export function conditionOf<In>(key: Key, expected: Expected<In>): Condition<In> {
+export function conditionOf<In>(key: KvKey, expected: Expected<In>): Condition<In, KvKey> {
   // Programs without types can pass `absent: false`, or `undefined` beside a version.
   if ('absent' in expected && expected.absent) return { key, version: 0 }
   const { version } = expected as { readonly version: number }
@@ -142,9 +145,11 @@ function checkedVersion(version: number): number {
   throw new QuorateError('INVALID_ARGUMENT', message)
 }
 
-function checkedBy(by: number): number {
-  if (Number.isSafeInteger(by)) return by
-  throw new QuorateError('INVALID_ARGUMENT', `increment by a safe integer, not ${by}`)
+function checkedBy(format: ValueFormat<never, unknown>, by: number): number {
+  if (!Number.isSafeInteger(by))
+    throw new QuorateError('INVALID_ARGUMENT', `increment by a safe integer, not ${by}`)
+  format.checkIncrement?.(by)
+  return by
 }
 
 function checkTtl(ttlMs: number | undefined): number {

@@ -8,8 +8,9 @@ import type { KvWatch } from '../kv-view.ts'
 import type { KvWatchOptions } from '../kv-store.ts'
 import type { Router } from '../routing/router.ts'
 import type { Route } from '../routing/routes.ts'
+import type { KvKey } from '../tuple.ts'
 import { WATCH, checkCallOptions } from './call-options.ts'
-import { storedBound, storedKey } from './entry.ts'
+import { storedKey, storedPrefix } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
 import { retryIfKeysMoved, shardOf } from '../routing/moved-keys.ts'
 import { withInitialValues } from './initial-values.ts'
@@ -21,6 +22,8 @@ import { positionsOf, tokenOf } from './watch-token.ts'
 import type { Positions } from './watch-token.ts'
 import { Watching } from './watching.ts'
 import type { WatchEvent, Watched } from './watching.ts'
+
+type Options = KvWatchOptions<unknown, KvKey>
 
 interface Opened {
   readonly watched: Watched
@@ -35,7 +38,7 @@ interface Opened {
  */
 export function watchShards<Out>(
   router: Router,
-  options: KvWatchOptions,
+  options: Options,
   format: ValueFormat<never, Out>,
 ): KvWatch<Out> {
   const opening = open(router, options, format).then((opened) => {
@@ -49,7 +52,7 @@ export function watchShards<Out>(
 
 async function open(
   router: Router,
-  options: KvWatchOptions,
+  options: Options,
   format: ValueFormat<never, unknown>,
 ): Promise<Opened> {
   checkCallOptions('watch', options, WATCH)
@@ -79,7 +82,7 @@ async function open(
 
 async function* events<Out>(
   router: Router,
-  options: KvWatchOptions,
+  options: Options,
   format: ValueFormat<never, Out>,
   opening: Promise<Opened>,
 ): AsyncGenerator<WatchEvent<Out>> {
@@ -127,11 +130,11 @@ function childOf(parent: AbortSignal | undefined): { readonly signal: AbortSigna
 
 function watchedOf(
   router: Router,
-  { prefix, key, previous }: KvWatchOptions,
+  { prefix, key, previous }: Options,
   format: ValueFormat<never, unknown>,
 ): Watched {
   const before = previous === true
-  if (key === undefined) return { prefix: storedBound(format, prefix ?? '', 'a prefix'), before }
+  if (key === undefined) return { prefix: storedPrefix(format, prefix ?? ''), before }
   if (prefix !== undefined) {
     throw new QuorateError('INVALID_ARGUMENT', 'a watch has a key or a prefix, not both')
   }

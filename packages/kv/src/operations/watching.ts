@@ -9,6 +9,7 @@ import type { Router } from '../routing/router.ts'
 import type { SubscriptionFilter } from '../watch/subscription.ts'
 import { decodeValue, entryOf, relativeKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
+import { Readable } from './readable.ts'
 import { WatchPages } from './watch-pages.ts'
 import { tokenOf } from './watch-token.ts'
 import type { Positions } from './watch-token.ts'
@@ -177,7 +178,7 @@ export function eventOf<Out>(
 ): WatchEvent<Out> {
   const { key, value, revision, before } = change
   const relative = relativeKey(format, key)
-  const event = {
+  const event = Object.assign(new Readable(), {
     type: value === undefined ? 'delete' : 'put',
     key: relative,
     value: value === undefined ? undefined : decodeValue(format, key, value),
@@ -185,7 +186,9 @@ export function eventOf<Out>(
     shard,
     token,
     keyText: () => decodeUtf8(relative),
-  } as WatchEvent<Out>
+  }) as WatchEvent<Out>
   if (before === undefined) return event
-  return { ...event, previous: before === null ? undefined : entryOf(format, key, before) }
+  return Object.assign(event, {
+    previous: before === null ? undefined : entryOf(format, key, before),
+  })
 }

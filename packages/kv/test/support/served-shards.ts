@@ -12,7 +12,7 @@ import { isIdlePoll } from '../../src/compat/idle-poll-call.ts'
 import { isCommitRequest } from '../../src/protocol/commit-request.ts'
 import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { plainValues } from '../../src/operations/entry.ts'
-import { Operations } from '../../src/operations/operations.ts'
+import { LockingOperations } from '../../src/locks/locks.ts'
 import type { OperationsContext } from '../../src/operations/operations.ts'
 import { ShardReplica } from '../../src/replica/shard-replica.ts'
 import { sendable } from '../../src/protocol/watch-page.ts'
@@ -145,7 +145,7 @@ export class TwoShards {
     })
     const origin = { cluster: 'c', store: 'kv' }
     const status = (): Promise<never> => Promise.reject(new Error('there is no status'))
-    this.kv = new Operations(
+    this.kv = new LockingOperations(
       {
         router: this.router,
         origin,

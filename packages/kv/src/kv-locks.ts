@@ -1,7 +1,8 @@
 // What programs see of locks and elections. The embedded store and the client over a network have
 // these calls alike.
-import type { AbortOptions, CallOptions, Key } from '@quorate/core'
-import type { KvValue, WriteResult } from '../kv.ts'
+import type { AbortOptions, CallOptions } from '@quorate/core'
+import type { KvValue, WriteResult } from './kv.ts'
+import type { KvKey } from './tuple.ts'
 
 /** Options of `lock`. */
 export interface LockOptions {
@@ -67,7 +68,7 @@ export interface LeaseOptions extends CallOptions {
  * lease renews it. A key that another caller writes or deletes leaves the lease. A renewal changes no version and causes
  * no watch event, except on an engine or in a lease that began before all hosts supported that.
  */
-export interface Lease extends AsyncDisposable {
+export interface Lease<V = KvValue> extends AsyncDisposable {
   /**
    * Aborted when a key may have expired, since renewals did not get through: the lease has ended then, and its
    * other keys expire too. `reason` is a QuorateError `ABORTED` that says why.
@@ -80,9 +81,9 @@ export interface Lease extends AsyncDisposable {
    * Repeat a put that failed: if it was applied, the key is not renewed. Where the lease had the key before, it ends
    * before that expires.
    */
-  put(key: Key, value: KvValue, options?: CallOptions): Promise<WriteResult>
+  put(key: KvKey, value: V, options?: CallOptions): Promise<WriteResult>
   /** Removes a key of the lease; resolves with whether it still was one. */
-  delete(key: Key, options?: CallOptions): Promise<boolean>
+  delete(key: KvKey, options?: CallOptions): Promise<boolean>
   /** Removes all its keys, or lets them expire where the store cannot be reached. Idempotent. */
   release(): Promise<void>
 }
@@ -116,7 +117,11 @@ export interface ElectedLeader {
   readonly fence: number
 }
 
-/** Locks and elections of a store. */
+/**
+ * Locks and elections of a store.
+ *
+ * @deprecated Use `Kv` of `quorate`, which is `KvView` in this package.
+ */
 export interface KvLocks {
   /**
    * Acquires a lock; waiting callers get it in order of arrival. Resolves with `undefined` if it
@@ -176,7 +181,11 @@ export interface UnlimitedWait {
   readonly waitMs?: undefined
 }
 
-/** {@link KvLocks} as stores and clients have them: only a call with `waitMs` can resolve with `undefined`. */
+/**
+ * {@link KvLocks} in which only a call with `waitMs` can resolve with `undefined`.
+ *
+ * @deprecated Use `Kv` of `quorate`, which is `KvView` in this package.
+ */
 export interface StoreLocks extends KvLocks {
   /** Waits for a lock, as {@link KvLocks.lock}. */
   lock(name: string, options?: LockOptions & UnlimitedWait): Promise<Lock>

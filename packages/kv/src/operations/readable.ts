@@ -1,0 +1,47 @@
+// How entries and events look in `console.log` and `JSON.stringify`: keys and values as text or tuples instead of bytes.
+import { decodeUtf8, isBytes } from '@quorate/core'
+import { keyParts } from '../tuple.ts'
+
+const INSPECT: unique symbol = Symbol.for('nodejs.util.inspect.custom')
+
+/** The base of entries and events. Their own properties are their data. */
+export class Readable {
+  /** Bytes that are not UTF-8 become `{ base64 }`, as in the HTTP API. */
+  toJSON(): object {
+    const fields = Object.entries(this).filter(([, field]) => typeof field !== 'function')
+    return Object.fromEntries(
+      fields.map(([name, field]: [string, unknown]) => [
+        name,
+        !isBytes(field) ? field : name === 'key' ? readableKey(field) : readableBytes(field),
+      ]),
+    )
+  }
+
+  [INSPECT](): object {
+    return this.toJSON()
+  }
+}
+
+/** The Base64 of bytes of any length. */
+export function base64Of(bytes: Uint8Array): string {
+  let binary = ''
+  for (const byte of bytes) binary += String.fromCharCode(byte)
+  return btoa(binary)
+}
+
+function readableKey(key: Uint8Array): unknown {
+  try {
+    const parts = keyParts(key)
+    return parts.length === 1 && parts[0] === decodeUtf8(key) ? parts[0] : parts
+  } catch {
+    return readableBytes(key)
+  }
+}
+
+function readableBytes(bytes: Uint8Array): unknown {
+  try {
+    return decodeUtf8(bytes)
+  } catch {
+    return { base64: base64Of(bytes) }
+  }
+}

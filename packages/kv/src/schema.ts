@@ -1,0 +1,122 @@
+// JSON values that a Standard Schema validates (ADR 90). A write stores the schema's output, and a read validates it again.
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+
+/** A validation error of a {@link KvSchema}. */
+export interface KvSchemaIssue {
+  /** What is wrong. */
+  readonly message: string
+  /** Where in the value. */
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
+}
+
+/** A schema of any library that implements [Standard Schema](https://standardschema.dev), such as Zod, Valibot or ArkType. */
+export interface KvSchema<In = unknown, Out = In> {
+  /** The members of the standard that a store uses. */
+  readonly '~standard': {
+    readonly validate: (value: unknown) => unknown
+    readonly types?: { readonly input: In; readonly output: Out } | undefined
+  }
+}
+
+type Validated<Out> =
+  | { readonly value: Out; readonly issues?: undefined }
+  | { readonly issues: readonly KvSchemaIssue[] }
+
+const SHOWN_ISSUES_MAX = 3
+
+/** ArkType's schemas are functions. */
+export function isSchema(given: unknown): given is KvSchema {
+  return typeof (given as Partial<KvSchema> | null)?.['~standard']?.validate === 'function'
+}
+
+/** Validates a value and encodes the output. It refuses an output that a read would reject or change. */
+export function encodeChecked(schema: KvSchema, value: unknown): Uint8Array {
+  const output = valid(schema, value, 'INVALID_ARGUMENT')
+  const text = jsonOf(output)
+  const reread = text === undefined ? undefined : validate(schema, JSON.parse(text))
+  if (text !== undefined && reread && !reread.issues && isSame(reread.value, output))
+    return encodeUtf8(text)
+  const { issues } = reread ?? {}
+  const message = `the value would not be read back unchanged${issues ? ` (${shown(issues)})` : ''}; the schema must accept the JSON of its own output, so coerce dates from strings, and transform values before the write`
+  throw new QuorateError('INVALID_ARGUMENT', message, { details: { issues } })
+}
+
+/** Decodes and validates a stored value. */
+export function decodeChecked<Out>(schema: KvSchema<unknown, Out>, bytes: Uint8Array): Out {
+  let value: unknown
+  try {
+    value = JSON.parse(decodeUtf8(bytes))
+  } catch (cause) {
+    throw new QuorateError('MALFORMED', 'the value is not JSON', { cause })
+  }
+  return valid(schema, value, 'MALFORMED')
+}
+
+/** A host adds without the schema, so the schema must have no bound in the direction of `by`. */
+export function checkIncrement(schema: KvSchema, by: number): void {
+  const accepts = (sum: number): boolean => {
+    const result = validate(schema, sum)
+    return !result.issues && result.value === sum
+  }
+  if (accepts(by) && accepts(Math.sign(by) * Number.MAX_SAFE_INTEGER)) return
+  const message = `an increment by ${by} could break the view's schema, which hosts cannot check; get and put the value in atomically`
+  throw new QuorateError('INVALID_ARGUMENT', message)
+}
+
+function valid<Out>(
+  schema: KvSchema<unknown, Out>,
+  value: unknown,
+  code: 'INVALID_ARGUMENT' | 'MALFORMED',
+): Out {
+  const result = validate(schema, value)
+  if (!result.issues) return result.value
+  const { issues } = result
+  const message = `the value does not match the schema: ${shown(issues)}`
+  throw new QuorateError(code, message, { details: { issues } })
+}
+
+function validate<Out>(schema: KvSchema<unknown, Out>, value: unknown): Validated<Out> {
+  const result = schema['~standard'].validate(value)
+  if (!(result instanceof Promise)) return result as Validated<Out>
+  result.catch(() => {})
+  const message =
+    'the schema of a view must be synchronous; run asynchronous checks before the write'
+  throw new QuorateError('INVALID_ARGUMENT', message)
+}
+
+/** `undefined` for a value that JSON cannot write, such as a bigint or a cycle. */
+function jsonOf(value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value)
+  } catch {
+    return undefined
+  }
+}
+
+function shown(issues: readonly KvSchemaIssue[]): string {
+  // Not `map`, which would construct ArkType's subclasses of Array.
+  const texts = Array.from(issues, ({ message, path = [] }) => {
+    const keys = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part))
+    return keys.length === 0 ? message : `${keys.join('.')}: ${message}`
+  })
+  const more = texts.length - SHOWN_ISSUES_MAX
+  return texts.slice(0, SHOWN_ISSUES_MAX).join('; ') + (more > 0 ? `; and ${more} more` : '')
+}
+
+/** Deep equality, in which a property that is `undefined` counts as absent. */
+function isSame(a: unknown, b: unknown): boolean {
+  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return a === b
+  if (kindOf(a) !== kindOf(b)) return false
+  if ('toJSON' in a && typeof a.toJSON === 'function') return jsonOf(a) === jsonOf(b)
+  if (!Array.isArray(a) && Symbol.iterator in a)
+    return isSame([...(a as Iterable<unknown>)], [...(b as Iterable<unknown>)])
+  const [left, right] = [a, b] as [Record<string, unknown>, Record<string, unknown>]
+  return [...new Set([...Object.keys(a), ...Object.keys(b)])].every((key) =>
+    isSame(left[key], right[key]),
+  )
+}
+
+/** The name of a class, which is the same in every realm. */
+function kindOf(value: object): string {
+  return (Object.getPrototypeOf(value) as object | null)?.constructor?.name ?? 'Object'
+}

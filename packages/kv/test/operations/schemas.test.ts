@@ -1,0 +1,87 @@
+// Views with the schemas of Zod, Valibot and ArkType.
+import { type } from 'arktype'
+import * as v from 'valibot'
+import { expect, expectTypeOf, test } from 'vitest'
+import { z } from 'zod'
+import type { KvSchema, KvView } from '../../src/index.ts'
+import { TwoShards } from '../support/served-shards.ts'
+
+const store = (): KvView => new TwoShards(false).kv
+const schemas: Record<string, KvSchema<{ age: number }>> = {
+  zod: z.object({ age: z.number().min(0) }),
+  valibot: v.object({ age: v.pipe(v.number(), v.minValue(0)) }),
+  arktype: type({ age: 'number >= 0' }),
+}
+
+test.each(Object.entries(schemas))(
+  'a schema of %s validates writes and reads',
+  async (_, schema) => {
+    const kv = store()
+    const users = kv.at('u/', schema)
+    await users.put('ada', { age: 36 })
+    expect((await kv.get('u/ada'))?.text()).toBe('{"age":36}')
+    const invalid = {
+      code: 'INVALID_ARGUMENT',
+      message: expect.stringContaining('age: '),
+      details: { issues: expect.anything() },
+    }
+    await expect(users.put('ada', { age: -1 })).rejects.toMatchObject(invalid)
+    await expect(kv.atomically((tx) => tx.put(users, 'ada', { age: -1 }))).rejects.toMatchObject(
+      invalid,
+    )
+    await expect(
+      users.at('a').batch([{ type: 'put', key: 'da', value: { age: -1 } }]),
+    ).rejects.toMatchObject(invalid)
+    expect((await users.get('ada'))?.value).toEqual({ age: 36 })
+    await kv.put('u/bob', '{"age":"old"}')
+    await expect(users.get('bob')).rejects.toMatchObject({
+      code: 'MALFORMED',
+      details: { key: 'u/bob', issues: expect.anything() },
+    })
+  },
+)
+
+test('a write stores the output, with defaults and without unknown properties', async () => {
+  const kv = store()
+  let ids = 0
+  const events = kv.at(
+    'e/',
+    z.object({ id: z.number().default(() => ++ids), at: z.coerce.date<Date>() }),
+  )
+  const given = { at: new Date(0), password: 'secret' }
+  await events.put('1', given)
+  expect((await kv.get('e/1'))?.text()).toBe('{"id":1,"at":"1970-01-01T00:00:00.000Z"}')
+  const { value } = (await events.get('1'))!
+  expect(value).toEqual({ id: 1, at: new Date(0) })
+  expectTypeOf(value).toEqualTypeOf<{ id: number; at: Date }>()
+})
+
+test.each<[string, KvSchema, unknown]>([
+  ['a date that is not coerced', z.date(), new Date(0)],
+  ['a transform that would apply twice', z.number().transform((euros) => euros * 100), 1],
+  ['a Map', z.any(), { a: new Map([[1, 2]]) }],
+  ['an unchecked date', z.any(), [new Date(0)]],
+  ['NaN', z.any(), Number.NaN],
+  ['a bigint', z.bigint(), 1n],
+  ['undefined', z.any(), undefined],
+  ['an asynchronous schema', z.string().refine(async () => true), ''],
+])('%s is refused, and nothing is written', async (_, schema, value) => {
+  const kv = store()
+  await expect(kv.at('a', schema).put('', value)).rejects.toMatchObject({
+    code: 'INVALID_ARGUMENT',
+  })
+  expect(await kv.count()).toBe(0)
+})
+
+test('an increment is refused only towards a bound of the schema', async () => {
+  const stock = store().at('s/', z.int().min(0))
+  expect(await stock.increment('tea', 2)).toBe(2)
+  const refused = { code: 'INVALID_ARGUMENT' }
+  await expect(stock.increment('tea', -3)).rejects.toMatchObject(refused)
+  await expect(stock.atomically((tx) => tx.increment('tea', -3))).rejects.toMatchObject(refused)
+  expect((await stock.get('tea'))?.value).toBe(2)
+})
+
+test('a put of an object without a schema or codec names the remedy', async () => {
+  await expect(store().put('a', {} as never)).rejects.toThrow(/kv\.at\('prefix\/', schema\)/)
+})

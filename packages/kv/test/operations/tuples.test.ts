@@ -1,0 +1,90 @@
+// Tuple keys: their order, their stored format, and their use in every call.
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import { compareBytes, encodeUtf8 } from '@quorate/core'
+import { jsonCodec, keyParts } from '../../src/index.ts'
+import type { KeyPart, KvEntry } from '../../src/index.ts'
+import { flatKey } from '../../src/tuple.ts'
+import { collect } from '../contract/context.ts'
+import { TwoShards } from '../support/served-shards.ts'
+
+const seed = Number(process.env['SOAK_SEED'] ?? 1)
+const text = fc.string({
+  unit: fc.constantFrom(...'\0\x01\x02\x03\x04 /0a\uffff', '😀'),
+  maxLength: 3,
+})
+const tuple = fc.array(
+  fc.oneof(text, fc.double({ noNaN: true }), fc.integer({ min: -2, max: 11 })),
+  { minLength: 1, maxLength: 3 },
+)
+const bytesOf = (parts: readonly KeyPart[]): Uint8Array => encodeUtf8(flatKey(parts) as string)
+const partsOf = async (entries: AsyncIterable<KvEntry<unknown>>): Promise<KeyPart[][]> =>
+  (await collect(entries)).map(({ key }) => keyParts(key))
+
+function compareParts(a: KeyPart, b: KeyPart): number {
+  if (typeof a === 'number' && typeof b === 'number') return Number(a > b) - Number(a < b)
+  if (typeof a === 'string' && typeof b === 'string')
+    return compareBytes(encodeUtf8(a), encodeUtf8(b))
+  const rank = (part: KeyPart): number => (part === '' ? 0 : typeof part === 'number' ? 1 : 2)
+  return rank(a) - rank(b)
+}
+
+test('tuples sort part by part, and decode to their parts', () => {
+  fc.assert(
+    fc.property(tuple, tuple, (a, b) => {
+      const orders = a.slice(0, b.length).map((part, at) => compareParts(part, b[at]!))
+      const expected = orders.find((order) => order !== 0) ?? a.length - b.length
+      expect(Math.sign(compareBytes(bytesOf(a), bytesOf(b)))).toBe(Math.sign(expected))
+      expect(keyParts(bytesOf(a))).toEqual(a.map((part) => (part === 0 ? 0 : part)))
+    }),
+    { seed, numRuns: 2_000 },
+  )
+})
+
+test('the stored format does not change', () => {
+  expect(flatKey(['a\x01', 42, -1])).toBe('a\x031\x01\x02c045000000000000\x01\x02400fffffffffffff')
+})
+
+test.each(['\x02', '\x03', 'a\0', '\x02fff8000000000000', Uint8Array.of(0xff)])(
+  'keyParts refuses %j',
+  (key) => {
+    expect(() => keyParts(key)).toThrow(expect.objectContaining({ code: 'MALFORMED' }))
+  },
+)
+
+test.each([Number.NaN, null, undefined, true, 1n, ['a']])('a part %s is refused', async (part) => {
+  const { kv } = new TwoShards(false)
+  await expect(kv.put(['a', part as never], '')).rejects.toThrow(/must be a string or a number/)
+})
+
+describe.each([false, true])('with sorted ranges: %s', (ranged) => {
+  test('a tuple prefix selects whole parts, and a view of it takes strings too', async () => {
+    const { kv } = new TwoShards(ranged)
+    for (const key of [['u'], ['u', 10], ['u', 9], ['u', -1.5], ['u', 'ada'], ['u2', 1]])
+      await kv.put(key, '1')
+    const view = kv.at(['u'], jsonCodec<number>())
+    expect(await partsOf(view.scan())).toEqual([[-1.5], [9], [10], ['ada']])
+    expect(await partsOf(kv.scan({ prefix: ['u'], start: ['u', 0], end: ['u', 10] }))).toEqual([
+      ['u', 9],
+    ])
+    expect((await view.get('ada'))?.value).toBe(1)
+    expect(await view.increment([9])).toBe(2)
+    await view.batch([{ type: 'put', key: [3, 'x'], value: 3 }])
+    await view.transact({
+      if: [{ key: [3, 'x'], value: 3 }],
+      do: [{ type: 'delete', key: [3, 'x'] }],
+    })
+    await view.atomically(async (tx) => tx.put([10], (await tx.get([9])) ?? 0))
+    expect((await kv.get(['u', 10]))?.text()).toBe('2')
+    expect(await kv.deleteRange({ prefix: ['u'] })).toBe(4)
+    expect(await partsOf(kv.scan())).toEqual([['u'], ['u2', 1]])
+  })
+
+  test.each([{ prefix: [] }, { end: [] }, { end: [''] }])(
+    'deleteRange refuses the empty bound %j',
+    async (bounds) => {
+      const { kv } = await new TwoShards(ranged).fill('a')
+      await expect(kv.deleteRange(bounds)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+    },
+  )
+})
