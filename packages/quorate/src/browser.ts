@@ -1,31 +1,51 @@
-// What `quorate` exports to browsers: enough to import the definition of a custom store and to call it.
+// What `quorate` exports to browsers: the remote clients, codecs, and enough to import the definition of a custom store.
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { ClientDialer } from '@quorate/core'
 import { webSocketDialer } from '@quorate/transport-ws/browser'
 import { AUTHORIZATION_PROTOCOL } from './client/addresses.ts'
-import type { connectStore as connectInNode } from './client/connect-store.ts'
-import { connectWith } from './client/connect-with.ts'
+import type * as node from './client/connect.ts'
+import { connectKeysWith, connectWith } from './client/connect-with.ts'
+import type { DialerOf } from './client/connect-with.ts'
 
 export { defineStore } from '@quorate/cluster'
+export { QuorateError, isQuorateError } from '@quorate/core'
+export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
+
+/** Connects a page to a key-value store. */
+export const connect: typeof node.connect = (addresses, options = {}) =>
+  connectKeysWith(addresses, options, anonymousDialerOf).catch(
+    withOriginRemedy('the origins of their client listener'),
+  )
 
 /** Connects a page to a custom store. */
-export const connectStore: typeof connectInNode = async (definition, addresses, options) => {
-  if (options?.tls !== undefined)
+export const connectStore: typeof node.connectStore = (definition, addresses, options) =>
+  connectWith(definition, addresses, options ?? {}, dialerOf).catch(
+    withOriginRemedy('storeOrigins or --store-origins'),
+  )
+
+const dialerOf: DialerOf = (authorization, { tls }) => {
+  if (tls !== undefined)
     throw new QuorateError(
       'INVALID_OPTIONS',
-      'connectStore: omit tls, since a browser chooses its own certificates',
+      'omit tls, since a browser chooses its own certificates',
     )
-  return connectWith(definition, addresses, options ?? {}, dialerOf).catch((cause: unknown) => {
-    // A browser does not reveal why a connection was refused.
-    if (!isQuorateError(cause, 'UNAVAILABLE')) throw cause
-    const message = `${cause.message}; check that the hosts list this page's origin in storeOrigins or --store-origins`
-    throw new QuorateError('UNAVAILABLE', message, { cause })
-  })
-}
-
-function dialerOf(authorization: string | undefined): ClientDialer {
   if (authorization === undefined) return webSocketDialer()
   const hex = authorization.replace(/./g, (character) => character.charCodeAt(0).toString(16))
   // The host echoes the first protocol.
   return webSocketDialer({ protocols: ['quorate', AUTHORIZATION_PROTOCOL + hex] })
+}
+
+const anonymousDialerOf: DialerOf = (authorization, options) => {
+  if (authorization === undefined) return dialerOf(undefined, options)
+  const message =
+    'connect: a page cannot sign in to the key-value store; use the HTTP API, or a custom store'
+  throw new QuorateError('INVALID_OPTIONS', message)
+}
+
+/** A browser does not reveal why a connection was refused. */
+function withOriginRemedy(setting: string): (cause: unknown) => never {
+  return (cause) => {
+    if (!isQuorateError(cause, 'UNAVAILABLE')) throw cause
+    const message = `${cause.message}; check that the hosts list this page's origin in ${setting}`
+    throw new QuorateError('UNAVAILABLE', message, { cause })
+  }
 }

@@ -1,7 +1,8 @@
 // The exports of `quorate` itself; every part also has its own entry point.
 /**
  * A sharded, replicated key-value store in one call: {@link openStore} composes a host, a store and
- * a server for clients from the parts, and accepts replacements for them.
+ * a server for clients from the parts, and accepts replacements for them. {@link connect} reaches a store from
+ * another process. Both give you a {@link Kv}.
  *
  * Each part is also an entry point: `quorate/raft` is `@quorate/raft`, `quorate/storage-fs` is
  * `@quorate/storage-fs`, and so on.
@@ -9,12 +10,16 @@
  * @packageDocumentation
  */
 export { defineStore } from '@quorate/cluster'
-export { connectStore } from './client/connect-store.ts'
+export { QuorateError, isQuorateError } from '@quorate/core'
+export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
+export type { KvClient, KvEntry, KvKey, KvPage, KvTransaction } from '@quorate/kv'
+export { connect, connectStore } from './client/connect.ts'
 export type { ConnectStoreOptions } from './client/connect-with.ts'
 export type { CommandContext, StoreClient, StoreDefinition } from '@quorate/cluster'
 export { openStore } from './host/open-store.ts'
-export type { OpenedStore, Store } from './host/open-store.ts'
+export type { OpenOptions, OpenedStore, Store } from './host/open-store.ts'
 export type { StoreHttpOptions, StoreOptions } from './host/options.ts'
+export type { Kv } from './kv.ts'
 export type { RecoveredGroup } from './recovery/plan.ts'
 export { recoverStore, recoveryReport } from './recovery/recover-store.ts'
 export type { RecoverOptions, RecoveryResult } from './recovery/recover-store.ts'

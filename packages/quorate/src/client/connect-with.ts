@@ -1,12 +1,14 @@
-// The part of `connectStore` that Node and browsers share: addresses and credentials.
+// The part of `connect` and `connectStore` that Node and browsers share: addresses and credentials.
 import { connectStore } from '@quorate/cluster'
 import type { RemoteStore, StoreDefinition } from '@quorate/cluster'
 import { QuorateError, checkOptionNames, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ClientDialer, Logger, OptionNames } from '@quorate/core'
+import { connect } from '@quorate/kv'
+import type { ConnectOptions, KvClient } from '@quorate/kv'
 import type { WebSocketDialerOptions } from '@quorate/transport-ws'
 import { storesAddress } from './addresses.ts'
 
-/** Options of `connectStore`. `signal` and `timeoutMs` apply to connecting. */
+/** Options of `connect` and `connectStore`. `signal` and `timeoutMs` apply to connecting. */
 export interface ConnectStoreOptions extends CallOptions {
   /** An access token, from `quorate token create`. */
   readonly token?: string | undefined
@@ -33,43 +35,85 @@ const OPTIONS: OptionNames<ConnectStoreOptions> = {
   timeoutMs: true,
 }
 
-/** @param dialerOf - makes the default dialer for an `Authorization` header */
-export async function connectWith<Commands, Queries>(
-  definition: StoreDefinition<Commands, Queries>,
-  given: string | readonly string[],
+/** Makes the default dialer for an `Authorization` header. */
+export type DialerOf = (
+  authorization: string | undefined,
   options: ConnectStoreOptions,
-  dialerOf: (authorization: string | undefined) => ClientDialer,
-): Promise<RemoteStore<Commands, Queries>> {
-  checkOptionNames('connectStore', options, OPTIONS)
-  const { tls, dialer, logger, signal, timeoutMs } = options
-  const authorization = authorizationOf(options)
-  if (dialer !== undefined && (authorization ?? tls) !== undefined)
-    throw invalid('pass credentials and certificates to your dialer, or omit dialer')
-  const addresses = [given]
-    .flat()
-    .map((one) => (typeof one === 'string' ? storesAddress(one) : one))
-  const other = addresses.find((one) => typeof one === 'string' && !/^wss?:\/\//.test(one))
-  if (dialer === undefined && other !== undefined)
-    throw invalid(`an address must begin with ws:// or wss://, got ${JSON.stringify(other)}`)
-  const parts = { dialer: dialer ?? dialerOf(authorization), logger, signal, timeoutMs }
-  return connectStore(definition, addresses, parts).catch((cause: unknown) => {
-    if (!isQuorateError(cause, 'UNAUTHORIZED')) throw cause
-    const message = `${cause.message}; pass a valid token, user and password, or client certificate`
-    throw new QuorateError('UNAUTHORIZED', message, { cause })
-  })
+) => ClientDialer
+
+type Addresses = string | readonly string[]
+
+export async function connectKeysWith(
+  given: Addresses,
+  options: ConnectStoreOptions,
+  dialerOf: DialerOf,
+): Promise<KvClient> {
+  return connect(prepare('connect', given, options, dialerOf)).catch(withSignInRemedy)
 }
 
-function authorizationOf({ token, user, password }: ConnectStoreOptions): string | undefined {
+export async function connectWith<Commands, Queries>(
+  definition: StoreDefinition<Commands, Queries>,
+  given: Addresses,
+  options: ConnectStoreOptions,
+  dialerOf: DialerOf,
+): Promise<RemoteStore<Commands, Queries>> {
+  const { addresses, ...parts } = prepare('connectStore', given, options, dialerOf)
+  return connectStore(definition, addresses.map(storesAddress), parts).catch(withSignInRemedy)
+}
+
+function prepare(
+  caller: string,
+  given: Addresses,
+  options: ConnectStoreOptions,
+  dialerOf: DialerOf,
+): Pick<ConnectOptions, 'addresses' | 'dialer' | 'logger' | 'signal' | 'timeoutMs'> {
+  checkOptionNames(caller, options, OPTIONS)
+  const { tls, dialer, logger, signal, timeoutMs } = options
+  const authorization = authorizationOf(caller, options)
+  if (dialer !== undefined && (authorization ?? tls) !== undefined)
+    throw invalid(caller, 'pass credentials and certificates to your dialer, or omit dialer')
+  const addresses = [given].flat()
+  for (const address of addresses) {
+    if (typeof address !== 'string')
+      throw invalid(
+        caller,
+        `addresses must be a string such as 'ws://10.0.0.1:7401', or an array of them, got ${typeof address}`,
+      )
+    if (dialer === undefined && !/^wss?:\/\//.test(address))
+      throw invalid(
+        caller,
+        `an address must begin with ws:// or wss://, got ${JSON.stringify(address)}`,
+      )
+  }
+  return {
+    addresses,
+    dialer: dialer ?? dialerOf(authorization, options),
+    logger,
+    signal,
+    timeoutMs,
+  }
+}
+
+function withSignInRemedy(cause: unknown): never {
+  if (!isQuorateError(cause, 'UNAUTHORIZED')) throw cause
+  const message = `${cause.message}; pass a valid token, user and password, or client certificate`
+  throw new QuorateError('UNAUTHORIZED', message, { cause })
+}
+
+function authorizationOf(
+  caller: string,
+  { token, user, password }: ConnectStoreOptions,
+): string | undefined {
   if (user === undefined && password === undefined) {
     if (token === undefined) return undefined
     if (typeof token === 'string' && /^[!-~]+$/.test(token.trim())) return `Bearer ${token.trim()}`
-    throw invalid('token must be a string that "quorate token create" has printed')
+    throw invalid(caller, 'token must be a string that "quorate token create" has printed')
   }
   if (token !== undefined || typeof user !== 'string' || typeof password !== 'string')
-    throw invalid('pass either token, or both user and password')
+    throw invalid(caller, 'pass either token, or both user and password')
   return `Basic ${btoa(String.fromCharCode(...encodeUtf8(`${user}:${password}`)))}`
 }
 
-function invalid(rule: string): QuorateError {
-  return new QuorateError('INVALID_OPTIONS', `connectStore: ${rule}`)
+function invalid(caller: string, rule: string): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `${caller}: ${rule}`)
 }

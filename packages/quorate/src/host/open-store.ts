@@ -56,6 +56,10 @@ export interface Store extends Closeable {
   ): StoreClient<Commands, Queries>
 }
 
+/** {@link StoreOptions}, with the values of `blobs` and `topics` that decide whether the store has them. */
+export type OpenOptions<Blobs, Topics> = StoreOptions &
+  Partial<Record<'blobs', Blobs> & Record<'topics', Topics>>
+
 /** A store that is known to have the parts that its options turn on. */
 export type OpenedStore<Blobs, Topics = undefined> = Store &
   ([Topics] extends [true | object] ? Readonly<Record<'topics', Log>> : unknown) &
@@ -73,16 +77,14 @@ export type OpenedStore<Blobs, Topics = undefined> = Store &
  * @example
  * ```ts
  * const store = await openStore({ data: './data' })
- * await store.kv.put('greeting', 'hello', { ttlMs: 60_000 })
- * console.log((await store.kv.get('greeting'))?.text())
+ * const greetings = store.kv.at('greetings/', textCodec())
+ * await greetings.put('en', 'hello', { ttlMs: 60_000 })
+ * console.log((await greetings.get('en'))?.value)
  * await store.close()
  * ```
  */
-export function openStore<
-  Blobs extends StoreOptions['blobs'] = undefined,
-  Topics extends StoreOptions['topics'] = undefined,
->(
-  options: StoreOptions & Partial<Record<'blobs', Blobs>> & Partial<Record<'topics', Topics>>,
+export function openStore<const Blobs = undefined, const Topics = undefined>(
+  options: OpenOptions<Blobs, Topics>,
 ): Promise<OpenedStore<Blobs, Topics>>
 /** Opens a store whose options are known only at run time. */
 export function openStore(options: StoreOptions): Promise<Store>

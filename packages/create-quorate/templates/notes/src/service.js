@@ -10,7 +10,7 @@ const statuses = new Map([
   ['LIMIT_EXCEEDED', 413],
 ])
 
-/** @param {import('quorate/kv').Kv} kv */
+/** @param {import('quorate').Kv} kv */
 export function createService(kv) {
   return createServer((request, response) => {
     answer(kv, request).then(
@@ -28,7 +28,7 @@ export function createService(kv) {
 }
 
 /**
- * @param {import('quorate/kv').Kv} kv
+ * @param {import('quorate').Kv} kv
  * @param {import('node:http').IncomingMessage} request
  * @returns {Promise<{ status: number, body?: string | Uint8Array }>}
  */

@@ -52,7 +52,7 @@ void test('notes outlive each process', async () => {
 void test('only what a client did wrong is its fault', async () => {
   let retryable = false
   const get = () => Promise.reject(new QuorateError('LIMIT_EXCEEDED', 'too much', { retryable }))
-  const kv = /** @type {import('quorate/kv').Kv} */ (/** @type {unknown} */ ({ get }))
+  const kv = /** @type {import('quorate').Kv} */ (/** @type {unknown} */ ({ get }))
   const server = createService(kv).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const { port } = /** @type {import('node:net').AddressInfo} */ (server.address())

@@ -8,6 +8,7 @@ import { webSocketDialer } from '@quorate/transport-ws'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { clientAddresses, DEFAULT_DATA } from './cluster-file.ts'
+import { isTurnedAway, withPlainPath } from '../../client/plain-path.ts'
 import { exitOf } from '../../process/exit-codes.ts'
 import type { OutputOptions } from '../../output/report.ts'
 import type { CertificateFiles } from '../../tls/credentials.ts'
@@ -122,12 +123,6 @@ export async function connected<Client>(
   })
 }
 
-/** Whether a host runs, but accepts no client at present. */
-function isTurnedAway(error: unknown): boolean {
-  if (!isQuorateError(error, 'UNAVAILABLE')) return false
-  return error.details['status'] === 503 || isTurnedAway(error.cause)
-}
-
 function turnedAway(cause: Error): QuorateError {
   const why =
     'the host has too many clients, or no quorum to confirm its users; see its /readyz and its log'
@@ -149,23 +144,6 @@ function notSignedIn(
       ? withoutHeader
       : 'the name, password or token is wrong, expired or revoked'
   return new QuorateError('UNAUTHORIZED', `${cause.message}: ${remedy}`, { cause })
-}
-
-/**
- * A store that a program serves itself has its clients at the port, without the path of this command's hosts. That is
- * tried second, as hosts log a warning for each request to a wrong path.
- */
-function withPlainPath(dialer: ClientDialer): ClientDialer {
-  return {
-    dial: (address, ...rest) =>
-      dialer.dial(address, ...rest).catch((error: unknown) => {
-        if (!address.endsWith('/client') || !isQuorateError(error, 'UNAVAILABLE')) throw error
-        if (isTurnedAway(error)) throw error
-        return dialer.dial(address.slice(0, -'client'.length), ...rest).catch((second: unknown) => {
-          throw isQuorateError(second, 'UNAVAILABLE') ? error : second
-        })
-      }),
-  }
 }
 
 /** Ends a command with subcommands that was given something else. */
