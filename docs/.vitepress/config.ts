@@ -23,7 +23,13 @@ const packages = readdirSync(new URL('../../packages/', import.meta.url)).map((n
 const manual: DefaultTheme.SidebarItem[] = [
   {
     text: 'Get started',
-    items: pages('get-started', ['install', 'embed-a-store', 'run-a-cluster', 'try-failures']),
+    items: pages('get-started', [
+      'install',
+      'embed-a-store',
+      'build-a-service',
+      'run-a-cluster',
+      'try-failures',
+    ]),
     collapsed: false,
   },
   {
