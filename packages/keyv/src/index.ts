@@ -42,6 +42,7 @@ export class KeyvStore {
   readonly #kv: KvStore
   readonly #prefix: string
   readonly #reads: { readonly consistency?: Consistency | undefined }
+  #isKeyv6 = false
 
   /**
    * @param kv - the store: `kv` of `openStore`, or a client of `connect`; it stays open
@@ -59,6 +60,12 @@ export class KeyvStore {
     this.#kv = kv
     this.#prefix = prefix
     this.#reads = { consistency }
+  }
+
+  /** Declares no capabilities. Only Keyv 6 reads this property, which tells the adapter what {@link deleteMany} must return. */
+  get capabilities(): undefined {
+    this.#isKeyv6 = true
+    return undefined
   }
 
   /** What Keyv stored, or `undefined`. */
@@ -93,15 +100,17 @@ export class KeyvStore {
     return this.#kv.delete(this.#keyOf(key))
   }
 
-  /** Removes several keys; resolves with whether all of them were there. */
-  async deleteMany(keys: readonly string[]): Promise<boolean> {
+  /** Removes several keys; resolves with whether all of them were there. Keyv 6 gets one result per key instead. */
+  deleteMany(keys: readonly string[]): Promise<boolean>
+  async deleteMany(keys: readonly string[]): Promise<boolean | boolean[]> {
     const steps = keys.map((key) => ({ type: 'delete', key: this.#keyOf(key) }) as const)
-    let wereThere = true
+    const wereThere: boolean[] = []
     for (const part of batches(steps)) {
       const results = await this.#kv.batch(part)
-      wereThere &&= results.every(({ existed }) => existed)
+      wereThere.push(...results.map(({ existed }) => existed === true))
     }
-    return wereThere
+    // Keyv 5 returns this to its caller unchanged, where an array would always be truthy.
+    return this.#isKeyv6 ? wereThere : wereThere.every(Boolean)
   }
 
   /** Whether there is a value. */

@@ -104,6 +104,20 @@ describe.each(Object.entries(majors))('%s', (_name, Major) => {
     expect(await keyv.hasMany(['b', 'c', 'd'])).toEqual([false, false, true])
   })
 
+  it('returns the results of the in-memory store from every batch method', async () => {
+    const many = Array.from({ length: 1_001 }, (_, at) => `key${at}`)
+    const resultsOf = async (keyv: Keyv): Promise<unknown[]> => [
+      await keyv.setMany(['a', 'b', 'c', 'key1000'].map((key) => ({ key, value: key }))),
+      await keyv.getMany(['a', 'absent', 'a']),
+      await keyv.hasMany(['absent', 'b']),
+      await keyv.deleteMany(['a', 'absent', 'a']),
+      await keyv.delete(['b', 'c']),
+      await keyv.deleteMany(many),
+      await keyv.deleteMany([]),
+    ]
+    expect(await resultsOf(open())).toEqual(await resultsOf(new Major()))
+  })
+
   it('leaves the store open when it disconnects', async () => {
     const keyv = open()
     await keyv.set('a', 1)
