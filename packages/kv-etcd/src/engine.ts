@@ -22,12 +22,10 @@ import { remainingMs } from './leases.ts'
 import type { KeyValue } from './messages.ts'
 import { RANGE, TXN } from './methods.ts'
 import { statusOf } from './status.ts'
-import { Transactions, foundOf } from './transactions.ts'
+import { REQUEST_BYTES_MAX, Transactions, foundOf } from './transactions.ts'
 
 /** etcd's default for `--max-txn-ops`. */
 const OPS_MAX = 128
-/** etcd's default for `--max-request-bytes`, less what a request adds to its keys and values. */
-const REQUEST_BYTES_MAX = 1_572_864 - 65_536
 /** A page has at least so many entries, however large they are. */
 const ENTRIES_MIN = 16
 const ANSWER_BYTES = 1_048_576
@@ -35,7 +33,8 @@ const NO_VALUE = new Uint8Array(0)
 
 /** etcd as the engine of a store. */
 export class EtcdEngine implements KvEngine {
-  readonly opsMax: number = OPS_MAX
+  /** Touches and puts that keep a TTL are nested transactions, for which etcd needs one spare operation. */
+  readonly opsMax: number = OPS_MAX - 1
   readonly transactionBytesMax: number = REQUEST_BYTES_MAX
   readonly supports: KvEngine['supports'] = { ranges: true, integers: true }
   readonly #client: Client

@@ -31,6 +31,8 @@ import type {
 } from './messages.ts'
 import { GRANT, TXN } from './methods.ts'
 
+/** etcd's default for `--max-request-bytes`, less what a request adds to its keys and values. */
+export const REQUEST_BYTES_MAX: number = 1_572_864 - 65_536
 /** Stands for the version of what a transaction writes until it is known. */
 const OWN_VERSION = Number.MAX_SAFE_INTEGER
 /** After so many conflicts in a row, an attempt waits first. */
@@ -54,6 +56,7 @@ export class Transactions {
     const isDirect =
       isWrittenOnce(body.success) &&
       isWrittenOnce(body.failure) &&
+      !isTooLargeToNest(body) &&
       !body.comparisons.some((one) => one.on === 'value' && one.integer === true)
     return this.#client.within(call, (time) =>
       isDirect ? this.#direct(body, time) : this.#inTurn(body, time),
@@ -239,6 +242,19 @@ function isWrittenOnce(ops: readonly Op[]): boolean {
     written.add(key)
     return true
   })
+}
+
+/** Whether puts that keep a TTL overfill a direct request, which has their values twice and their keys three times. */
+function isTooLargeToNest({ success, failure, ranges = [] }: TransactionBody): boolean {
+  const ops = [...success, ...failure]
+  // Only a direct request checks ranges.
+  if (ranges.length > 0 || !ops.some(({ type }) => type === 'rewrite')) return false
+  let bytes = 0
+  for (const op of ops) {
+    const copies = op.type === 'rewrite' ? 2 : 1
+    bytes += 3 * op.key.length + ('value' in op ? copies * op.value.length : 0)
+  }
+  return bytes > REQUEST_BYTES_MAX
 }
 
 /** Joins the pages of each scan, whose sizes vary, so that a scan counts once against `--max-txn-ops`. */

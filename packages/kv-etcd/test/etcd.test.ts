@@ -170,6 +170,27 @@ describe.skipIf(!hasEtcd())('a store on etcd', () => {
     expect(seen).toEqual(['put b', 'delete b'])
   })
 
+  test.each([1, 8_000])(
+    'a batch of 200 touches, or of puts of %i bytes that keep their TTLs, is written in parts',
+    async (bytes) => {
+      await using own = await connect({
+        addresses: etcd.addresses,
+        prefix: `parts-${bytes}/`,
+        timeoutMs: 60_000,
+      })
+      const keys = Array.from({ length: 200 }, (_, at) => String(at))
+      const value = 'v'.repeat(bytes)
+      await own.batch(keys.slice(1).map((key) => ({ type: 'put', key, value: 'old' })))
+      const touched = await own.batch(keys.map((key) => ({ type: 'touch', key, ttlMs: HOUR })))
+      expect(touched.map(({ existed }) => existed)).toEqual(keys.map((key) => key !== '0'))
+      await own.batch(keys.map((key) => ({ type: 'put', key, value, ttlMs: 'keep' })))
+      const entries = await own.getMany(keys, { lifetimes: true })
+      expect(entries.map((entry) => [entry?.text() === value, entry?.ttlMs !== undefined])).toEqual(
+        keys.map((key) => [true, key !== '0']),
+      )
+    },
+  )
+
   test('removes a range, and counts', async () => {
     await store.batch(
       Array.from({ length: 300 }, (_, at) => ({ type: 'put', key: `many/${at}`, value: '' })),
