@@ -5,11 +5,9 @@
  *
  * @packageDocumentation
  */
-import { QuorateError, rejectUnknownOptions, requirePart, sharedState } from '@quorate/core'
+import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
 import type { KvEntry, KvStore } from '@quorate/kv'
-
-/** The first limiter of each store that has no explicit prefix. */
-const unprefixed = sharedState('rate-limit/unprefixed', () => new WeakMap<KvStore, object>())
+import { SharingCheck } from './sharing.ts'
 
 /** Options of {@link rateLimitStore}. */
 export interface RateLimitOptions {
@@ -71,24 +69,19 @@ class Counters implements RateLimitStore {
   readonly localKeys = false
   readonly prefix: string
   readonly #kv: KvStore
-  readonly #hasDefaultPrefix: boolean
+  /** Absent with an explicit prefix, which limiters may share on purpose. */
+  readonly #sharing: SharingCheck | undefined
   #windowMs = 60_000
 
   constructor(kv: KvStore, prefix: string, hasDefaultPrefix: boolean) {
-    this.#hasDefaultPrefix = hasDefaultPrefix
+    this.#sharing = hasDefaultPrefix ? new SharingCheck(kv, prefix) : undefined
     this.#kv = kv
     this.prefix = prefix
   }
 
   init({ windowMs }: { readonly windowMs: number }): void {
     this.#windowMs = windowMs
-    if (!this.#hasDefaultPrefix) return
-    if (!unprefixed.has(this.#kv)) unprefixed.set(this.#kv, this)
-    if (unprefixed.get(this.#kv) === this) return
-    process.emitWarning(
-      `two rate limiters use the default prefix "${this.prefix}" and share their counters; give each rateLimitStore its own prefix, or pass the same prefix to share them`,
-      { code: 'QUORATE_RATE_LIMIT_SHARED' },
-    )
+    this.#sharing?.atStart()
   }
 
   async get(key: string): Promise<Hits | undefined> {
@@ -99,6 +92,7 @@ class Counters implements RateLimitStore {
   async increment(key: string): Promise<Hits> {
     const counter = this.prefix + key
     const totalHits = await this.#kv.increment(counter, 1, { ttlMs: this.#windowMs })
+    this.#sharing?.afterHit(this.#windowMs)
     // It need not be newer than the hit: any replica that has it can say when the window ends.
     const entry = await this.#kv.get(counter, { lifetimes: true, consistency: 'session' })
     return { totalHits, resetTime: entry === undefined ? new Date() : endOf(entry) }

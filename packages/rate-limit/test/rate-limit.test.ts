@@ -30,7 +30,11 @@ async function serve(
   const app = express()
   const complain = (...given: unknown[]): void => void complaints.push(given)
   const logger = { error: complain, warn: complain }
-  const shared = { store: rateLimitStore(store), standardHeaders: 'draft-8', logger } as const
+  const shared = {
+    store: rateLimitStore(store, { prefix: 'hosts/' }),
+    standardHeaders: 'draft-8',
+    logger,
+  } as const
   app.use(rateLimit({ ...shared, ...options }))
   app.get('/', (_request, response) => void response.send('here'))
   const server = app.listen(0, '127.0.0.1')
