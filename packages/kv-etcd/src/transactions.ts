@@ -63,13 +63,13 @@ export class Transactions {
     )
   }
 
-  /** By one request. Only `atomically` has ranges, and it always commits this way. */
+  /** By one request. */
   async #direct(body: TransactionBody, time: CallTime): Promise<EngineResult> {
     const ttls = this.#ttlsOf([...body.success, ...body.failure])
     const response = await this.#write(ttls, time, (leases) => ({
       compare: [
         ...body.comparisons.map((comparison) => this.#compare(comparison)),
-        ...joined(body.ranges ?? []).flatMap((range) => this.#unchanged(range)),
+        ...this.#rangesUnchanged(body),
       ],
       success: body.success.map((op) => this.#op(op, leases)),
       failure: body.failure.map((op) => this.#op(op, leases)),
@@ -110,10 +110,12 @@ export class Transactions {
       const { succeeded, results, writes } = applyTransaction(body, found, OWN_VERSION)
       if (writes.length === 0) return { revision: now.header?.revision ?? 0, succeeded, results }
       const response = await this.#write(this.#ttlsOf(writes), time, (leases) => ({
-        compare: keys.map((key) => {
-          const version = found.get(foundKey(key))?.version ?? 0
-          return this.#compare({ on: 'version', key, relation: '=', version })
-        }),
+        compare: [
+          ...keys.map((key, at) =>
+            this.#compare({ on: 'version', key, relation: '=', version: versionAt(now, at) }),
+          ),
+          ...this.#rangesUnchanged(body),
+        ],
         success: writes.map((write) => this.#written(write, leases)),
         failure: read,
       }))
@@ -121,6 +123,9 @@ export class Transactions {
       if (response.succeeded) {
         return { revision, succeeded, results: results.map((result) => dated(result, revision)) }
       }
+      // If no key has changed, a range has. Only `atomically` has ranges, and it has no failure branch.
+      if (keys.every((_, at) => versionAt(response, at) === versionAt(now, at)) && body.ranges)
+        return { revision, succeeded: false, results: [] }
       now = response
       if (conflicts >= CONFLICTS_AT_ONCE) await time.pause(Math.min(conflicts, 20))
       if (time.signal.aborted) {
@@ -188,6 +193,10 @@ export class Transactions {
     return { key, relation, target: targets.modified, modified: comparison.version }
   }
 
+  #rangesUnchanged({ ranges = [] }: TransactionBody): Partial<Compare>[] {
+    return joined(ranges).flatMap((range) => this.#unchanged(range))
+  }
+
   /** Detects inserts and updates. Deletes fail the comparisons of the scanned keys. */
   #unchanged({ start, end, revision }: RangeCheck): Partial<Compare>[] {
     const range = this.#keys.range(start, end)
@@ -232,6 +241,11 @@ export function foundOf({ modified, value }: KeyValue): FoundValue {
   return { version: modified, value }
 }
 
+/** The version that a read of a transaction found; 0 for an absent key. */
+function versionAt({ responses }: TxnResponse, at: number): number {
+  return responses[at]?.range?.entries[0]?.modified ?? 0
+}
+
 /** Whether no operation needs what another of them has written, nor an increment. */
 function isWrittenOnce(ops: readonly Op[]): boolean {
   const written = new Set<string>()
@@ -245,10 +259,9 @@ function isWrittenOnce(ops: readonly Op[]): boolean {
 }
 
 /** Whether puts that keep a TTL overfill a direct request, which has their values twice and their keys three times. */
-function isTooLargeToNest({ success, failure, ranges = [] }: TransactionBody): boolean {
+function isTooLargeToNest({ success, failure }: TransactionBody): boolean {
   const ops = [...success, ...failure]
-  // Only a direct request checks ranges.
-  if (ranges.length > 0 || !ops.some(({ type }) => type === 'rewrite')) return false
+  if (!ops.some(({ type }) => type === 'rewrite')) return false
   let bytes = 0
   for (const op of ops) {
     const copies = op.type === 'rewrite' ? 2 : 1

@@ -4,6 +4,7 @@ import { QuorateError, decodeUtf8, encodeUtf8, isBytes } from '@quorate/core'
 import type { ByteWriter, Key } from '@quorate/core'
 import { kvLimits } from './limits.ts'
 import { transientBytes } from './transient-bytes.ts'
+import { tupleOf } from './tuple.ts'
 
 /** A key with one character, U+0000 to U+00FF, for each byte. */
 export type RawKey = string
@@ -134,10 +135,12 @@ function isPlainText(bytes: Uint8Array): boolean {
   return true
 }
 
-/** The text of a key for messages: its UTF-8, or its bytes in hexadecimal. */
+/** The text of a key for messages: its UTF-8, its tuple, or its bytes in hexadecimal. */
 export function shownKey(bytes: Uint8Array): string {
   // Every write names its key in advance, and most keys need no decoding or escaping.
   if (bytes.length <= 64 && isPlainText(bytes)) return `"${rawKey(bytes)}"`
+  const parts = bytes.length <= 128 ? tupleOf(bytes) : undefined
+  if (parts !== undefined) return JSON.stringify(parts)
   const head = bytes.length > 64 ? bytes.subarray(0, 64) : bytes
   try {
     return JSON.stringify(decodeUtf8(head))

@@ -72,8 +72,9 @@ export interface KvTransaction<In = KvValue, Out = Uint8Array> {
   /** Deletes a key of a view at commit. */
   delete<I, O>(view: KvOperations<I, O>, key: KvKey): void
   /**
-   * Adds to a decimal integer at commit, without reading it: concurrent increments do not conflict. An absent key counts as 0,
-   * and the key keeps its TTL. The transaction fails with `INVALID_ARGUMENT` if the value is not an integer.
+   * Adds to a decimal integer at commit, without reading it, so other increments do not invalidate the transaction. Transactions take turns
+   * only for counters outside the shard of their first counter. An absent key counts as 0, and the key keeps its TTL.
+   * The transaction fails with `INVALID_ARGUMENT` if the value is not an integer.
    *
    * @param by - a safe integer; default 1
    */

@@ -23,6 +23,7 @@ type Validated<Out> =
   | { readonly issues: readonly KvSchemaIssue[] }
 
 const SHOWN_ISSUES_MAX = 3
+const ISSUE_LENGTH_MAX = 200
 
 /** ArkType's schemas are functions. */
 export function isSchema(given: unknown): given is KvSchema {
@@ -97,10 +98,18 @@ function shown(issues: readonly KvSchemaIssue[]): string {
   // Not `map`, which would construct ArkType's subclasses of Array.
   const texts = Array.from(issues, ({ message, path = [] }) => {
     const keys = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part))
-    return keys.length === 0 ? message : `${keys.join('.')}: ${message}`
+    return printable(keys.length === 0 ? message : `${keys.join('.')}: ${message}`)
   })
   const more = texts.length - SHOWN_ISSUES_MAX
   return texts.slice(0, SHOWN_ISSUES_MAX).join('; ') + (more > 0 ? `; and ${more} more` : '')
+}
+
+/** Issues quote user input, which may be long or contain terminal escapes. */
+function printable(text: string): string {
+  const short = text.length > ISSUE_LENGTH_MAX ? `${text.slice(0, ISSUE_LENGTH_MAX)}…` : text
+  return short
+    .toWellFormed()
+    .replace(/\p{Cc}/gu, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
 /** Deep equality, in which a property that is `undefined` counts as absent. */

@@ -1,5 +1,5 @@
 // Tuple keys (ADR 90). A tuple is stored as text: its parts, joined by a separator that sorts before every character of a
-// part. A tuple of one string is therefore that string, and a view of a tuple accepts plain strings as keys.
+// part. A tuple of one ordinary string is therefore that string, and a view of a tuple accepts plain strings as keys.
 import { QuorateError, decodeUtf8, isBytes } from '@quorate/core'
 import type { Key } from '@quorate/core'
 
@@ -58,7 +58,25 @@ export function keyParts(key: Key): KeyPart[] {
   throw new QuorateError('MALFORMED', 'the key is not a tuple; read it as text or bytes')
 }
 
-function isTuple(key: KvKey): key is readonly KeyPart[] {
+/** The parts of a key, unless it is plain text or other bytes. */
+export function tupleOf(key: Uint8Array): KeyPart[] | undefined {
+  if (!key.some((byte) => byte <= 3)) return undefined
+  try {
+    return keyParts(key)
+  } catch {
+    return undefined
+  }
+}
+
+/** Throws for a string that would reach another tuple than that of the string. */
+export function checkSinglePart(key: KvKey): void {
+  if (typeof key !== 'string' || encodePart(key) === key) return
+  const message =
+    'in a view of a tuple, a string key must not contain U+0000 to U+0003; pass [key], or the key of an entry'
+  throw new QuorateError('INVALID_ARGUMENT', message)
+}
+
+export function isTuple(key: KvKey): key is readonly KeyPart[] {
   return Array.isArray(key)
 }
 

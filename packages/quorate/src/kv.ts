@@ -1,5 +1,5 @@
 // The one type that applications name.
-import type { KvValue, KvView } from '@quorate/kv'
+import type { KvView } from '@quorate/kv'
 
 /**
  * A key-value store: embedded, remote or on etcd, or a view of one. `Kv` has strings or bytes as values, and `Kv<User>` has
@@ -17,10 +17,10 @@ import type { KvValue, KvView } from '@quorate/kv'
  * }
  * ```
  *
- * @typeParam In - the values that writes accept
- * @typeParam Out - the values that reads return
+ * @typeParam Value - the values that reads return
+ * @typeParam Input - the values that writes accept; by default the same, and strings in the place of bytes
  */
 export interface Kv<
-  In = KvValue,
-  Out = [In, KvValue] extends [KvValue, In] ? Uint8Array : In,
-> extends KvView<In, Out> {}
+  Value = Uint8Array,
+  Input = Value | (Value extends Uint8Array ? string : never),
+> extends KvView<Input, Value> {}

@@ -1,6 +1,10 @@
 // Runs a function as a transaction. Its result or its error counts only once its reads are validated.
+import { rawKey } from '../key.ts'
 import type { AtomicallyOptions, KvTransaction } from '../kv-transaction.ts'
 import type { Op } from '../machine/command.ts'
+import type { Footprint } from '../machine/footprint.ts'
+import { shardOf } from '../routing/moved-keys.ts'
+import type { Router } from '../routing/router.ts'
 import { untilCommitted, withinDeadline } from '../transactions/attempts.ts'
 import type { Attempt, TransactionContext } from '../transactions/attempts.ts'
 import { bypassingWritesOf, isBypassRefusal } from '../transactions/bypassing-writes.ts'
@@ -46,6 +50,7 @@ export function runAtomically<In, Out, T>(
     }
     await calls.finish(attempt)
     const [writes, conflict] = [tx.writes(), tx.footprint()]
+    const counters = tx.counters()
     // Each request up to the commit point asks for its options, so a late call can still prevent the commit.
     const left: Attempt['left'] = () => {
       calls.check()
@@ -54,17 +59,36 @@ export function runAtomically<In, Out, T>(
     if (writes.length > 0) {
       // If this transaction is nested in the function of another one, it would wait for that one's turn.
       await bypassing.held(writes.map(({ key }) => key))
-      const contended = tx.contended()
+      const contended = withoutDecided(context.router, conflict, counters)
       if (!attempt.takesTurn(contended)) return { conflict: contended, awaitsTurn: true }
     }
-    if (await commits({ ...attempt, left }, reads, writes)) return { value }
+    if (await commits({ ...attempt, left }, reads, writes, counters[0])) return { value }
     calls.check()
     return { conflict }
   })
 }
 
+/** The shard of the first counter decides, and so never locks its keys. Transactions need no turns for the counters there. */
+function withoutDecided(
+  router: Router,
+  footprint: Footprint,
+  counters: readonly Uint8Array[],
+): Footprint {
+  const [first] = counters
+  if (first === undefined) return footprint
+  const keys = new Map(footprint.keys)
+  for (const key of counters)
+    if (shardOf(router, key) === shardOf(router, first)) keys.delete(rawKey(key))
+  return { ...footprint, keys }
+}
+
 /** Applies the writes at a moment when all reads are true; `false` after a conflict. */
-async function commits(attempt: Attempt, reads: ReadSet, writes: readonly Op[]): Promise<boolean> {
+async function commits(
+  attempt: Attempt,
+  reads: ReadSet,
+  writes: readonly Op[],
+  counter?: Uint8Array,
+): Promise<boolean> {
   const { router } = attempt
   if (writes.length === 0 && reads.isSnapshot) return true
   const { comparisons, ranges } = reads.conditions()
@@ -75,9 +99,11 @@ async function commits(attempt: Attempt, reads: ReadSet, writes: readonly Op[]):
     const verdict = await reads.validate(parts)
     if (verdict !== 'unknown') return verdict === 'unchanged'
   }
+  const primary =
+    counter && [...parts].find(([, { success }]) => success.some(({ key }) => key === counter))?.[0]
   const keys = writes.map(({ key }) => key)
   const committed = await bypassingWritesOf(router).write(keys, () =>
-    afterWatchStarts(router, keys, attempt.left(), () => commit(attempt, parts)),
+    afterWatchStarts(router, keys, attempt.left(), () => commit(attempt, parts, false, primary)),
   )
   return committed?.succeeded === true
 }

@@ -118,19 +118,16 @@ export class BufferedTransaction {
     return [...this.#writes.values()]
   }
 
+  /** The keys that are incremented without being read. */
+  counters(): readonly Uint8Array[] {
+    return [...this.#writes].flatMap(([raw, { type, key }]) =>
+      type === 'increment' && !this.#reads.has(raw) ? [key] : [],
+    )
+  }
+
   /** What the next attempt will probably use. It may write other keys of a range, such as the next item of a queue. */
   footprint(): Footprint {
-    return this.#footprint([...this.#writes.keys()])
-  }
-
-  /** The footprint without the keys that are only incremented: transactions need not take turns for those. */
-  contended(): Footprint {
-    const isContended = ([key, { type }]: [RawKey, Op]): boolean =>
-      type !== 'increment' || this.#reads.has(key)
-    return this.#footprint([...this.#writes].filter(isContended).map(([key]) => key))
-  }
-
-  #footprint(written: readonly RawKey[]): Footprint {
+    const written = [...this.#writes.keys()]
     const keys = new Map<RawKey, boolean>()
     for (const key of this.#reads.versions.keys()) keys.set(key, false)
     for (const key of written) keys.set(key, true)

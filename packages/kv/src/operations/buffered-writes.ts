@@ -23,7 +23,7 @@ export function mergedOps(first: Op, second: Op): Op {
 export function valueAfter(op: Op, stored: FoundValue | undefined): FoundValue | undefined {
   if (op.type !== 'increment') return 'value' in op ? { version: 0, value: op.value } : undefined
   const total = sum(stored === undefined ? 0 : integerOf(stored.value), op)
-  return { version: 0, value: encodeUtf8(String(total)) }
+  return { version: 0, value: encodeUtf8(String(total)), ttlMs: stored?.ttlMs }
 }
 
 function sum(before: number | undefined, { key, by }: Increment): number {

@@ -8,7 +8,7 @@ import type { KvEntry, KvValue } from '../kv.ts'
 import type { FoundValue } from '../machine/result.ts'
 import { checkIncrement, decodeChecked, encodeChecked } from '../schema.ts'
 import type { KvSchema } from '../schema.ts'
-import { flatKey, flatPrefix } from '../tuple.ts'
+import { checkSinglePart, flatKey, flatPrefix, isTuple } from '../tuple.ts'
 import type { KvKey } from '../tuple.ts'
 import { Readable } from './readable.ts'
 
@@ -19,6 +19,10 @@ const RUNTIME_JSON = Symbol.for('quorate.lengthPrefixedJson')
 export interface ValueFormat<In, Out> {
   /** Precedes every key of the view. */
   readonly prefix: Uint8Array
+  /** Whether the prefix ends with a tuple. */
+  readonly isTuple?: boolean | undefined
+  /** Whether reads can return other values than the stored JSON, as with the defaults of a schema. */
+  readonly hasSchema?: boolean | undefined
   /** Identifies the store or client of the view. */
   readonly store?: object
   /** Set by `at` and `atomically`. Without it, codecs accept and throw what they did in release 0.1.0. */
@@ -71,6 +75,7 @@ export function schemaValues<In, Out>(
   return {
     prefix,
     isStrict: true,
+    hasSchema: true,
     toBytes: (value, limit) => checkedValue(encodeChecked(schema, value), limit),
     fromBytes: (bytes) => decodeChecked(schema, bytes),
     checkIncrement: (by) => checkIncrement(schema, by),
@@ -85,7 +90,13 @@ export function formatOf<In, Out>(view: object): ValueFormat<In, Out> {
 }
 
 /** The checked, full key for a key of a view. The empty key of a view is its prefix. */
-export function storedKey({ prefix }: ValueFormat<never, unknown>, given: KvKey): Uint8Array {
+export function storedKey(
+  { prefix, isTuple: isInTuple }: ValueFormat<never, unknown>,
+  given: KvKey,
+): Uint8Array {
+  if (isInTuple === true) checkSinglePart(given)
+  if (isTuple(given) && given.length === 0)
+    throw new QuorateError('INVALID_ARGUMENT', 'a tuple key must have at least one part')
   const key = flatKey(given)
   if (prefix.length === 0) return keyBytes(key)
   const bytes = joined(prefix, key?.length === 0 ? boundBytes(key, 'a key') : keyBytes(key))
@@ -172,7 +183,7 @@ export function entryOf<Out>(
   return new Entry(relativeKey(format, key), decodeValue(format, key, found.value), found)
 }
 
-/** Its methods are own properties, so they survive a spread and destructuring. */
+/** `text` and `keyText` are own properties, so they survive a spread and destructuring. */
 class Entry<Out> extends Readable implements KvEntry<Out> {
   readonly key: Uint8Array
   readonly value: Out

@@ -25,7 +25,11 @@ export async function readPage<Out>(
 ): Promise<KvPage<Out>> {
   checkCount(limit, 'limit', 1)
   const isFirst = cursor === undefined || cursor === null || cursor === ''
-  const scan = { ...options, after: isFirst ? undefined : keyOf(cursor), limit: limit + 1 }
+  const scan = {
+    ...options,
+    after: isFirst ? undefined : keyOf(cursor),
+    limit: Math.min(limit + 1, Number.MAX_SAFE_INTEGER),
+  }
   const found: FoundEntry[] = []
   for await (const entry of await readRange(router, rangeOf(format, scan), scan)) found.push(entry)
   const last = found.length > limit ? found[limit - 1] : undefined

@@ -1,8 +1,6 @@
 // How entries and events look in `console.log` and `JSON.stringify`: keys and values as text or tuples instead of bytes.
 import { decodeUtf8, isBytes } from '@quorate/core'
-import { keyParts } from '../tuple.ts'
-
-const INSPECT: unique symbol = Symbol.for('nodejs.util.inspect.custom')
+import { tupleOf } from '../tuple.ts'
 
 /** The base of entries and events. Their own properties are their data. */
 export class Readable {
@@ -12,13 +10,14 @@ export class Readable {
     return Object.fromEntries(
       fields.map(([name, field]: [string, unknown]) => [
         name,
-        !isBytes(field) ? field : name === 'key' ? readableKey(field) : readableBytes(field),
+        !isBytes(field) ? field : (name === 'key' && tupleOf(field)) || readableBytes(field),
       ]),
     )
   }
 
-  [INSPECT](): object {
-    return this.toJSON()
+  static {
+    const value = this.prototype.toJSON
+    Object.defineProperty(this.prototype, Symbol.for('nodejs.util.inspect.custom'), { value })
   }
 }
 
@@ -27,15 +26,6 @@ export function base64Of(bytes: Uint8Array): string {
   let binary = ''
   for (const byte of bytes) binary += String.fromCharCode(byte)
   return btoa(binary)
-}
-
-function readableKey(key: Uint8Array): unknown {
-  try {
-    const parts = keyParts(key)
-    return parts.length === 1 && parts[0] === decodeUtf8(key) ? parts[0] : parts
-  } catch {
-    return readableBytes(key)
-  }
 }
 
 function readableBytes(bytes: Uint8Array): unknown {

@@ -93,6 +93,15 @@ export function comparisonsOf<In>(
     return { on: 'version', key, relation, version: checkedVersion(version) }
   }
   if (!isOnValue(condition)) return [onVersion(condition.version)]
+  if (
+    format.hasSchema === true &&
+    typeof condition.value === 'object' &&
+    condition.value !== null
+  ) {
+    const message =
+      'in a view with a schema, compare the version of an object: its stored JSON may lack defaults that a read adds'
+    throw new QuorateError('INVALID_ARGUMENT', message)
+  }
   const onValue: Comparison = { on: 'value', key, relation, value: format.toBytes(condition.value) }
   if (relation === '<' || relation === '>') refuseDigits(condition.value, onValue.value)
   const version = (condition as { readonly version?: number | null }).version ?? undefined

@@ -31,18 +31,23 @@ export interface Committed {
   readonly shards: ReadonlyMap<ShardId, Promise<ShardResult>>
 }
 
-/** Commits a transaction; `undefined`: it has met another one, and has no effect. */
+/**
+ * Commits a transaction; `undefined`: it has met another one, and has no effect.
+ *
+ * @param primary - the shard that decides, which must have writes. Default: the first such shard
+ */
 export async function commit(
   attempt: Attempt,
   parts: Parts,
   needsResults = false,
+  primary?: ShardId,
 ): Promise<Committed | undefined> {
   let bytes = 0
   // A decide lists the other shards.
   for (const part of parts.values())
     bytes += checkPartSize(part, attempt.commandBytesMax - 3 * (parts.size - 1))
   checkTotal('bytes', bytes)
-  const running = new Commit(attempt, parts)
+  const running = new Commit(attempt, parts, primary)
   try {
     return await running.run(bytes, needsResults)
   } catch (error) {
@@ -68,11 +73,12 @@ class Commit {
   readonly #delegated = new Map<ShardId, DelegatedCommand>()
   readonly #delegatedResolves = new Map<ShardId, DelegatedCommand>()
 
-  constructor(attempt: Attempt, parts: Parts) {
+  constructor(attempt: Attempt, parts: Parts, primary: ShardId | undefined) {
     this.#attempt = attempt
     this.#parts = parts
     const shards = [...parts.keys()]
-    this.#primary = shards.find((shard) => mayWrite(this.#part(shard))) ?? (shards[0] as ShardId)
+    this.#primary =
+      primary ?? shards.find((shard) => mayWrite(this.#part(shard))) ?? (shards[0] as ShardId)
     this.#others = shards.filter((shard) => shard !== this.#primary)
     this.#since = attempt.router.seen?.(this.#primary) ?? 0
     this.#otherwise = shards.some((shard) => this.#part(shard).failure.length > 0)

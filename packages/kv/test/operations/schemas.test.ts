@@ -85,3 +85,25 @@ test('an increment is refused only towards a bound of the schema', async () => {
 test('a put of an object without a schema or codec names the remedy', async () => {
   await expect(store().put('a', {} as never)).rejects.toThrow(/kv\.at\('prefix\/', schema\)/)
 })
+
+test.each<[string, KvSchema]>([
+  ['valibot', v.pipe(v.union([v.date(), v.string()]), v.toDate())],
+  ['arktype', type('Date | string.date.parse')],
+])('a date of %s is read back as a date', async (_, schema) => {
+  const dates = store().at('d/', schema)
+  await dates.put('a', new Date(0))
+  expect((await dates.get('a'))?.value).toEqual(new Date(0))
+})
+
+test('an object cannot be compared by value, which a default would keep from ever matching', async () => {
+  const users = store().at('u/', z.object({ role: z.string().default('guest') }))
+  await expect(users.compareAndSet('ada', { value: {} }, {})).rejects.toThrow(/compare the version/)
+})
+
+test('an error quotes user input briefly, and without control characters', async () => {
+  const numbers = store().at('n/', v.number())
+  const input = `\x1b[2J\n${'x'.repeat(100_000)}`
+  await expect(numbers.put('a', input as never)).rejects.toMatchObject({
+    message: expect.stringMatching(/^\P{Cc}{50,300}$/u),
+  })
+})

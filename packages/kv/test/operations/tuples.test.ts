@@ -57,6 +57,15 @@ test.each([Number.NaN, null, undefined, true, 1n, ['a']])('a part %s is refused'
   await expect(kv.put(['a', part as never], '')).rejects.toThrow(/must be a string or a number/)
 })
 
+test('a string key cannot reach a deeper tuple of its view, and errors show tuples', async () => {
+  const { kv } = new TwoShards(false)
+  await kv.put(['u', 'ada', 7], 'secret')
+  const users = kv.at(['u']).at('', jsonCodec())
+  for (const key of [flatKey(['ada', 7]), []])
+    await expect(users.get(key)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  await expect(users.get(['ada', 7])).rejects.toThrow('["u","ada",7]')
+})
+
 describe.each([false, true])('with sorted ranges: %s', (ranged) => {
   test('a tuple prefix selects whole parts, and a view of it takes strings too', async () => {
     const { kv } = new TwoShards(ranged)

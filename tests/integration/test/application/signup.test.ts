@@ -28,6 +28,15 @@ async function serviceOn(kv: Kv): Promise<Service> {
   return module.signupService(kv)
 }
 
+async function load<T>(kv: Kv<T>, key: string): Promise<T | undefined> {
+  return (await kv.get(key))?.value
+}
+
+function signal(): { readonly promise: Promise<void>; resolve(): void } {
+  let resolve!: () => void
+  return { promise: new Promise((done) => (resolve = done)), resolve }
+}
+
 const stores: Record<string, (open: AsyncDisposable[]) => Promise<Kv>> = {
   async embedded(open) {
     const store = await openStore({ storage: memoryStorage(), shards: 4 })
@@ -96,30 +105,48 @@ for (const [name, start] of Object.entries(stores)) {
       expect(sent.toSorted()).toEqual(emails.toSorted())
     }, 60_000)
 
-    test('concurrent increments of one counter run each transaction once', async () => {
+    test('transactions that increment one counter and write other shards each run once', async () => {
       const counts: Kv<number> = kv.at('counts/', jsonCodec<number>())
-      expectTypeOf((await counts.get('all'))?.value).toEqualTypeOf<number | undefined>()
+      expectTypeOf(await load(counts, 'all')).toEqualTypeOf<number | undefined>()
       let runs = 0
       const count = (at: number): Promise<void> =>
         counts.atomically((tx) => {
           runs++
-          tx.put(['{one}', at], 1)
-          tx.increment('{one}all', 2)
+          tx.put([at], 1)
+          tx.increment('all', 2)
         })
       await Promise.all(Array.from({ length: 20 }, (_, at) => count(at)))
-      expect([runs, (await counts.get('{one}all'))?.value]).toEqual([20, 40])
+      expect([runs, await load(counts, 'all')]).toEqual([20, 40])
     }, 60_000)
 
-    test('concurrent increments across shards are all applied', async () => {
+    test('concurrent increments of counters in several shards are all applied', async () => {
       const counts = kv.at('spread/', jsonCodec<number>())
-      const count = (at: number): Promise<void> =>
+      const count = (): Promise<void> =>
         counts.atomically((tx) => {
-          tx.put([at], 1)
-          tx.increment('all')
+          for (const key of 'abcd') tx.increment(key)
         })
-      await Promise.all(Array.from({ length: 20 }, (_, at) => count(at)))
-      expect((await counts.get('all'))?.value).toBe(20)
+      await Promise.all(Array.from({ length: 20 }, count))
+      expect((await counts.page()).entries.map(({ value }) => value)).toEqual([20, 20, 20, 20])
     }, 60_000)
+
+    test('an insert into a scanned range is a conflict, also beside an increment', async () => {
+      const view = kv.at('phantom/', jsonCodec<number>())
+      let runs = 0
+      const [scanned, inserted] = [signal(), signal()]
+      const booking = view.atomically(async (tx) => {
+        runs++
+        for await (const _ of tx.scan({ prefix: 'seats/' })) return false
+        scanned.resolve()
+        await inserted.promise
+        tx.put('seats/late', 1)
+        tx.increment('booked')
+        return true
+      })
+      await scanned.promise
+      await view.put('seats/early', 1)
+      inserted.resolve()
+      expect([await booking, runs, await view.count()]).toEqual([false, 2, 1])
+    })
 
     test('a transaction reads its increments, and merges them with its other writes', async () => {
       const view = kv.at('merged/', jsonCodec<number>())

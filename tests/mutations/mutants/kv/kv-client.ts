@@ -44,8 +44,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-answer-not-copied',
     file: 'packages/kv/src/operations/entry.ts',
-    find: '{ version, value: new Uint8Array(value) }',
-    replace: '{ version, value }',
+    find: '{ version, value: new Uint8Array(value), ttlMs }',
+    replace: '{ version, value, ttlMs }',
     breaks: 'A caller cannot change the replicated state through what a transaction found.',
     killedBy: [owned],
   },

@@ -144,7 +144,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-locks-job-twice',
     file: 'packages/kv/src/locks/locks.ts',
-    find: 'if (await hasEnded(this, job, signal)) return\n',
+    find: 'if (await hasEnded(this.#store, job, signal)) return\n',
     replace: '',
     breaks: 'A job that has ended is not run by those that have waited for it.',
     killedBy: [{ file: semaphores, name: 'one of many callers' }],
