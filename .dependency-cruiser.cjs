@@ -22,7 +22,7 @@ const allowed = {
   kv: { packages: ['cluster', 'core', 'ring', 'runtime'], npm: [] },
   log: { packages: ['cluster', 'core', 'ring', 'runtime'], npm: [] },
   'kv-etcd': { packages: ['core', 'kv'], npm: [] },
-  resp: { packages: ['core', 'kv', 'ring'], npm: ['lua-redis-wasm'] },
+  resp: { packages: ['core', 'kv', 'ring'], npm: [] },
   keyv: { packages: ['core', 'kv'], npm: [] },
   blobs: { packages: ['cluster', 'core', 'kv', 'ring', 'runtime'], npm: [] },
   session: { packages: ['core', 'kv'], npm: ['express-session', '@types/express-session'] },

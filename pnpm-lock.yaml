@@ -281,6 +281,9 @@ importers:
       esbuild:
         specifier: 0.27.7
         version: 0.27.7
+      lua-redis-wasm:
+        specifier: 1.5.0
+        version: 1.5.0
       oxc-transform:
         specifier: 0.158.0
         version: 0.158.0
@@ -297,9 +300,6 @@ importers:
       classic-level:
         specifier: 3.0.0
         version: 3.0.0
-      lua-redis-wasm:
-        specifier: 1.5.0
-        version: 1.5.0
 
   apps/bench:
     devDependencies:
@@ -879,9 +879,6 @@ importers:
       classic-level:
         specifier: 'catalog:'
         version: 3.0.0
-      lua-redis-wasm:
-        specifier: 'catalog:'
-        version: 1.5.0
 
   packages/raft:
     dependencies:
@@ -975,6 +972,9 @@ importers:
       keyv:
         specifier: 'catalog:'
         version: 5.6.0
+      lua-redis-wasm:
+        specifier: 'catalog:'
+        version: 1.5.0
       rate-limit-redis:
         specifier: 'catalog:'
         version: 6.0.1(express-rate-limit@8.7.6(express@5.3.0))
@@ -993,10 +993,6 @@ importers:
       unstorage:
         specifier: 'catalog:'
         version: 1.17.6(ioredis@6.2.0)
-    optionalDependencies:
-      lua-redis-wasm:
-        specifier: 'catalog:'
-        version: 1.5.0
 
   packages/ring:
     dependencies:

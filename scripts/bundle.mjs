@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { bundleWeb } from './bundle-web.mjs'
 import { findParts, manifestOf, writeDeclarations } from './declarations.mjs'
+import { copyLuaEngine } from './lua-engine.mjs'
 import { versionCheck } from './version-check.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
@@ -101,9 +102,13 @@ function isFresh() {
     )
     return [join(at, 'package.json'), ...nested, ...files]
   })
-  const own = ['bundle.mjs', 'bundle-web.mjs', 'declarations.mjs', 'version-check.mjs'].map(
-    (name) => join(root, 'scripts', name),
-  )
+  const own = [
+    'bundle.mjs',
+    'bundle-web.mjs',
+    'declarations.mjs',
+    'lua-engine.mjs',
+    'version-check.mjs',
+  ].map((name) => join(root, 'scripts', name))
   return [...own, ...inputs].every((path) => !existsSync(path) || statSync(path).mtimeMs < built)
 }
 
@@ -116,6 +121,7 @@ export async function bundle() {
   rmSync(dist, { recursive: true, force: true })
   await writeModules(entries, parts)
   writeTypes(entries, parts)
+  copyLuaEngine(dist)
   writeFileSync(stamp, '')
   console.log(`Built quorate in ${((performance.now() - started) / 1000).toFixed(1)} s.`)
 }

@@ -11,6 +11,7 @@ import { otherNodes } from './other-nodes.mjs'
 import { entryPoints } from './pack-consumer.mjs'
 import { installCommands, pack, quoted } from './pack.mjs'
 import { readmeOf, runExample } from './package-readme.mjs'
+import { checkLua } from './packed-lua.mjs'
 import { main, root } from './setup.mjs'
 import { allPackages, catalogVersion, withDependencies } from './workspace.mjs'
 
@@ -74,6 +75,8 @@ async function checkPackage(subject, project, { packed, manager, tools }) {
     ({ name }) => !alone.some((one) => one.name === name),
   )
   if (others.length > 0) await install(others)
+  if (subject.folder === 'resp')
+    for (const entry of ['@quorate/resp', 'quorate/resp']) await checkLua(entry, project)
   if (subject.folder === 'kv-etcd') return runOnEtcd(code, project)
   // Node 20 has no `node:sqlite`, and the other driver takes minutes to compile.
   const nodes = subject.folder === 'storage-sqlite' ? [...otherNodes().values()].slice(-1) : []

@@ -8,6 +8,7 @@ import { freePort, pnpmTool, run, runAll, start } from './newcomer-commands.mjs'
 import { otherNodes } from './other-nodes.mjs'
 import { programProblems } from './pack-consumer.mjs'
 import { createCommand, installCommands, pack } from './pack.mjs'
+import { checkLua } from './packed-lua.mjs'
 import { main, root } from './setup.mjs'
 import { withDependencies } from './workspace.mjs'
 
@@ -122,6 +123,7 @@ async function follow(commands, folder, tools) {
     return (await run(`node ${program} ${await freePort()}`, folder)).trim()
   }
   const result = await useCommand(folder, tools)
+  await checkLua('quorate/resp', folder, tools)
   // What comes from git has a manifest of its own; `npm run pack-check` compiles with the packed ones.
   if (!commands.startsWith('npm install git+')) return result
   const [problem] = programProblems(folder, ['quorate', 'quorate/raft', 'quorate/transport-ws'])

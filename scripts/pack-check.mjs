@@ -41,7 +41,8 @@ const typesForRequire = 'types is interpreted as CJS when resolving with the "re
  */
 const filesOf = {
   // The maps of its bundle hold its sources.
-  quorate: ['dist/index.js', 'bin/quorate.mjs'],
+  quorate: ['dist/index.js', 'bin/quorate.mjs', 'dist/lua/NOTICES.txt'],
+  resp: ['dist/index.js', 'src/index.ts', 'dist/lua/NOTICES.txt'],
   'create-quorate': [
     'bin/create-quorate.mjs',
     'templates/store/tsconfig.json',

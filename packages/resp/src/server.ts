@@ -26,7 +26,8 @@ import { cursors } from './commands/cursors.ts'
 import type { ServerState } from './commands/session.ts'
 import { commands } from './commands/table.ts'
 import type { RequestLimits } from './protocol/requests.ts'
-import { LuaThreads, NO_ENGINE, findEngine } from './scripts/lua-threads.ts'
+import { findEngine } from './scripts/lua-engine.ts'
+import { LuaThreads } from './scripts/lua-threads.ts'
 import { ScriptCache } from './scripts/script-cache.ts'
 import { RedisHosts, isLoopback } from './store/hosts.ts'
 import { Lanes } from './store/lanes.ts'
@@ -214,8 +215,6 @@ class Listening implements RedisServer {
     const clients = this.#clients
     const random = createRandom(randomSeed())
     const users = new Users(kv, options.signIn)
-    const engine = findEngine()
-    if (engine === undefined) logger.warn({}, `Redis ${NO_ENGINE}`)
     const clock = this.#clock
     const hosted = serviceAccess(kv)
     const responses = hosted?.responses ?? responseBudget({ clock, metrics: noMetrics })
@@ -226,7 +225,7 @@ class Listening implements RedisServer {
       clock,
       pools: clientPools(clock, responses, options.connectionsMax, options.pipelineBytesMax),
       scripts: new ScriptCache(),
-      lua: new LuaThreads(engine, this.#clock, Math.ceil(timeoutMs / 2)),
+      lua: new LuaThreads(findEngine(), this.#clock, Math.ceil(timeoutMs / 2)),
       cursors: cursors(random),
       random,
       commands,

@@ -108,14 +108,14 @@ it('draws different random numbers on each server', async () => {
   expect(await draw()).not.toBe(await draw())
 })
 
-it('names the package to install when the engine is missing', async () => {
+it('names the directory to copy when the engine is missing', async () => {
   const run = new LuaThreads(undefined, systemClock(), 1).run({
     user: undefined,
     source: '',
     keys: [],
     args: [],
   })
-  await expect(run).rejects.toThrow('npm install lua-redis-wasm')
+  await expect(run).rejects.toThrow('copy the directory dist/lua')
 })
 
 it('evicts the least recently used scripts', () => {

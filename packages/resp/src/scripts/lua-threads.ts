@@ -1,6 +1,4 @@
 // Runs Lua in worker threads, so that no script can stall consensus. Ending a thread is a limit that `pcall` cannot catch.
-// A named import would collide with the `createRequire` in the banner of many bundles.
-import nodeModule from 'node:module'
 import { Worker } from 'node:worker_threads'
 import { FairQueue } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
@@ -10,8 +8,8 @@ import type { LuaJob, LuaMessage, LuaValue } from './lua-program.ts'
 /** One more than a user may occupy, so that endless scripts of one user do not delay the others. */
 const THREADS_MAX = 3
 const THREADS_PER_USER_MAX = 2
-export const NO_ENGINE =
-  'scripts need the optional dependency lua-redis-wasm: run "npm install lua-redis-wasm@1.5" and restart the host'
+const NO_ENGINE =
+  'the Lua engine is missing: copy the directory dist/lua of quorate next to your bundle, and restart the host'
 
 /** A script has no result: it has exceeded a limit, or there is no engine. */
 export class ScriptAborted extends Error {}
@@ -21,15 +19,6 @@ export interface LuaHost {
   /** Called once a thread is free. */
   begin(): void
   call(args: readonly string[]): Promise<LuaValue>
-}
-
-/** The file of the engine, if it is installed. */
-export function findEngine(): string | undefined {
-  try {
-    return nodeModule.createRequire(import.meta.url).resolve('lua-redis-wasm')
-  } catch {
-    return undefined
-  }
 }
 
 /** The threads of a server, which start when scripts need them. */
