@@ -8,6 +8,7 @@ import type { Words } from './support/commands.ts'
 import { encodeCommand, pipeline, rawClient } from './support/raw-client.ts'
 import type { RawClient, Shown } from './support/raw-client.ts'
 import { hasTool, startRedis } from './support/redis.ts'
+import { libraryScripts } from './support/library-scripts.ts'
 import { openServer } from './support/store.ts'
 
 const count = Number(process.env['RESP_SEEDS'] ?? 20)
@@ -75,6 +76,22 @@ describe.skipIf(!hasTool('redis-server'))('replies are those of Redis', () => {
       const before = commands.slice(Math.max(0, at - 8), at + 1).map((words) => words.join(' '))
       const found = { seed: `RESP_SEED=${seed}`, before, ours: got[at], redis: wanted[at] }
       if (at !== -1) differences.push(found)
+    }
+    expect(differences).toEqual([])
+  })
+
+  test('to scripts that use the Lua libraries', async () => {
+    await using redis = await startRedis()
+    await using store = await openServer({ timeoutMs: 60_000 })
+    using ours = await rawClient(store.port)
+    using theirs = await redis.client()
+    const differences: unknown[] = []
+    for (const script of libraryScripts) {
+      const command = ['EVAL', script, '0', '%d']
+      const got = JSON.stringify(await ours.send(...command))
+      const wanted = JSON.stringify(await theirs.send(...command))
+      if (got !== wanted.replace(/, on @user_script:\d+\./, ''))
+        differences.push({ script, got, wanted })
     }
     expect(differences).toEqual([])
   })

@@ -90,9 +90,14 @@ it('applies scripts of two servers once each, also on undeclared keys', async ()
 })
 
 it.each([
-  ["return ('%d'):format(2^40)", 'use string.format'],
+  ["return ('%x'):format(2^40)", 'limited to 32 bits'],
+  ['return { { map = { a = 1 } } }', 'must use RESP2'],
+  ['return { double = 1.5 }', 'must use RESP2'],
   ["return string.format('%x', 2^40)", 'limited to 32 bits'],
   ["return struct.pack('>i8', 2^40)", 'limited to 32 bits'],
+  ['return cmsgpack.pack({ { 1e30 } })', 'below 2^63'],
+  ["table.insert({}, 2^40, 'a')", 'limited to 32 bits'],
+  ["return ('a'):gsub('a', 'b', math.huge)", 'limited to 32 bits'],
   ['redis.setresp(3)', 'must use RESP2'],
 ])('refuses %s, whose result would differ from that of Redis', async (script, error) => {
   using client = await rawClient(store.port)

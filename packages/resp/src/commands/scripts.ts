@@ -2,9 +2,9 @@
 import { Failure, ok } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'
 import type { Arguments } from '../protocol/requests.ts'
-import { integerWrappers } from '../scripts/lua-integers.ts'
 import { ScriptAborted } from '../scripts/lua-threads.ts'
-import { PRELUDE, RUN, fromLua, toLua } from '../scripts/lua-values.ts'
+import { RUN, replyOfRun, toLua } from '../scripts/lua-values.ts'
+import { parseScript } from '../scripts/shebang.ts'
 import type { View } from '../store/view.ts'
 import { isValidKey } from '../store/work.ts'
 import type { ScriptCall } from '../store/work.ts'
@@ -13,7 +13,6 @@ import { isFlushMode } from './flush.ts'
 import { callFromScript } from './script-calls.ts'
 import type { ScriptCommand, Session, TaskCommand } from './session.ts'
 
-const SHEBANG = /^#!lua\b[^\n]*/
 const COMPILE = "local _, problem = loadstring(ARGV[1], '@user_script') return problem"
 
 const textOf = (argument: Buffer): string => argument.toString('latin1')
@@ -38,21 +37,19 @@ function bind(name: string, session: Session, args: Arguments): ScriptCall {
     if (count > keys.length)
       return new Failure("ERR Number of keys can't be greater than number of args")
     if (source === undefined) return new Failure('NOSCRIPT No matching script. Please use EVAL.')
-    const shebang = SHEBANG.exec(source)?.[0] ?? ''
+    const parsed = parseScript(source)
+    if (parsed instanceof Failure) return parsed
     const context = {
       session,
       caller,
       view,
-      isReadOnly: name.endsWith('_ro') || shebang.includes('no-writes'),
+      isReadOnly: name.endsWith('_ro') || parsed.flags.includes('no-writes'),
     }
     const job = {
       user: caller?.user,
       source: RUN,
       keys: keys.map(textOf),
-      args: [
-        ...args.slice(3 + keys.length).map(textOf),
-        PRELUDE + integerWrappers(source) + source.slice(shebang.length),
-      ],
+      args: [...args.slice(3 + keys.length).map(textOf), parsed.code],
     }
     const result = await lua.run(job, {
       begin: () => void view.source.options(),
@@ -65,7 +62,7 @@ function bind(name: string, session: Session, args: Arguments): ScriptCall {
         ),
     })
     view.countReply(bytesOf(result))
-    return fromLua(result, sha)
+    return replyOfRun(result, sha)
   }
   // A script that has exceeded a limit does not run again when its batch is retried.
   let aborted: Failure | undefined
@@ -103,8 +100,10 @@ async function script(
     case 'LOAD': {
       if (rest.length !== 1) return wrongCount('script|load')
       const source = textOf(rest[0] as Buffer)
+      const parsed = parseScript(source)
+      if (parsed instanceof Failure) return parsed
       const problem = await lua
-        .run({ user: caller?.user, source: COMPILE, keys: [], args: [source.replace(SHEBANG, '')] })
+        .run({ user: caller?.user, source: COMPILE, keys: [], args: [parsed.code] })
         .catch(abortFailure)
       if (typeof problem === 'string')
         return new Failure(`ERR Error compiling script (new function): ${problem}`)

@@ -3,23 +3,12 @@
 /** A value of the engine, with strings of one character per byte in place of buffers. */
 export type LuaValue =
   | null
-  | boolean
   | number
   | bigint
   | string
   | LuaValue[]
   | { readonly ok: string }
-  | {
-      readonly err: string
-      readonly code?: string
-      /** Set if the script raised the error instead of returning it. */
-      readonly meta?: { readonly kind?: string; readonly name?: string; readonly line: number }
-    }
-  | { readonly double: number }
-  | { readonly big_number: string }
-  | { readonly verbatim_string: { readonly string: string } }
-  | { readonly map: LuaValue[][] }
-  | { readonly set: LuaValue[] }
+  | { readonly err: string; readonly code?: string }
 
 /** A script to run. */
 export interface LuaJob {
@@ -36,10 +25,12 @@ export type LuaMessage = { readonly call: readonly string[] } | { readonly resul
 /** An exception, such as running out of the engine's fixed memory or stack, ends the thread: its state cannot be trusted then. */
 export const luaProgram: string = `
 const { parentPort, receiveMessageOnPort, workerData } = require('node:worker_threads')
-const { enginePath, replied } = workerData
+const { enginePath, library, replied } = workerData
 const BYTES_MAX = 4194304
 const ENGINES_MAX = 4
 const STACK_BYTES = 524288
+// In the C struct of a table.
+const READ_ONLY_OFFSET = 8
 // Longer than any stack frame, so that an overflow cannot skip it.
 const GUARD = Buffer.alloc(32768, 0xa5)
 console.error = () => {}
@@ -78,6 +69,20 @@ function withGuardedStack(engine, { memory, alloc, _emscripten_stack_restore: se
   }
 }
 
+// The libraries are read-only before any Lua code runs. Only changing them in place reaches every caller, such as
+// text:format() and loaded code, so their flag is cleared meanwhile.
+function installLibrary(engine, { memory }) {
+  const flags = library.tables.map((name) => {
+    const address = Number(String(engine.eval('return tostring(' + name + ')')).split(' ')[1])
+    return new Uint8Array(memory.buffer, address + READ_ONLY_OFFSET, 1)
+  })
+  if (flags.some(([flag]) => flag !== 1)) throw new Error('unsupported layout of Lua tables')
+  for (const flag of flags) flag[0] = 0
+  const problem = engine.eval(library.source)
+  if (problem !== null) throw new Error(String(problem.err))
+  for (const flag of flags) flag[0] = 1
+}
+
 // The package does not expose its instance. This thread creates no others, and one at a time.
 let instance
 const { instantiate } = WebAssembly
@@ -99,6 +104,7 @@ async function createEngine() {
     },
   })
   const engine = module.create({ redisCall: call, redisPcall: call, log() {} })
+  installLibrary(engine, instance.exports)
   // Otherwise all threads and hosts would draw the same numbers.
   engine.eval('math.randomseed(' + require('node:crypto').randomInt(2 ** 31) + ')')
   return withGuardedStack(engine, instance.exports)

@@ -2,6 +2,7 @@
 import { Worker } from 'node:worker_threads'
 import { FairQueue } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
+import { library } from './lua-library.ts'
 import { luaProgram } from './lua-program.ts'
 import type { LuaJob, LuaMessage, LuaValue } from './lua-program.ts'
 
@@ -88,7 +89,7 @@ class LuaThread {
   #error: ScriptAborted | undefined
 
   constructor(enginePath: string) {
-    const workerData = { enginePath, replied: this.#replied }
+    const workerData = { enginePath, library, replied: this.#replied }
     this.#worker = new Worker(luaProgram, {
       eval: true,
       name: 'lua',

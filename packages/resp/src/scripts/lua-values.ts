@@ -3,28 +3,6 @@ import { Failure, Status } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'
 import type { LuaValue } from './lua-program.ts'
 
-/**
- * Precedes each script on its first line. The engine would round the numeric arguments of commands to 14 digits, and lose the
- * message of `error({ err = … })`. After `redis.setresp(3)`, a missing key would still be `false` instead of `nil`.
- */
-export const PRELUDE: string = `
-  local function exact(call) return function(...)
-    local args, count = { ... }, select('#', ...)
-    for at = 1, count do
-      if type(args[at]) == 'number' then args[at] = string.format('%.17g', args[at]) end
-    end
-    return call(unpack(args, 1, count))
-  end end
-  local function setresp(version)
-    if tonumber(version) ~= 2 then error('ERR scripts must use RESP2; remove redis.setresp', 0) end
-  end
-  local redis = setmetatable({ call = exact(redis.call), pcall = exact(redis.pcall), setresp = setresp }, { __index = redis })
-  local error = function(value, level)
-    if type(value) == 'table' and value.err then error(value.err, 0) end
-    error(value, level == 0 and 0 or (level or 1) + 1)
-  end;
-`.replaceAll(/\s+/g, ' ')
-
 /** Undoes what earlier scripts have left in the engine. Lua 5.1 does not collect garbage when it runs out of memory. */
 const RESET = `
   collectgarbage('setpause', 200)
@@ -39,19 +17,35 @@ const RESET = `
   cjson.decode_invalid_numbers(true)
 `.replaceAll(/\s+/g, ' ')
 
-/** Runs the script in its last argument. The engine does not check the depth of a result, so it gets a checked copy. */
+/**
+ * Runs the script in its last argument, and returns `{ result }`, or the message of a raised error. The engine gets a checked
+ * copy of the result: it would not limit the depth, and would convert RESP3 types and huge numbers unlike Redis.
+ */
 export const RUN: string = `${RESET}
   local script, problem = loadstring(table.remove(ARGV), '@user_script')
   if not script then return { err = 'ERR Error compiling script (new function): ' .. problem } end
+  local resp3 = { double = 'number', big_number = 'string', verbatim_string = 'table', map = 'table', set = 'table' }
   local function copy(value, depth)
-    if type(value) == 'userdata' or type(value) == 'function' then return false end
-    if type(value) ~= 'table' then return value end
-    if depth > 16 then error('ERR a reply must have at most 16 levels', 0) end
+    local kind = type(value)
+    if kind == 'number' then return value < 2^63 and value or -2^63 end
+    if kind ~= 'table' then return (kind == 'string' or kind == 'boolean') and value end
+    if depth > 16 then error('a reply must have at most 16 levels', 0) end
+    local err, ok = rawget(value, 'err'), rawget(value, 'ok')
+    if type(err) == 'string' then return { err = err:match('%Z*') } end
+    if type(ok) == 'string' then return { ok = ok:match('%Z*') } end
+    for name, expected in next, resp3 do
+      if type(rawget(value, name)) == expected then
+        error('scripts must use RESP2; return a string or an array instead of { ' .. name .. ' = ... }', 0)
+      end
+    end
     local result = {}
-    for key, item in next, value do result[copy(key, depth + 1)] = copy(item, depth + 1) end
+    for at, item in ipairs(value) do result[at] = copy(item, depth + 1) end
     return result
   end
-  return copy((script()), 1)
+  local ok, result = xpcall(script, function(raised)
+    return type(raised) == 'table' and type(raised.err) == 'string' and raised.err or 'ERR ' .. tostring(raised)
+  end)
+  return ok and { copy(result, 1) } or result
 `
 
 /** The reply of a command that scripts may call. */
@@ -65,25 +59,17 @@ export function toLua(reply: Reply): LuaValue {
     : (reply as LuaValue)
 }
 
-/** The reply for the result of a script. */
-export function fromLua(value: LuaValue, sha: string): Reply {
-  if (typeof value === 'boolean') return Number(value)
+/** The reply for what {@link RUN} returns. */
+export function replyOfRun(value: LuaValue, sha: string): Reply {
+  if (typeof value === 'string') return new Failure(`${value} script: ${sha}`)
+  return fromLua(Array.isArray(value) ? (value[0] ?? null) : value)
+}
+
+function fromLua(value: LuaValue): Reply {
   if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) return value.map((item) => fromLua(item, sha))
+  if (Array.isArray(value)) return value.map(fromLua)
   // A line break would end the reply.
   if ('ok' in value) return new Status(value.ok.replaceAll(/[\r\n]/g, ' '))
-  if ('double' in value) return String(value.double)
-  if ('big_number' in value) return value.big_number
-  if ('verbatim_string' in value) return value.verbatim_string.string
-  if ('map' in value) return fromLua(value.map.flat(), sha)
-  if ('set' in value) return fromLua(value.set, sha)
-  const { code, meta } = value
-  let text = value.err.replace(/\0$/, '')
-  if (meta?.kind === 'global-read')
-    text = `user_script:${meta.line}: Script attempted to access nonexistent global variable '${meta.name}'`
-  else if (meta?.kind === 'command-arg-type')
-    text = 'Lua redis lib command arguments must be strings or integers'
-  return new Failure(
-    `${code === undefined ? '' : `${code} `}${text}${meta === undefined ? '' : ` script: ${sha}`}`,
-  )
+  const text = value.err.replace(/\0$/, '')
+  return new Failure(value.code === undefined ? text : `${value.code} ${text}`)
 }
