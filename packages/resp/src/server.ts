@@ -225,7 +225,7 @@ class Listening implements RedisServer {
       clock,
       pools: clientPools(clock, responses, options.connectionsMax, options.pipelineBytesMax),
       scripts: new ScriptCache(),
-      lua: new LuaThreads(findEngine(), this.#clock, Math.ceil(timeoutMs / 2)),
+      lua: new LuaThreads(findEngine(), this.#clock, timeoutMs),
       cursors: cursors(random),
       random,
       commands,

@@ -4,6 +4,8 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { serveRedis } from '../src/index.ts'
 import { LuaThreads } from '../src/scripts/lua-threads.ts'
 import { ScriptCache } from '../src/scripts/script-cache.ts'
+import { ReadAhead } from '../src/store/read-ahead.ts'
+import { View } from '../src/store/view.ts'
 import { manualTimers } from './support/manual-timers.ts'
 import { pipeline, rawClient } from './support/raw-client.ts'
 import { openServer } from './support/store.ts'
@@ -102,6 +104,27 @@ it.each([
 ])('refuses %s, whose result would differ from that of Redis', async (script, error) => {
   using client = await rawClient(store.port)
   expect(await client.send('EVAL', script, '0')).toContain(error)
+})
+
+it('reads the keys of a loop over KEYS in groups, with their TTLs', async () => {
+  using client = await rawClient(store.port)
+  const fill = "for n = 1, 600 do redis.call('set', 'cache:' .. n, n, 'ex', 1e6) end"
+  await client.send('EVAL', fill, '0')
+  using load = vi.spyOn(View.prototype, 'load')
+  const script = `
+    local count = redis.call('persist', 'cache:1')
+    for _, key in ipairs(redis.call('keys', 'cache:*')) do
+      count = count + redis.call('persist', key) + redis.call('del', key)
+    end
+    return { count, #redis.call('keys', 'cache:*') }`
+  expect(await client.send('EVAL', script, '0')).toEqual([':1200', ':0'])
+  expect((load.mock.contexts.at(-1) as View).reads).toBe(3)
+})
+
+it('reads at most 1 MiB ahead, and only with a listed key', () => {
+  const listed = new ReadAhead()
+  for (const name of 'abcd') listed.add(name, 400_000)
+  expect([listed.take(['x']), listed.take(['b'])]).toEqual([[], ['a', 'c']])
 })
 
 it('draws different random numbers on each server', async () => {

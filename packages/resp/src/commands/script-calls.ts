@@ -46,10 +46,7 @@ export async function callFromScript(context: ScriptContext, args: Arguments): P
   }
   const { prefix, matches } = glob(args[1] as Buffer)
   const isOwn = ownRecords(kv, view.source.options())
-  const found: Buffer[] = []
-  for (const key of await view.keys(prefix))
-    if (matches(key) && !(await isOwn(key))) found.push(key)
-  return found
+  return view.keys(prefix, async (key) => matches(key) && !(await isOwn(key)))
 }
 
 function checked({ session, caller, isReadOnly }: ScriptContext, args: Arguments): Command {

@@ -1,10 +1,11 @@
 // Runs Lua in worker threads, so that no script can stall consensus. Ending a thread is a limit that `pcall` cannot catch.
 import { Worker } from 'node:worker_threads'
 import { FairQueue } from '@quorate/core'
-import type { Clock, Timer } from '@quorate/core'
+import type { Clock } from '@quorate/core'
 import { library } from './lua-library.ts'
 import { luaProgram } from './lua-program.ts'
 import type { LuaJob, LuaMessage, LuaValue } from './lua-program.ts'
+import { TimeLimit } from './time-limit.ts'
 
 /** One more than a user may occupy, so that endless scripts of one user do not delay the others. */
 const THREADS_MAX = 3
@@ -26,17 +27,17 @@ export interface LuaHost {
 export class LuaThreads {
   readonly #enginePath: string | undefined
   readonly #clock: Clock
-  readonly #timeLimitMs: number
+  readonly #timeoutMs: number
   readonly #threads = new Set<LuaThread>()
   readonly #free: LuaThread[] = []
   /** At most one job waits for each batch in flight. */
   readonly #queue = new FairQueue(THREADS_MAX, THREADS_PER_USER_MAX)
   #isClosed = false
 
-  constructor(enginePath: string | undefined, clock: Clock, timeLimitMs: number) {
+  constructor(enginePath: string | undefined, clock: Clock, timeoutMs: number) {
     this.#enginePath = enginePath
     this.#clock = clock
-    this.#timeLimitMs = timeLimitMs
+    this.#timeoutMs = timeoutMs
   }
 
   /** @throws ScriptAborted, or what `host` throws */
@@ -52,7 +53,7 @@ export class LuaThreads {
       this.#free.findLastIndex(({ user }) => user === job.user),
       1,
     )
-    let timer: Timer | undefined
+    let limit: TimeLimit | undefined
     try {
       if (this.#isClosed) throw new ScriptAborted('the server is closing')
       host?.begin()
@@ -62,12 +63,10 @@ export class LuaThreads {
         this.#threads.add(thread)
         await thread.receive()
       }
-      timer = this.#clock.setTimer(this.#timeLimitMs, () =>
-        thread?.end(`the script has exceeded its time limit of ${this.#timeLimitMs} ms`),
-      )
-      return await thread.run(job, host)
+      limit = new TimeLimit(this.#clock, this.#timeoutMs, (reason) => thread?.end(reason))
+      return await thread.run(job, host, limit)
     } finally {
-      timer?.cancel()
+      limit?.cancel()
       if (thread !== undefined) this.#free.push(thread)
     }
   }
@@ -106,14 +105,14 @@ class LuaThread {
     return this.#error !== undefined
   }
 
-  async run(job: LuaJob, host: LuaHost | undefined): Promise<LuaValue> {
+  async run(job: LuaJob, host: LuaHost | undefined, limit: TimeLimit): Promise<LuaValue> {
     this.user = job.user
     this.#worker.postMessage(job, [])
     try {
       for (;;) {
         const message = await this.receive()
         if ('result' in message) return message.result
-        this.#worker.postMessage(await host?.call(message.call), [])
+        this.#worker.postMessage(await limit.outsideLua(() => host?.call(message.call)), [])
         Atomics.store(this.#replied, 0, 1)
         Atomics.notify(this.#replied, 0)
       }

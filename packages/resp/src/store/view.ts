@@ -4,6 +4,7 @@ import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
 import type { KvEntry, WriteStep } from '@quorate/kv'
+import { ReadAhead } from './read-ahead.ts'
 
 /** A value and when it expires. */
 export interface Held {
@@ -65,6 +66,7 @@ export class View {
   /** How often it has read from the source. */
   reads = 0
   readonly #loaded = new Map<string, Loaded | undefined>()
+  #listed: ReadAhead | undefined
   #changes = new Map<string, Change>()
   #readBytes = 0
   #writtenBytes = 0
@@ -82,6 +84,11 @@ export class View {
       if (this.#loaded.has(name)) continue
       this.#loaded.set(name, undefined)
       missing.push(key)
+      names.push(name)
+    }
+    for (const name of this.#listed?.take(names) ?? []) {
+      this.#loaded.set(name, undefined)
+      missing.push(Buffer.from(name, 'latin1'))
       names.push(name)
     }
     for (let from = 0; from < missing.length; from += READ_KEYS_MAX) {
@@ -115,13 +122,20 @@ export class View {
     this.absoluteTimes.add(expiresAtMs)
   }
 
-  /** The keys with a prefix, in order. */
-  async keys(prefix: Buffer): Promise<Buffer[]> {
+  /** The keys with a prefix that match, in order. */
+  async keys(prefix: Buffer, matches: (key: Buffer) => Promise<boolean>): Promise<Buffer[]> {
+    const listed = (this.#listed ??= new ReadAhead())
     const names = new Set<string>()
-    for await (const { key } of this.source.scan(prefix)) names.add(keyName(Buffer.from(key)))
-    for (const [name, { held }] of this.#changes) {
+    for await (const entry of this.source.scan(prefix)) {
+      const key = Buffer.from(entry.key)
+      if (!(await matches(key))) continue
+      const name = keyName(key)
+      names.add(name)
+      if (!this.#loaded.has(name)) listed.add(name, entry.value.length)
+    }
+    for (const [name, { key, held }] of this.#changes) {
       if (held === undefined) names.delete(name)
-      else if (name.startsWith(keyName(prefix))) names.add(name)
+      else if (name.startsWith(keyName(prefix)) && (await matches(key))) names.add(name)
     }
     return [...names].toSorted().map((name) => Buffer.from(name, 'latin1'))
   }
