@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { serveRedis } from '../src/index.ts'
 import { LuaThreads } from '../src/scripts/lua-threads.ts'
 import { ScriptCache } from '../src/scripts/script-cache.ts'
-import { ReadAhead } from '../src/store/read-ahead.ts'
+import { ListedKeys } from '../src/store/listed-keys.ts'
 import { View } from '../src/store/view.ts'
 import { manualTimers } from './support/manual-timers.ts'
 import { pipeline, rawClient } from './support/raw-client.ts'
@@ -106,25 +106,27 @@ it.each([
   expect(await client.send('EVAL', script, '0')).toContain(error)
 })
 
-it('reads the keys of a loop over KEYS in groups, with their TTLs', async () => {
+it.each([
+  ["redis.call('del', key)", 0],
+  ["redis.call('get', key) / 7", 0],
+  ["redis.call('persist', key)", 2],
+  ["redis.call('exists', key) * redis.call('incr', key) / 8 * redis.call('persist', key)", 2],
+])('a loop over 600 listed keys with %s needs %i reads', async (term, reads) => {
   using client = await rawClient(store.port)
-  const fill = "for n = 1, 600 do redis.call('set', 'cache:' .. n, n, 'ex', 1e6) end"
+  const fill = "for n = 1, 600 do redis.call('set', 'cache:' .. n, 7, 'ex', 1e6) end"
   await client.send('EVAL', fill, '0')
-  using load = vi.spyOn(View.prototype, 'load')
-  const script = `
-    local count = redis.call('persist', 'cache:1')
-    for _, key in ipairs(redis.call('keys', 'cache:*')) do
-      count = count + redis.call('persist', key) + redis.call('del', key)
-    end
-    return { count, #redis.call('keys', 'cache:*') }`
-  expect(await client.send('EVAL', script, '0')).toEqual([':1200', ':0'])
-  expect((load.mock.contexts.at(-1) as View).reads).toBe(3)
+  using keys = vi.spyOn(View.prototype, 'keys')
+  const loop = `local sum = 0 for _, key in ipairs(redis.call('keys', 'cache:*')) do sum = sum + ${term} end return sum`
+  expect(await client.send('EVAL', loop, '0')).toBe(':600')
+  expect((keys.mock.contexts.at(-1) as View).reads).toBe(reads)
 })
 
-it('reads at most 1 MiB ahead, and only with a listed key', () => {
-  const listed = new ReadAhead()
-  for (const name of 'abcd') listed.add(name, 400_000)
-  expect([listed.take(['x']), listed.take(['b'])]).toEqual([[], ['a', 'c']])
+it('keeps at most 8 MiB of listed values, and reads at most 1 MiB ahead', () => {
+  const listed = new ListedKeys()
+  const value = new Uint8Array(400_000)
+  for (let at = 0; at <= 20; at++) listed.add(String(at), value)
+  expect([listed.get('19')?.length, listed.get('20')]).toEqual([400_000, undefined])
+  expect([listed.take(['other']), listed.take(['1'])]).toEqual([[], ['0', '2']])
 })
 
 it('draws different random numbers on each server', async () => {

@@ -15,6 +15,17 @@ import type { Command, Session } from './session.ts'
 /** The commands that scripts may call besides those on keys. */
 const ALLOWED: ReadonlySet<string> = new Set(['ping', 'echo', 'time', 'keys'])
 
+/** The commands for which the entries of a scan suffice, since they ignore TTLs. */
+const VALUE_ONLY: ReadonlySet<string> = new Set([
+  'del',
+  'unlink',
+  'exists',
+  'get',
+  'mget',
+  'strlen',
+  'type',
+])
+
 /** One execution of a script. */
 export interface ScriptContext {
   readonly session: Session
@@ -38,7 +49,8 @@ export async function callFromScript(context: ScriptContext, args: Arguments): P
   if (command.kind === 'data') {
     const data = command
     const keys = keysOf(data, args)
-    if (data.isBlind?.(args) !== true)
+    const isScanned = VALUE_ONLY.has(data.name) && keys.every((key) => view.isListed(key))
+    if (!isScanned && data.isBlind?.(args) !== true)
       await view.load(keys, data.readsExpiry?.(args) === true ? keys.slice(0, 1) : [])
     const reply = replyOf(() => data.run(args, view), logger)
     view.checkSize()

@@ -9,30 +9,32 @@ const TOTAL_SHARE = 0.8
 export class TimeLimit {
   readonly #clock: Clock
   readonly #total: Timer
-  readonly #exceed: () => void
   #lua: Timer
-  #leftMs: number
-  #resumedMs: number
+  /** When the time in Lua ends. Each wait postpones it. */
+  #dueMs: number
+  #waitingSinceMs: number | undefined
 
   constructor(clock: Clock, timeoutMs: number, exceed: (reason: string) => void) {
     const luaMs = Math.ceil(timeoutMs * LUA_SHARE)
     const totalMs = Math.ceil(timeoutMs * TOTAL_SHARE)
     const reason = `the script has exceeded its time limit of ${luaMs} ms in Lua, or ${totalMs} ms with its reads`
+    const check = (): void => {
+      const leftMs = this.#dueMs - (this.#waitingSinceMs ?? clock.now())
+      if (leftMs > 0) this.#lua = clock.setTimer(leftMs, check)
+      else exceed(reason)
+    }
     this.#clock = clock
-    this.#exceed = () => exceed(reason)
-    this.#leftMs = luaMs
-    this.#resumedMs = clock.now()
-    this.#lua = clock.setTimer(luaMs, this.#exceed)
-    this.#total = clock.setTimer(totalMs, this.#exceed)
+    this.#dueMs = clock.now() + luaMs
+    this.#total = clock.setTimer(totalMs, () => exceed(reason))
+    this.#lua = clock.setTimer(luaMs, check)
   }
 
   /** Runs a command of the script, which does not count as time in Lua. */
   async outsideLua<T>(call: () => Promise<T> | undefined): Promise<T | undefined> {
-    this.#lua.cancel()
-    this.#leftMs -= this.#clock.now() - this.#resumedMs
+    const sinceMs = (this.#waitingSinceMs = this.#clock.now())
     const reply = await call()
-    this.#resumedMs = this.#clock.now()
-    this.#lua = this.#clock.setTimer(Math.max(0, this.#leftMs), this.#exceed)
+    this.#dueMs += this.#clock.now() - sinceMs
+    this.#waitingSinceMs = undefined
     return reply
   }
 

@@ -4,7 +4,7 @@ import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
 import type { KvEntry, WriteStep } from '@quorate/kv'
-import { ReadAhead } from './read-ahead.ts'
+import { ListedKeys } from './listed-keys.ts'
 
 /** A value and when it expires. */
 export interface Held {
@@ -66,7 +66,7 @@ export class View {
   /** How often it has read from the source. */
   reads = 0
   readonly #loaded = new Map<string, Loaded | undefined>()
-  #listed: ReadAhead | undefined
+  #listed: ListedKeys | undefined
   #changes = new Map<string, Change>()
   #readBytes = 0
   #writtenBytes = 0
@@ -124,14 +124,14 @@ export class View {
 
   /** The keys with a prefix that match, in order. */
   async keys(prefix: Buffer, matches: (key: Buffer) => Promise<boolean>): Promise<Buffer[]> {
-    const listed = (this.#listed ??= new ReadAhead())
+    const listed = (this.#listed ??= new ListedKeys())
     const names = new Set<string>()
     for await (const entry of this.source.scan(prefix)) {
       const key = Buffer.from(entry.key)
       if (!(await matches(key))) continue
       const name = keyName(key)
       names.add(name)
-      if (!this.#loaded.has(name)) listed.add(name, entry.value.length)
+      if (!this.#loaded.has(name)) this.source.charge(listed.add(name, entry.value))
     }
     for (const [name, { key, held }] of this.#changes) {
       if (held === undefined) names.delete(name)
@@ -140,12 +140,21 @@ export class View {
     return [...names].toSorted().map((name) => Buffer.from(name, 'latin1'))
   }
 
-  /** What a key holds. It must have been loaded. */
+  /** Whether `get` has the value of a key from a scan, without its expiry. */
+  isListed(key: Buffer): boolean {
+    return this.#listed?.get(keyName(key)) !== undefined
+  }
+
+  /** What a key holds. It must have been loaded or listed. */
   get(key: Buffer): Held | undefined {
     const name = keyName(key)
     const change = this.#changes.get(name)
     if (change !== undefined && !change.keeps) return change.held
-    if (!this.#loaded.has(name)) throw new Error('a command reads a key that it has not named')
+    if (!this.#loaded.has(name)) {
+      const value = this.#listed?.get(name)
+      if (value === undefined) throw new Error('a command reads a key that it has not named')
+      return { value: change?.held?.value ?? value, expiresAtMs: undefined }
+    }
     const loaded = this.#loaded.get(name)
     return change?.held === undefined
       ? loaded
