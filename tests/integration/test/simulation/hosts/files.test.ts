@@ -56,6 +56,8 @@ describe.each(sampledCases(names))('%s on files', (name) => {
     const change = { storage, faults, beyondModel: true, durationMs: 10_000 }
     const result = await sweepOf(name, change, Number(process.env.SIM_SEEDS ?? 10))
     expect(result.failures).toEqual([])
+    // Ten new seeds may not draw both faults.
+    if (process.env['SOAK_SEED'] !== undefined) return
     expect(result.faults['wipe']).toBeGreaterThan(0)
     expect(result.faults['rot']).toBeGreaterThan(0)
   })
