@@ -19,9 +19,18 @@ export const CASTS: string = `
 
 const FORMAT = `
   local format = string.format
+  local function areSmall(args, count)
+    for at = 1, count do
+      local number = tonumber(args[at] or '')
+      if number and not (number >= 0 and number < 2^31) then return false end
+    end
+    return true
+  end
   function string.format(text, ...)
-    if type(text) ~= 'string' then return checked('format', pcall(format, text, ...)) end
     local args, at = { ... }, 0
+    if type(text) ~= 'string' or areSmall(args, select('#', ...)) then
+      return checked('format', pcall(format, text, ...))
+    end
     text = gsub(text, '%%([-+ #%d.]*)(.)', function(flags, kind)
       if kind == '%' then return end
       at = at + 1
@@ -97,7 +106,9 @@ const INDEXES = `
   local function limit(library, name, first, last, count)
     local original = library[name]
     library[name] = function(...)
-      for at = first, select('#', ...) >= (count or first) and last or 0 do
+      local given = select('#', ...)
+      if count and given == count - 1 and type((...)) == 'table' then return original(...) end
+      for at = first, given >= (count or first) and last or 0 do
         local number = tonumber((select(at, ...)) or '')
         if number and not (number >= -2^31 and number < 2^31) then
           error('bad argument #' .. at .. " to '" .. name .. "' (limited to 32 bits)", 2)
