@@ -79,10 +79,11 @@ export function outputProblem(code, output) {
 
 /** What an `@example` may use without declaring it. It is one line, so that errors keep their line numbers. */
 const commentScope = [
-  "import { openStore } from 'quorate'",
+  "import { keyParts, openStore, textCodec, type Kv } from 'quorate'",
+  "import { z } from 'zod'",
   "import { createBlobs } from '@quorate/blobs'",
   "import { createCluster, defineStore, hostStore, shardedStore, type Cluster } from '@quorate/cluster'",
-  "import { connect, createKv, type HostedKv, type KvView } from '@quorate/kv'",
+  "import { createKv, type HostedKv, type KvView } from '@quorate/kv'",
   "import { connectLog, createLog } from '@quorate/log'",
   "import { paxos } from '@quorate/paxos'",
   "import { raft } from '@quorate/raft'",
@@ -101,10 +102,11 @@ const commentScope = [
  */
 function commentExamplesOf(file, text) {
   if (!text.includes('* @example')) return []
+  const client = file.startsWith('packages/quorate/') ? 'quorate' : '@quorate/kv'
   return examplesOf(file, text.replaceAll(/^ *\* ?/gm, '')).map(({ line, code }) => ({
     file,
     line,
-    code: `${commentScope}; { ${code} }`,
+    code: `${commentScope}; import { connect } from '${client}'; { ${code} }`,
     isFirst: false,
     isRun: false,
   }))

@@ -1,4 +1,4 @@
-// The one type that applications name.
+// The one type that applications name: that of every store and view, under the name that the manual uses (ADR 90).
 import type { KvView } from '@quorate/kv'
 
 /**
