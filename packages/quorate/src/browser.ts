@@ -11,8 +11,8 @@ export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
 
 /** Connects a page to a key-value store. */
-export const connect: typeof node.connect = (addresses, options = {}) =>
-  connectKeysWith(addresses, options, anonymousDialerOf).catch(
+export const connect: typeof node.connect = (addresses, options) =>
+  connectKeysWith(addresses, options ?? {}, anonymousDialerOf).catch(
     withOriginRemedy('the origins of their client listener'),
   )
 

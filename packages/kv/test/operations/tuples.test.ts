@@ -10,7 +10,7 @@ import { TwoShards } from '../support/served-shards.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const text = fc.string({
-  unit: fc.constantFrom(...'\0\x01\x02\x03\x04 /0a\uffff', '😀'),
+  unit: fc.constantFrom(...'\0\x01\x02\x03\x04 /0a\uffff'.split(''), '😀'),
   maxLength: 3,
 })
 const tuple = fc.array(
