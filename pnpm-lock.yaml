@@ -248,6 +248,7 @@ catalogs:
       version: 4.6.7
 
 overrides:
+  valibot>typescript: '-'
   '@keyv/test-suite>@vitest/coverage-v8': '-'
   '@keyv/test-suite>sqlite3': '-'
   '@informalsystems/quint>antlr4ts': 0.5.0-alpha.4
@@ -676,7 +677,7 @@ importers:
         version: 3.0.0
       valibot:
         specifier: 'catalog:'
-        version: 1.6.0(typescript@7.1.2)
+        version: 1.6.0
       zod:
         specifier: 'catalog:'
         version: 4.6.7
@@ -5681,7 +5682,7 @@ packages:
   valibot@1.6.0:
     resolution: {integrity: sha512-r8Cpu38zehdfONp8KbtWDDAFR3S3sklmSm0hAn61yC5WUKJvMr4LTds+c3kQqkjw4bKliHlo29doqZk0mbiTXQ==}
     peerDependencies:
-      typescript: '>=5'
+      typescript: '*'
     peerDependenciesMeta:
       typescript:
         optional: true
@@ -9966,9 +9967,7 @@ snapshots:
 
   util-deprecate@1.0.2: {}
 
-  valibot@1.6.0(typescript@7.1.2):
-    optionalDependencies:
-      typescript: 7.1.2
+  valibot@1.6.0: {}
 
   validate-npm-package-name@5.0.1: {}
 

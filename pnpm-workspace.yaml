@@ -98,6 +98,8 @@ linkWorkspacePackages: true
 
 # What the tests of Keyv's authors name and the suites do not use.
 overrides:
+  # As a peer, version 7 would be hoisted under the name of version 6.
+  'valibot>typescript': '-'
   '@keyv/test-suite>@vitest/coverage-v8': '-'
   '@keyv/test-suite>sqlite3': '-'
   # The parser of Quint needs this version, and its range also matches others.
