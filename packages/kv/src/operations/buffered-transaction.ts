@@ -62,12 +62,12 @@ export class BufferedTransaction {
     const raw = rawKey(bytes)
     const written = this.#writes.get(raw)
     // An own write takes a microtask too, so that a function without `await` returns before the result is delivered.
-    const stored = await this.#calls.read(() =>
-      written === undefined || written.type === 'increment'
-        ? this.#reads.get(raw)
-        : Promise.resolve(undefined),
-    )
-    const found = written === undefined ? stored : valueAfter(written, stored)
+    const found = await this.#calls.read(() => {
+      if (written === undefined) return this.#reads.get(raw)
+      const stored =
+        written.type === 'increment' ? this.#reads.get(raw) : Promise.resolve(undefined)
+      return stored.then((before) => valueAfter(written, before))
+    })
     return found && answeredEntry(format, bytes, found, this.#reads.lifetimes ? found.ttlMs : 0)
   }
 

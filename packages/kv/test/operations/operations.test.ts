@@ -23,6 +23,7 @@ const READS: Record<string, Call<ReadOptions>> = {
   scan: (kv, options) => collect(kv.scan({ ...options, pageEntries: 1 })),
   'reverse scan': (kv, options) => collect(kv.scan({ ...options, reverse: true })),
   count: (kv, options) => kv.count(options),
+  page: (kv, options) => kv.page(options),
 }
 const WRITES: Record<string, Call> = {
   put: (kv, options) => kv.put('a', '1', options),

@@ -68,6 +68,7 @@ export function calls(backupOfAll: readonly Uint8Array[]): Readonly<Record<strin
         store.transact({ if: [{ key, version: 1 }], do: [{ type: 'put', key, value: 'v' }] }),
     ],
     deleteRange: ['both', (store) => store.deleteRange({ prefix: 'k/2' })],
+    page: ['read', (store) => store.page({ prefix: 'k/' })],
     lock: ['both', async (store) => (await store.lock('l'))?.release()],
     semaphore: ['both', async (store) => (await store.semaphore('s', { permits: 2 }))?.release()],
     lease: ['write', async (store) => (await store.lease()).release()],

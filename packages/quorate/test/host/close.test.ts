@@ -48,6 +48,7 @@ const CALLS: Record<string, (store: Opened) => Promise<unknown>> = {
   get: ({ kv }) => kv.get('k/1'),
   getMany: ({ kv }) => kv.getMany(KEYS),
   count: ({ kv }) => kv.count(),
+  page: ({ kv }) => kv.page(),
   scan: ({ kv }) => count(kv.scan({ pageEntries: 1 })),
   deleteRange: ({ kv }) => kv.deleteRange({ prefix: 'k/' }),
   atomically: ({ kv }) =>
