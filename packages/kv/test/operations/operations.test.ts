@@ -4,7 +4,7 @@ import { encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { jsonCodec, prefixEnd, textCodec } from '../../src/index.ts'
-import type { KvStore, ReadOptions, ScanOptions } from '../../src/index.ts'
+import type { KvView, ReadOptions, ScanOptions } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { decodeQuery } from '../../src/machine/query.ts'
 import { isMerged } from '../../src/protocol/merged-page.ts'
@@ -15,7 +15,7 @@ import { ok, refusal } from '../support/asked-router.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
-type Call<Options = CallOptions> = (kv: KvStore, options: Options) => Promise<unknown>
+type Call<Options = CallOptions> = (kv: KvView, options: Options) => Promise<unknown>
 
 const READS: Record<string, Call<ReadOptions>> = {
   get: (kv, options) => kv.get('a', options),
@@ -424,7 +424,7 @@ describe('limits', () => {
 })
 
 describe('arguments', () => {
-  test.each<[string, (kv: KvStore) => Promise<unknown>]>([
+  test.each<[string, (kv: KvView) => Promise<unknown>]>([
     ['a negative version', (kv) => kv.compareAndSet('a', { version: -1 }, '')],
     ['half a version', (kv) => kv.transact({ if: [{ key: 'a', version: 0.5 }] })],
     ['absent: false', (kv) => kv.compareAndSet('a', { absent: false } as never, '')],

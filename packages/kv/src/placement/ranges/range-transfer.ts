@@ -107,10 +107,11 @@ export async function forgetGiven(
   const route = router.routes.route(shard)
   const command = { type: 'forget', handover, max: FORGET_MAX } as const
   // One at a time, since the shard's writes wait behind them.
-  do {
-    await giveWay?.()
+  for (;;) {
     if (isStopped()) throw stopped()
-  } while (!(await router.propose(command, route, CALL)).succeeded)
+    if ((await router.propose(command, route, CALL)).succeeded) break
+    await giveWay?.()
+  }
   await change({ type: 'forgotten', shard, handover })
 }
 
