@@ -104,7 +104,7 @@ export function basics(context: ContractContext): void {
       for (const call of calls) await expect(call()).rejects.toMatchObject({ code })
     })
 
-    test.each([[undefined], [null], [1], [{}], [['a']]])('%s is no key', async (key) => {
+    test.each([[undefined], [null], [1], [{}], [[null]]])('%s is no key', async (key) => {
       await expect(store().put(key as never, 'v')).rejects.toThrow(TypeError)
       await expect(store().get(key as never)).rejects.toThrow(TypeError)
     })
