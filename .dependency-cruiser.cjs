@@ -208,6 +208,7 @@ module.exports = {
         pathNot: [
           ...entryPoints,
           '^packages/kv/test/contract/',
+          '^packages/kv-etcd/test/support/etcd\\.ts$',
           '^packages/kv/test/support/(?:cluster|coordinator-steps|eventually|fleet|still-hosts|turns)\\.ts$',
           '^packages/runtime/test/support/(?:manual-clock|wires|list-machine|scripted-storage|world)\\.ts$',
           '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',

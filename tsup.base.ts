@@ -3,7 +3,14 @@
 import { resolve } from 'node:path'
 import type { Options } from 'tsup'
 import { manifestOf, writeDeclarations } from './scripts/declarations.mjs'
+import { copyLuaEngine } from './scripts/lua-engine.mjs'
 import { versionCheck } from './scripts/version-check.mjs'
+
+/** A plugin that ships the Lua engine in `dist/lua`. */
+export const luaEngine: NonNullable<Options['plugins']>[number] = {
+  name: 'lua-engine',
+  buildEnd: () => copyLuaEngine('dist'),
+}
 
 export function packageBuild(entry: Record<string, string>, overrides: Options = {}): Options {
   return {

@@ -1,10 +1,6 @@
 import { defineConfig } from 'tsup'
-import { copyLuaEngine } from '../../scripts/lua-engine.mjs'
-import { packageBuild } from '../../tsup.base.ts'
+import { luaEngine, packageBuild } from '../../tsup.base.ts'
 
 export default defineConfig(
-  packageBuild(
-    { index: 'src/index.ts' },
-    { platform: 'node', plugins: [{ name: 'lua-engine', buildEnd: () => copyLuaEngine('dist') }] },
-  ),
+  packageBuild({ index: 'src/index.ts' }, { platform: 'node', plugins: [luaEngine] }),
 )
