@@ -1,7 +1,7 @@
 // The database of `state: 'disk'`: LevelDB in `keys/`, and large values as files in `values/`, for which LevelDB has an
 // empty record. A file is listed as pending before it is created and until it is deleted, so a crash leaks none.
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { mkdir, readdir, rename, rm, statfs } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { KvDatabase, KvDatabaseRange, KvDatabaseWrite } from '@quorate/kv'
@@ -16,6 +16,10 @@ const FILE_BYTES_MIN = 32_768
 const PENDING = '!pending/'
 /** A long batch is handed to LevelDB in several turns of the event loop. */
 const WRITES_PER_TURN = 2_048
+/** A larger buffer saves compactions, but syncs of the log wait behind its flush, and a compaction copies four of them. */
+const BUFFER_BYTES = 8_388_608
+/** With less free space, writes must not outrun compactions: LevelDB would copy up to twelve flushes at once. */
+const AMPLE_FREE_BYTES = 536_870_912
 const NO_BYTES = new Uint8Array(0)
 
 type Level = ClassicLevel<string, Uint8Array>
@@ -45,6 +49,8 @@ export class StateDatabase implements KvDatabase {
   #isUnused = false
   /** Without value files, a deletion need not read its record. */
   #mayHaveFiles = true
+  /** The bytes written since the free space was checked. */
+  #uncheckedBytes = 0
 
   /** Touches nothing before {@link open}, by which time the host has locked its directory. */
   constructor(directory: string, LevelClass: typeof ClassicLevel) {
@@ -61,8 +67,7 @@ export class StateDatabase implements KvDatabase {
       valueEncoding: 'view',
       // Each read of a key would decompress a block.
       compression: false,
-      // Each flush overlaps the keys of all shards, and begins a series of compactions.
-      writeBufferSize: 33_554_432,
+      writeBufferSize: BUFFER_BYTES,
     })
     this.#opened = level
     await level.open()
@@ -87,6 +92,11 @@ export class StateDatabase implements KvDatabase {
     return value?.length === 0 ? this.#files.read(key) : value
   }
 
+  /** Reads records on another thread. That of a value in a file is empty. */
+  getMany(keys: string[], options: object): Promise<(Uint8Array | undefined)[]> {
+    return this.#level.getMany<string, Uint8Array>(keys, options)
+  }
+
   async batch(writes: KvDatabaseWrite[]): Promise<void> {
     this.#isUnused = false
     const records = this.#removed.map(unlisted)
@@ -109,6 +119,7 @@ export class StateDatabase implements KvDatabase {
         records.push(write, listed(key))
       } else records.push(write)
     }
+    await this.#pace(records)
     // The store counts this call as one write (ADR 71). A pending key that returns is harmless.
     await this.#write(added.map(({ key }) => listed(key)))
     await this.#files.write(added)
@@ -157,6 +168,23 @@ export class StateDatabase implements KvDatabase {
 
   get #level(): Level {
     return this.#opened as Level
+  }
+
+  /**
+   * Keeps compactions small on a nearly full volume. A compaction that runs out of space keeps its partial
+   * output and stops the database, after which no delete can free anything.
+   */
+  async #pace(writes: readonly KvDatabaseWrite[]): Promise<void> {
+    let bytes = 0
+    for (const write of writes)
+      bytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
+    this.#uncheckedBytes += bytes
+    if (this.#uncheckedBytes <= BUFFER_BYTES) return
+    this.#uncheckedBytes = bytes
+    const volume = await statfs(this.location).catch(() => undefined)
+    if (volume === undefined || volume.bavail * volume.bsize >= AMPLE_FREE_BYTES) return
+    // This range precedes all keys, so LevelDB only flushes, and waits for a running compaction.
+    await this.#level.compactRange(' ', ' ')
   }
 
   /** A chained batch takes less processor time than an array, whose elements `abstract-level` copies. */
