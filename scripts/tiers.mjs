@@ -183,6 +183,7 @@ export const longTests = [
   'packages/storage-fs/test/repair/salvage-crash.test.ts',
   'packages/storage-fs/test/repair/salvage.test.ts',
   'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
+  'packages/storage-fs/test/space/collection-steps.test.ts',
   'packages/storage-fs/test/space/collection.test.ts',
   'packages/storage-fs/test/space/fallback.test.ts',
   'packages/storage-fs/test/space/reserve.test.ts',

@@ -89,8 +89,8 @@ export interface DraftedMoves {
   readonly frames: readonly (readonly RecordDraft[])[]
   /** The size of the frames. */
   readonly bytes: number
-  /** Whether `all` is in the frames, `more` is left, or what comes next must stay. */
-  readonly rest: 'all' | 'more' | Obstacle
+  /** Whether `all` is in the frames, `more` does not fit, the step has `paused`, or what comes next must stay. */
+  readonly rest: 'all' | 'more' | 'paused' | Obstacle
 }
 
 /**
@@ -99,12 +99,14 @@ export interface DraftedMoves {
  * would be useless after the removal of an older segment.
  *
  * @param oneAtLeast - whether the first part is included at any size
+ * @param stepBytes - no further part is begun at this size
  */
 export function draftMoves(
   moves: readonly Move[],
   locate: Locate,
   bytesMax: number,
   oneAtLeast: boolean,
+  stepBytes: number = Infinity,
 ): DraftedMoves {
   const frames: RecordDraft[][] = []
   let bytes = 0
@@ -116,6 +118,7 @@ export function draftMoves(
       const added = frameBytes(piece) - (isNewFrame ? 0 : FRAME_HEADER_BYTES)
       const isForced = oneAtLeast && bytes === 0
       if (bytes + added > bytesMax && !isForced) return { frames, bytes, rest: 'more' }
+      if (bytes >= stepBytes) return { frames, bytes, rest: 'paused' }
       if (isNewFrame) frames.push([])
       frames.at(-1)?.push(...piece)
       frameSize = isNewFrame ? added : frameSize + added

@@ -11,12 +11,17 @@ import { positionAt } from '../format/segment.ts'
 
 /** Most segments that are removed together: writes wait meanwhile. */
 const SEGMENTS_MAX = 8
+/** A routine collection lets writes through after copying this much. Replicas collect at the same time, so no quorum hides the wait. */
+export const STEP_BYTES = 2_097_152
+/** Freeing the blocks of a segment counts as copying this share of it. */
+const REMOVAL_COST = 1 / 32
 
 /**
  * How a collection ended: `done` for now, or with `more` to do; `cramped` where its next part does not fit the segment,
- * `full` where it does not fit the disk, and `later` where there is no memory or permission to read it.
+ * `full` where it does not fit the disk, and `later` where there is no memory or permission to read it. It has `paused`
+ * at the end of a step.
  */
-export type Collected = 'done' | 'more' | 'cramped' | 'full' | 'later'
+export type Collected = 'done' | 'more' | 'paused' | 'cramped' | 'full' | 'later'
 
 /** A log at a moment at which nothing else writes it. */
 export interface QuietLog {
@@ -51,10 +56,15 @@ export interface QuietLog {
  * next segments, so that no amount of it holds them back. Where none can follow, it moves all that a segment holds
  * or nothing: a part frees no space, and takes the room of votes and compactions.
  */
-export async function collect(log: QuietLog, waiting: number): Promise<Collected> {
+export async function collect(
+  log: QuietLog,
+  waiting: number,
+  stepBytes: number = Infinity,
+): Promise<Collected> {
   const { groups, segments, segmentBytes, locate } = log
   const isFresh = log.offset() === SEGMENT_HEADER_BYTES
   let room = (log.size() - log.offset() - waiting) / 2
+  let stepLeft = stepBytes
   for (let round = 0; round < SEGMENTS_MAX; round++) {
     const current = segments.at(-1)
     if (current === undefined) return 'done'
@@ -65,14 +75,18 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     // A move of all frees a segment, so it may use the kept room: a segment that is all alive needs it. See ADR 58.
     const left = isLast && log.isUrgent === true ? 0 : waiting
     const bytesMax = isLast ? log.size() - log.offset() - left - 2 * FRAME_HEADER_BYTES : room
-    const drafted = draftMoves(plan.moves, locate, bytesMax, isFresh && round === 0)
+    const step = isLast ? Infinity : stepLeft
+    const drafted = draftMoves(plan.moves, locate, bytesMax, isFresh && round === 0, step)
     if (drafted.rest === 'later') return 'later'
     if (isLast && drafted.rest !== 'all') return 'full'
     if (!(await move(log, drafted, left))) return 'full'
     if (drafted.rest === 'unreadable') return 'done'
+    if (drafted.rest === 'paused') return 'paused'
     if (drafted.rest === 'more') return round === 0 && drafted.bytes === 0 ? 'cramped' : 'more'
     room -= drafted.bytes
     if (!(await log.removeOldest())) return 'done'
+    stepLeft -= drafted.bytes + segmentBytes * REMOVAL_COST
+    if (stepLeft <= 0 && !isLast) return 'paused'
   }
   return 'more'
 }

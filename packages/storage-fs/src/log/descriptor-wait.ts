@@ -30,10 +30,10 @@ export class DescriptorWait {
    * Runs a job of the pipe with one step of each kind at most, and continues it at a step that lacked a descriptor. With
    * FUSE or virtiofs any step can, since the server opens files too. A failed sync of a file is never repeated.
    */
-  async job(on: 'run' | 'background', ops: readonly FsOp[]): Promise<void> {
+  async job(ops: readonly FsOp[]): Promise<void> {
     for (let from = 0; ;) {
       try {
-        return await this.#context.pipe[on](ops.slice(from))
+        return await this.#context.pipe.run(ops.slice(from))
       } catch (error) {
         const step = stepOf(error)
         from = ops.findIndex(({ op }) => op === step)

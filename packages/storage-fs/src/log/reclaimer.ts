@@ -31,13 +31,14 @@ export class Reclaimer {
   }
 
   /** Takes a step while nothing else writes the log; changes the segment where that is necessary. */
-  async step(freeBytes: number): Promise<Collected> {
+  async step(freeBytes: number, stepBytes: number = Infinity): Promise<Collected> {
     const log = this.#log
-    const attempt = (): Promise<Collected> => collect(log, keptBytes(log.size()))
+    const attempt = (): Promise<Collected> => collect(log, keptBytes(log.size()), stepBytes)
     let collected = await attempt()
     // At once, before any write: only an empty segment takes a part of any size.
     if (collected === 'cramped' && (await log.makeRoom(log.size() - log.offset())))
       collected = await attempt()
+    if (collected === 'paused') collected = 'more'
     if (collected === 'done') this.#until = 0
     else if (collected === 'more' || collected === 'later') this.#freeBytesMin = 0
     else this.#freeBytesMin = freeBytes + log.segmentBytes

@@ -152,7 +152,7 @@ export class SegmentChain {
     }
     const path = `${folder}/${segmentName(header.seq)}`
     try {
-      await this.#descriptors.job('run', [
+      await this.#descriptors.job([
         { op: 'write', file: spare.file, bytes: encodeSegmentHeader(header), position: 0 },
         { op: 'datasync', file: spare.file },
         { op: 'rename', from: spare.path, to: path },
@@ -208,10 +208,8 @@ export class SegmentChain {
     const { file, path } = this.removing
     const sync = { op: 'syncDir', path: `${this.#context.directory}/${LOG_DIRECTORY}` } as const
     try {
-      await this.#descriptors.job(
-        'background',
-        isUnlinked ? [sync] : [{ op: 'unlink', path }, sync],
-      )
+      // Writes wait for this, so it must not queue in the background behind a spare segment or a snapshot.
+      await this.#descriptors.job(isUnlinked ? [sync] : [{ op: 'unlink', path }, sync])
     } catch (error) {
       if (stepOf(error) !== 'syncDir') this.removing = undefined
       if (!isRefused(error)) throw error

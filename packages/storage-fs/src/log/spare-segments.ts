@@ -8,11 +8,13 @@ import type { DescriptorWait } from './descriptor-wait.ts'
 import type { JournalContext } from './journal-context.ts'
 import { isNoSpace, lacksResources } from '../files/fs.ts'
 import { LOG_DIRECTORY } from '../format/layout.ts'
-import type { LogPipe } from '../pipe/log-pipe.ts'
+import type { FsOp, LogPipe } from '../pipe/log-pipe.ts'
 import { discard } from '../allocation/segment-files.ts'
 
 /** How long a quota counts as full: only an attempt shows that it was raised. */
 const QUOTA_RETRY_MS = 30_000
+/** A spare is synced in parts: the syncs of the log wait in the disk's queue behind each. */
+const SYNC_BYTES = 4_194_304
 
 /** A file of zeros that waits to become a segment. */
 export interface Spare {
@@ -150,10 +152,13 @@ export class SpareSegments {
     let file: FsFile | undefined
     try {
       file = this.#fs.open(path, 'wx+')
-      await this.#pipe.background([
-        { op: 'zero', file, from: 0, to: bytes },
-        { op: 'sync', file },
-      ])
+      const ops: FsOp[] = []
+      for (let from = 0; from < bytes; from += SYNC_BYTES)
+        ops.push(
+          { op: 'zero', file, from, to: Math.min(bytes, from + SYNC_BYTES) },
+          { op: 'sync', file },
+        )
+      await this.#pipe.background(ops)
       this.#isMissing = false
       return { file, path, bytes }
     } catch (cause) {
