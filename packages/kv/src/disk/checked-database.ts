@@ -20,6 +20,7 @@ export type Row = readonly [key: string, value: Uint8Array]
 interface Level extends KvDatabase {
   readonly supports?: object
   iterator?(options: object): { all(): Promise<Row[]> }
+  getMany?(keys: string[], options: object): Promise<(Uint8Array | undefined)[]>
   once?(event: 'open', listener: () => void): unknown
 }
 
@@ -87,6 +88,14 @@ export class CheckedDatabase {
     } catch (error) {
       throw failed('read', error)
     }
+  }
+
+  /** Reads values without verifying them or blocking the event loop; none if the database cannot. */
+  async getManySealed(keys: string[]): Promise<readonly (Uint8Array | undefined)[]> {
+    const database = this.#database
+    const getMany = database.supports && database.getMany?.bind(database)
+    // It holds a snapshot, as an iterator does.
+    return getMany ? this.#iterate(() => getMany(keys, ENCODINGS)) : []
   }
 
   /** Whether a record can be read and has the right checksum. */

@@ -32,8 +32,8 @@ export type KvDatabaseWrite =
 /**
  * The subset of `abstract-level` 3.1 that a store needs for on-disk state.
  *
- * `new ClassicLevel(directory)` of `classic-level` 3 implements it. If the database has `supports`
- * and `iterator()`, the store reads ranges with `iterator()`.
+ * `new ClassicLevel(directory)` of `classic-level` 3 implements it. If the database has `supports`,
+ * the store reads ranges with its `iterator()` and `getMany()`, where these exist.
  */
 export interface KvDatabase {
   /** The database directory, which the store needs to check the free disk space. */

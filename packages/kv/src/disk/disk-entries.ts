@@ -21,6 +21,18 @@ const CACHED_BYTES = 400
 
 const writer = new ByteWriter(1_024)
 
+/** What {@link DiskEntries.withRange} loads. */
+export interface RangeLoad extends WindowOptions {
+  /** The bytes of values that the scan will read. Default: none. */
+  readonly valueBytes?: number
+}
+
+interface LoadedRange {
+  readonly window: TableWindow
+  readonly values: ValueRecords
+  isExhausted: boolean
+}
+
 /** The entries of a generation. They can be scanned only within {@link DiskEntries.withRange}, or once captured. */
 export class DiskEntries implements EntryMap {
   size: number
@@ -35,7 +47,7 @@ export class DiskEntries implements EntryMap {
   readonly #cached: CachedEntries
   /** Unknown if the generation was opened with keys. */
   readonly #written: WrittenKeys | undefined
-  #loaded: { readonly window: TableWindow; isExhausted: boolean } | undefined
+  #loaded: LoadedRange | undefined
 
   constructor(
     table: Table,
@@ -65,8 +77,10 @@ export class DiskEntries implements EntryMap {
     const before = this.isFilling ? undefined : this.#replace(key, stored)
     this.#preserve(key, before)
     this.table.set(key, this.#encode(stored), before !== undefined)
-    if (before === undefined) this.size++
-    this.#written?.add(key)
+    if (before === undefined) {
+      this.size++
+      this.#written?.add(key)
+    }
     return before
   }
 
@@ -83,12 +97,14 @@ export class DiskEntries implements EntryMap {
    * Loads `count` entries of a range and calls `use`, which may scan that range. If the scan needs more entries, the
    * result is discarded and `use` is called again with twice as many.
    */
-  async withRange<T>(options: WindowOptions, count: number, use: () => T): Promise<T> {
+  async withRange<T>(options: RangeLoad, count: number, use: () => T): Promise<T> {
     const window = new TableWindow(this.table, options)
     try {
       for (let wanted = count; ; wanted *= 2) {
         await window.load(wanted)
-        const loaded = (this.#loaded = { window, isExhausted: false })
+        const ids = this.#firstLongValues(window, options)
+        const values = ids.length === 0 ? this.values : await this.values.prefetch(ids)
+        const loaded = (this.#loaded = { window, values, isExhausted: false })
         const result = use()
         this.#loaded = undefined
         if (!loaded.isExhausted || window.rest === undefined) return result
@@ -148,7 +164,19 @@ export class DiskEntries implements EntryMap {
   #scan(direction: Direction, range: KeyRange, visit: Visit<Stored>): void {
     const loaded = this.#loaded
     assert(loaded !== undefined, 'a range on disk is loaded before it is scanned')
-    loaded.isExhausted = visitRows(loaded.window.rows, direction, range, this.values, visit)
+    loaded.isExhausted = visitRows(loaded.window.rows, direction, range, loaded.values, visit)
+  }
+
+  #firstLongValues(window: TableWindow, { range, reverse, valueBytes = 0 }: RangeLoad): number[] {
+    const ids: number[] = []
+    if (valueBytes === 0 || this.values.nextId === 0) return ids
+    let left = valueBytes
+    visitRows(window.rows, reverse ? 'scanReverse' : 'scan', range, this.values, (_key, stored) => {
+      left -= valueLength(stored)
+      if (left >= 0 && stored instanceof StoredOnDisk) ids.push(stored.id)
+      return left > 0
+    })
+    return ids
   }
 
   /** The row of an entry, valid until the next call. A new long value is stored. */

@@ -37,6 +37,8 @@ import type { Generation, Records } from './records.ts'
  */
 const COMMIT_COMMANDS = 4_096
 const COMMIT_BYTES = 8_388_608
+/** Building a batch blocks the event loop, so this many changed keys are committed unless a write is in flight. */
+const COMMIT_KEYS = 2_048
 /** Fewer bytes of commands are not worth a synced write at shutdown. */
 const SHUTDOWN_COMMIT_BYTES = 65_536
 
@@ -172,7 +174,8 @@ export class DiskShard extends Machine {
     if (query?.type === 'middle') return this.#answerMiddle()
     if (query === undefined || !('limit' in query)) return this.query(bytes)
     const keys = this.#keys
-    const window = { range: rangeOfBytes(query), reverse: query.reverse }
+    const valueBytes = query.keysOnly ? 0 : Math.min(query.bytesMax, kvLimits.pageBytesMax)
+    const window = { range: rangeOfBytes(query), reverse: query.reverse, valueBytes }
     return keys.entries
       .withRange(window, this.#expectedRows(query), () => {
         this.#records.check()
@@ -222,11 +225,14 @@ export class DiskShard extends Machine {
     const keys = this.#keys
     // Listeners learn the exact expiry times.
     if (keys.expiries.needsLoad) return keys.expiries.load().then(() => this.apply([]))
+    const { writing } = this.#records
     const isLarge =
-      keys.isFull || this.#commandsSince >= COMMIT_COMMANDS || this.#bytesSince >= COMMIT_BYTES
+      (writing === undefined && keys.entries.table.changedKeys >= COMMIT_KEYS) ||
+      keys.isFull ||
+      this.#commandsSince >= COMMIT_COMMANDS ||
+      this.#bytesSince >= COMMIT_BYTES
     const freesSpace = this.#needsCompaction || keys.entries.values.freedBytes >= COMMIT_BYTES
     if (!freesSpace && (isDone || !isLarge)) return undefined
-    const { writing } = this.#records
     if (writing === undefined) this.#commit()
     return writing
   }

@@ -1,6 +1,6 @@
 // Long values as numbered records that never change, so that a key scan reads none and a new TTL copies none.
 import type { ValueRecords } from '../machine/stored.ts'
-import { CHECKSUM_BYTES, sealedPut } from './checked-database.ts'
+import { CHECKSUM_BYTES, sealedPut, unsealed } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
 import type { DiskCaptures } from './disk-captures.ts'
 import { sortable } from './key-encoding.ts'
@@ -47,6 +47,20 @@ export class LongValues implements ValueRecords {
 
   read(id: number): Uint8Array {
     return this.#unwritten.get(id) ?? this.#records.read(this.#key(id))
+  }
+
+  /** All values, of which these are read in advance: hundreds of blocking reads from a disk would stall the host. */
+  async prefetch(ids: readonly number[]): Promise<ValueRecords> {
+    const records = this.#records
+    const keys = ids.map((id) => this.#key(id))
+    const found = await records.readRange(() => records.database.getManySealed(keys))
+    const fetched = new Map(ids.map((id, at) => [id, found[at]]))
+    return {
+      read: (id) => {
+        const sealed = fetched.get(id)
+        return sealed?.length ? records.guard(() => unsealed(this.#key(id), sealed)) : this.read(id)
+      },
+    }
   }
 
   /** The keys of all values so far precede this key. */

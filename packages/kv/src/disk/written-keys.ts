@@ -2,31 +2,40 @@
 // waits for its mutex, and repeated misses trigger compactions.
 import type { RawKey } from '../key.ts'
 
-/** 256 KiB. About 1 % of absent keys pass the filter at 100,000 keys, and 40 % at a million. */
-const WORDS = 65_536
+/** 256 KiB. About 0.04 % of absent keys pass the filter at 100,000 keys, and 60 % at a million. */
+const BITS = 2_097_152
+const BITS_PER_KEY = 5
 
 /** A superset of the keys that were written to an empty table. It is not stored, so it ends with a restart. */
 export class WrittenKeys {
   /** Rules out ascending keys, as in a split, even when the filter is full. */
   #greatest: RawKey = ''
-  /** A Bloom filter in which all bits of a key are in one word. */
-  #filter: Int32Array | undefined
+  /** A Bloom filter. */
+  #filter: Uint8Array | undefined
 
   add(key: RawKey): void {
     if (key > this.#greatest) this.#greatest = key
-    const filter = (this.#filter ??= new Int32Array(WORDS))
+    const filter = (this.#filter ??= new Uint8Array(BITS / 8))
     const hash = hashOf(key)
-    filter[hash >>> 16] = (filter[hash >>> 16] as number) | bitsOf(hash)
+    for (let round = 0; round < BITS_PER_KEY; round++) {
+      const bit = bitOf(hash, round)
+      filter[bit >>> 3] = (filter[bit >>> 3] as number) | (1 << (bit & 7))
+    }
   }
 
   /** False only if the key was never added. */
   mayHave(key: RawKey): boolean {
     if (this.#filter === undefined || key > this.#greatest) return false
     const hash = hashOf(key)
-    return (bitsOf(hash) & ~(this.#filter[hash >>> 16] as number)) === 0
+    for (let round = 0; round < BITS_PER_KEY; round++) {
+      const bit = bitOf(hash, round)
+      if (((this.#filter[bit >>> 3] as number) & (1 << (bit & 7))) === 0) return false
+    }
+    return true
   }
 }
 
+/** The hashes of `@quorate/ring` would need a copy of the key as bytes. */
 function hashOf(key: RawKey): number {
   let hash = key.length
   for (let at = 0; at < key.length; at++) {
@@ -36,6 +45,6 @@ function hashOf(key: RawKey): number {
   return hash
 }
 
-function bitsOf(hash: number): number {
-  return (1 << (hash & 31)) | (1 << ((hash >>> 5) & 31))
+function bitOf(hash: number, round: number): number {
+  return (hash + round * ((hash >>> 15) | 1)) & (BITS - 1)
 }

@@ -49,6 +49,26 @@ describe('reads', () => {
     },
   )
 
+  test.each([false, true])(
+    'a scan reads its long values without blocking, and shows changes made meanwhile, reverse: %s',
+    async (reverse) => {
+      const twins = await filled()
+      const { database } = twins
+      const getMany = vi.fn<(keys: string[]) => Promise<unknown>>(async (keys) => {
+        await twins.run([put('key 0', `new ${LONG}`), put('key 99', 'short')])
+        database.readBytes = 0
+        return keys.map((key) => database.values.get(key))
+      })
+      Object.assign(database, { supports: {}, getMany })
+      const query = encodeQuery({ type: 'range', ...EVERYTHING, reverse, limit: 10 })
+      expect(await twins.durable.query(query)).toEqual(twins.log.machine.query(query))
+      expect(database.readBytes).toBe(0)
+
+      getMany.mockImplementation((keys) => Promise.resolve(keys.map(() => bytes('damaged'))))
+      await expect(twins.durable.query(query)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+    },
+  )
+
   test('a scan continues beyond more expired keys than its limit', async () => {
     const twins = await filled()
     await twins.run([put('z', 'v')])

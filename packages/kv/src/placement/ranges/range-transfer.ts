@@ -108,9 +108,9 @@ export async function forgetGiven(
   const command = { type: 'forget', handover, max: FORGET_MAX } as const
   // One at a time, since the shard's writes wait behind them.
   for (;;) {
+    await giveWay?.()
     if (isStopped()) throw stopped()
     if ((await router.propose(command, route, CALL)).succeeded) break
-    await giveWay?.()
   }
   await change({ type: 'forgotten', shard, handover })
 }

@@ -1,6 +1,6 @@
 // Runs the range transfers of splits and merges in the background, a few at a time.
 import type { ShardMap, ShardPlacement } from '@quorate/cluster'
-import { finishesWithin, isQuorateError } from '@quorate/core'
+import { finishesWithin, isQuorateError, sleep } from '@quorate/core'
 import type { Logger, ShardId } from '@quorate/core'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import type { RangeTransferContext } from './range-transfer.ts'
@@ -8,7 +8,7 @@ import type { RangeTransferContext } from './range-transfer.ts'
 const RANGE_TRANSFERS_MAX = 2
 /** Each call of an attempt has a timeout of at most a minute, so one that lasts this long is making progress. */
 const RECOVERED_AFTER_MS = 180_000
-/** Other transfers pause for at most this long while one has yielded: their work would delay each of its last steps. */
+/** The longest wait for a transfer that has yielded. The work of others would delay each of its last steps. */
 const GIVE_WAY_MS = 750
 
 /** The range transfers on the leader of the map. */
@@ -34,7 +34,7 @@ export class RangeTransfers {
   readonly #tooLarge = new Map<ShardId, number | undefined>()
   /** The shard at which the search for the next range transfer begins. */
   #nextTransfer = 0
-  /** Resolves once the transfer that yielded last has ended, or has had its time. */
+  /** Resolves at the end of the quiet period of the transfer that yielded last. */
   #yielded: Promise<unknown> | undefined
 
   constructor(context: RangeTransferContext, logger: Logger) {
@@ -83,6 +83,14 @@ export class RangeTransfers {
     for (const at of shards.keys()) continueTransfer(at)
   }
 
+  /** Waits for the last steps of a transfer, and as long again: waiting clients need as many round trips to reach the new shard. */
+  async #quietPeriod(ended: Promise<void>): Promise<void> {
+    const { router, signal } = this.#context
+    const beganMs = router.clock.now()
+    await finishesWithin(router.clock, ended, GIVE_WAY_MS)
+    await sleep(router.clock, Math.min(router.clock.now() - beganMs, GIVE_WAY_MS), signal)
+  }
+
   #start(shard: ShardId, held: ShardPlacement, shards: ShardMap['shards']): void {
     const context = this.#context
     const { handover, forgetting } = held
@@ -97,8 +105,7 @@ export class RangeTransfers {
     const own: RangeTransferContext = {
       ...context,
       limitRate,
-      onYield: () =>
-        void (this.#yielded = finishesWithin(context.router.clock, ended, GIVE_WAY_MS)),
+      onYield: () => void (this.#yielded = this.#quietPeriod(ended)),
       giveWay: () => this.#yielded,
     }
     const run =
