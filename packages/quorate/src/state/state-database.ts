@@ -16,10 +16,12 @@ const FILE_BYTES_MIN = 32_768
 const PENDING = '!pending/'
 /** A long batch is handed to LevelDB in several turns of the event loop. */
 const WRITES_PER_TURN = 2_048
-/** A larger buffer saves compactions, but syncs of the log wait behind its flush, and a compaction copies four of them. */
-const BUFFER_BYTES = 8_388_608
-/** With less free space, writes must not outrun compactions: LevelDB would copy up to twelve flushes at once. */
-const AMPLE_FREE_BYTES = 536_870_912
+/** Each flush overlaps the keys of all shards, and begins a series of compactions. */
+const BUFFER_BYTES = 33_554_432
+/** A compaction copies up to twelve flushes, and the next level, before it frees any of them. */
+const AMPLE_FREE_BYTES = 32 * BUFFER_BYTES
+/** The size of a flush with less free space. */
+const SMALL_FLUSH_BYTES = 8_388_608
 const NO_BYTES = new Uint8Array(0)
 
 type Level = ClassicLevel<string, Uint8Array>
@@ -179,7 +181,7 @@ export class StateDatabase implements KvDatabase {
     for (const write of writes)
       bytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
     this.#uncheckedBytes += bytes
-    if (this.#uncheckedBytes <= BUFFER_BYTES) return
+    if (this.#uncheckedBytes <= SMALL_FLUSH_BYTES) return
     this.#uncheckedBytes = bytes
     const volume = await statfs(this.location).catch(() => undefined)
     if (volume === undefined || volume.bavail * volume.bsize >= AMPLE_FREE_BYTES) return
