@@ -1,4 +1,5 @@
 // The store's hooks for the rebalancer: measuring ranges, reporting failed transfers, and fencing a shard at the end of a move.
+import { setImmediate } from 'node:timers/promises'
 import type { RebalancerHooks, RebalancerTools } from '@quorate/cluster/internal'
 import { silentLogger } from '@quorate/core'
 import { expect, test } from 'vitest'
@@ -67,6 +68,7 @@ test.each([
   }
   expect(checkAfter(0)).toBeUndefined()
   for (let attempt = 0; attempt < 4; attempt++) {
+    await setImmediate()
     fail?.(new Error('no quorum'))
     await hooks.idle()
     for (const ms of [1_000, 60_000])
