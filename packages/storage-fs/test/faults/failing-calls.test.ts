@@ -181,7 +181,7 @@ describe('a call of the file system that fails', () => {
     'loses nothing: $code, $count in a row',
     async ({ code, count }) => {
       const errors = uncaught()
-      const random = createRandom(SEED + crc32c(Buffer.from(`${code} ${count}`)))
+      const random = createRandom((SEED + crc32c(Buffer.from(`${code} ${count}`))) >>> 0)
       const wrong: string[] = []
       for (let first = 0, goesOn = true; goesOn;) {
         first += 1 + random.below(2 * EVERY - 1)
