@@ -212,8 +212,8 @@ module.exports = {
           '^packages/kv/test/support/(?:cluster|coordinator-steps|eventually|fleet|still-hosts|turns)\\.ts$',
           '^packages/runtime/test/support/(?:manual-clock|wires|list-machine|scripted-storage|world)\\.ts$',
           '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
-          // All tests of a worker take their ports from one range.
-          '^packages/quorate/test/free-port\\.ts$',
+          // All tests of a worker take their ports from one range, and mount small volumes alike.
+          '^packages/quorate/test/(?:free-port|volumes)\\.ts$',
           // The replay of the specifications compares stored votes and promises.
           '^packages/(?:raft|paxos)/src/state/hard-state\\.ts$',
           // The lab draws election timers, votes and the commands of log entries (ADR 37).

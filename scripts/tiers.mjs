@@ -133,6 +133,7 @@ export const longTests = [
   'packages/quorate/test/server/monitor/diagnosis.test.ts',
   'packages/quorate/test/server/monitor/outages.test.ts',
   'packages/quorate/test/server/topics/topics.test.ts',
+  'packages/quorate/test/state/compaction-space.test.ts',
   'packages/quorate/test/state/open-store.test.ts',
   'packages/raft/test/conformance.test.ts',
   'packages/raft/test/election/connectivity.test.ts',

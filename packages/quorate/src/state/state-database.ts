@@ -22,6 +22,8 @@ const BUFFER_BYTES = 33_554_432
 const AMPLE_FREE_BYTES = 32 * BUFFER_BYTES
 /** The size of a flush with less free space. */
 const SMALL_FLUSH_BYTES = 8_388_608
+/** After a failed compaction the backlog stays, and only the next write reports the error. */
+const COMPACTION_WAITS_MAX = 64
 const NO_BYTES = new Uint8Array(0)
 
 type Level = ClassicLevel<string, Uint8Array>
@@ -185,8 +187,11 @@ export class StateDatabase implements KvDatabase {
     this.#uncheckedBytes = bytes
     const volume = await statfs(this.location).catch(() => undefined)
     if (volume === undefined || volume.bavail * volume.bsize >= AMPLE_FREE_BYTES) return
-    // This range precedes all keys, so LevelDB only flushes, and waits for a running compaction.
-    await this.#level.compactRange(' ', ' ')
+    for (let waits = 0; waits < COMPACTION_WAITS_MAX; waits++) {
+      // This range precedes all keys, so LevelDB only flushes, and waits for a running compaction.
+      await this.#level.compactRange(' ', ' ')
+      if (!hasBacklog(this.#level)) return
+    }
   }
 
   /** A chained batch takes less processor time than an array, whose elements `abstract-level` copies. */
@@ -208,6 +213,13 @@ export class StateDatabase implements KvDatabase {
       // They stay pending, and the next start retries.
       .catch(() => undefined)
   }
+}
+
+/** Whether level 0 or 1 is over LevelDB's limit of three files or 10 MiB. One compaction copies both levels whole. */
+function hasBacklog(level: Level): boolean {
+  // The columns are level, files and MiB.
+  const [, mebibytes = 0] = /^ *1 +\d+ +(\d+)/m.exec(level.getProperty('leveldb.stats')) ?? []
+  return Number(level.getProperty('leveldb.num-files-at-level0')) > 3 || Number(mebibytes) > 10
 }
 
 function listed(key: string): KvDatabaseWrite {

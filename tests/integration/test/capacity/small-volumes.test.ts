@@ -7,7 +7,11 @@ import { expect, test, vi } from 'vitest'
 import { fillCycles } from '../support/fill-cycles.ts'
 import { processCluster } from '../support/processes.ts'
 import { directoryBytes, residentBytes, sizing } from '../support/sizing.ts'
-import { mountVolume, resizeVolume, usedMebibytes } from '../support/volumes.ts'
+import {
+  mountVolume,
+  resizeVolume,
+  usedMebibytes,
+} from '../../../../packages/quorate/test/volumes.ts'
 
 const MIB = 2 ** 20
 const VOLUME_MIB = 336

@@ -15,7 +15,7 @@ import {
 } from '../../../../packages/storage-adapter/test/support/samples.ts'
 import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import { CLI, runCommand } from '../support/processes.ts'
-import { mountVolume, resizeVolume } from '../support/volumes.ts'
+import { mountVolume, resizeVolume } from '../../../../packages/quorate/test/volumes.ts'
 
 const lacksStrace =
   spawnSync('strace', ['-V']).status !== 0 && process.env['QUORATE_REQUIRE_TOOLS'] !== '1'

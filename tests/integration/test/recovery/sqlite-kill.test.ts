@@ -5,7 +5,7 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import { fillCycles } from '../support/fill-cycles.ts'
 import { processCluster } from '../support/processes.ts'
-import { mountVolume, usedMebibytes } from '../support/volumes.ts'
+import { mountVolume, usedMebibytes } from '../../../../packages/quorate/test/volumes.ts'
 
 const ids = ['a', 'b', 'c']
 
