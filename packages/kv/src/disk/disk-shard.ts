@@ -37,8 +37,6 @@ import type { Generation, Records } from './records.ts'
  */
 const COMMIT_COMMANDS = 4_096
 const COMMIT_BYTES = 8_388_608
-/** Building a batch blocks the event loop, so this many changed keys are committed unless a write is in flight. */
-const COMMIT_KEYS = 2_048
 /** Fewer bytes of commands are not worth a synced write at shutdown. */
 const SHUTDOWN_COMMIT_BYTES = 65_536
 
@@ -225,14 +223,11 @@ export class DiskShard extends Machine {
     const keys = this.#keys
     // Listeners learn the exact expiry times.
     if (keys.expiries.needsLoad) return keys.expiries.load().then(() => this.apply([]))
-    const { writing } = this.#records
     const isLarge =
-      (writing === undefined && keys.entries.table.changedKeys >= COMMIT_KEYS) ||
-      keys.isFull ||
-      this.#commandsSince >= COMMIT_COMMANDS ||
-      this.#bytesSince >= COMMIT_BYTES
+      keys.isFull || this.#commandsSince >= COMMIT_COMMANDS || this.#bytesSince >= COMMIT_BYTES
     const freesSpace = this.#needsCompaction || keys.entries.values.freedBytes >= COMMIT_BYTES
     if (!freesSpace && (isDone || !isLarge)) return undefined
+    const { writing } = this.#records
     if (writing === undefined) this.#commit()
     return writing
   }

@@ -61,11 +61,6 @@ export class Table {
     return table
   }
 
-  /** The number of keys that the next {@link save} writes. */
-  get changedKeys(): number {
-    return this.#buffers[0].size
-  }
-
   /** @throws QuorateError `STORAGE_CORRUPT`, `STORAGE_FAILED`, `CLOSED` */
   get(key: RawKey): Uint8Array | undefined {
     for (const buffer of this.#buffers) {
