@@ -4,7 +4,7 @@ import type { RawKey } from '../key.ts'
 
 /** 256 KiB. About 0.04 % of absent keys pass the filter at 100,000 keys, and 60 % at a million. */
 const BITS = 2_097_152
-const BITS_PER_KEY = 5
+const HASHES = 5
 
 /** A superset of the keys that were written to an empty table. It is not stored, so it ends with a restart. */
 export class WrittenKeys {
@@ -17,7 +17,7 @@ export class WrittenKeys {
     if (key > this.#greatest) this.#greatest = key
     const filter = (this.#filter ??= new Uint8Array(BITS / 8))
     const hash = hashOf(key)
-    for (let round = 0; round < BITS_PER_KEY; round++) {
+    for (let round = 0; round < HASHES; round++) {
       const bit = bitOf(hash, round)
       filter[bit >>> 3] = (filter[bit >>> 3] as number) | (1 << (bit & 7))
     }
@@ -27,7 +27,7 @@ export class WrittenKeys {
   mayHave(key: RawKey): boolean {
     if (this.#filter === undefined || key > this.#greatest) return false
     const hash = hashOf(key)
-    for (let round = 0; round < BITS_PER_KEY; round++) {
+    for (let round = 0; round < HASHES; round++) {
       const bit = bitOf(hash, round)
       if (((this.#filter[bit >>> 3] as number) & (1 << (bit & 7))) === 0) return false
     }

@@ -23,6 +23,7 @@ test.each([
     '+c:c +i:ci +w:ci -i:cw +w:cw +i:cw -w:ci -i:cw',
   ],
   ['iterators do not wait after a compaction', '+c:c -c: +w:w +i:iw'],
+  ['getMany counts as an iterator', '+g:g +w:gw -w:g +w:g -g:w'],
   ['clear is a write', '+d:d +w:d -d:w'],
 ])('%s, also across stores', async (_, steps) => {
   const running: { name: string; end(): void }[] = []
@@ -30,6 +31,8 @@ test.each([
   const fake = Object.assign(new FakeDatabase(), {
     batch: run('w'),
     clear: run('d'),
+    supports: {},
+    getMany: run('g'),
     compactRange: run('c'),
     keys: () => ({ all: run('i') }),
   })
@@ -45,6 +48,7 @@ test.each([
     else if (step[1] === 'w') void database.write([])
     else if (step[1] === 'd') void database.clear('a', 'b')
     else if (step[1] === 'c') void database.compact('a', 'b')
+    else if (step[1] === 'g') void database.getManySealed(['a'])
     else void database.keys('a', 'b')
     await setImmediate()
     expect(
