@@ -1,11 +1,12 @@
 // The database of `state: 'disk'`: LevelDB in `keys/`, and large values as files in `values/`, for which LevelDB has an
 // empty record. A file is listed as pending before it is created and until it is deleted, so a crash leaks none.
 import { existsSync } from 'node:fs'
-import { mkdir, readdir, rename, rm, statfs } from 'node:fs/promises'
+import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { KvDatabase, KvDatabaseRange, KvDatabaseWrite } from '@quorate/kv'
 import type { ClassicLevel } from 'classic-level'
+import { compactWithinSpace, paceWrites } from './compaction-space.ts'
 import { ValueFiles, syncDirectory } from './value-files.ts'
 
 /** The keys under which a store keeps long values. It never overwrites or lists these records. */
@@ -18,12 +19,8 @@ const PENDING = '!pending/'
 const WRITES_PER_TURN = 2_048
 /** Each flush overlaps the keys of all shards, and begins a series of compactions. */
 const BUFFER_BYTES = 33_554_432
-/** A compaction copies up to twelve flushes, and the next level, before it frees any of them. */
-const AMPLE_FREE_BYTES = 32 * BUFFER_BYTES
-/** The size of a flush with less free space. */
+/** The size of a flush on a nearly full volume. */
 const SMALL_FLUSH_BYTES = 8_388_608
-/** After a failed compaction the backlog stays, and only the next write reports the error. */
-const COMPACTION_WAITS_MAX = 64
 const NO_BYTES = new Uint8Array(0)
 
 type Level = ClassicLevel<string, Uint8Array>
@@ -48,6 +45,8 @@ export class StateDatabase implements KvDatabase {
   /** Keys whose files are deleted; the next batch takes them off the pending list. */
   #removed: readonly string[] = []
   #removing = Promise.resolve()
+  /** Settles after the running compactions. A restart would not resume that of a deleted shard. */
+  #compacting = Promise.resolve()
   #opened: Level | undefined
   /** Whether `open` has created the directory, and nothing was written since. */
   #isUnused = false
@@ -152,11 +151,14 @@ export class StateDatabase implements KvDatabase {
   }
 
   compactRange(start: string, end: string): Promise<void> {
-    return this.#level.compactRange(start, end)
+    const compaction = compactWithinSpace(this.#level, start, end)
+    this.#compacting = Promise.allSettled([this.#compacting, compaction]).then(() => undefined)
+    return compaction
   }
 
   /** Closes the database, after the store. A refused start leaves no empty database in the place of a missing one. */
   async close(): Promise<void> {
+    await this.#compacting
     await this.#opened?.close()
     await this.#removing
     if (this.#isUnused) await this.destroy()
@@ -174,10 +176,6 @@ export class StateDatabase implements KvDatabase {
     return this.#opened as Level
   }
 
-  /**
-   * Keeps compactions small on a nearly full volume. A compaction that runs out of space keeps its partial
-   * output and stops the database, after which no delete can free anything.
-   */
   async #pace(writes: readonly KvDatabaseWrite[]): Promise<void> {
     let bytes = 0
     for (const write of writes)
@@ -185,13 +183,7 @@ export class StateDatabase implements KvDatabase {
     this.#uncheckedBytes += bytes
     if (this.#uncheckedBytes <= SMALL_FLUSH_BYTES) return
     this.#uncheckedBytes = bytes
-    const volume = await statfs(this.location).catch(() => undefined)
-    if (volume === undefined || volume.bavail * volume.bsize >= AMPLE_FREE_BYTES) return
-    for (let waits = 0; waits < COMPACTION_WAITS_MAX; waits++) {
-      // This range precedes all keys, so LevelDB only flushes, and waits for a running compaction.
-      await this.#level.compactRange(' ', ' ')
-      if (!hasBacklog(this.#level)) return
-    }
+    await paceWrites(this.#level)
   }
 
   /** A chained batch takes less processor time than an array, whose elements `abstract-level` copies. */
@@ -213,13 +205,6 @@ export class StateDatabase implements KvDatabase {
       // They stay pending, and the next start retries.
       .catch(() => undefined)
   }
-}
-
-/** Whether level 0 or 1 is over LevelDB's limit of three files or 10 MiB. One compaction copies both levels whole. */
-function hasBacklog(level: Level): boolean {
-  // The columns are level, files and MiB.
-  const [, mebibytes = 0] = /^ *1 +\d+ +(\d+)/m.exec(level.getProperty('leveldb.stats')) ?? []
-  return Number(level.getProperty('leveldb.num-files-at-level0')) > 3 || Number(mebibytes) > 10
 }
 
 function listed(key: string): KvDatabaseWrite {
