@@ -37,7 +37,7 @@ export default defineConfig({
   ],
   resolve: {
     conditions: ['@quorate/source'],
-    // The suite of connect-redis starts its server by this name; see packages/resp/test/connect-redis.test.ts.
+    // The suite of connect-redis starts its server by this name; see packages/resp/test/connect-redis.long.test.ts.
     alias: { './testdata/server': redisForSuite },
   },
   ssr: { resolve: { conditions: ['@quorate/source'] } },

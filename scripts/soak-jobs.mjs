@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './setup.mjs'
 import { shuffled } from './shuffled.mjs'
-import { sampleSizes, soakTests, testFiles } from './tiers.mjs'
+import { sampleSizes, testFiles, tierOf } from './tiers.mjs'
 
 /** @typedef {{ file: string, name?: string, env?: NodeJS.ProcessEnv }} Job */
 
@@ -14,11 +14,11 @@ const hosts = 'tests/integration/test/simulation/hosts'
  * @type {readonly Job[]}
  */
 const coverageJobs = [
-  { file: `${hosts}/raft.test.ts`, name: 'survives every fault', env: { SIM_SEEDS: '1000' } },
-  { file: `${hosts}/paxos.test.ts`, name: 'survives every fault', env: { SIM_SEEDS: '1000' } },
-  { file: `${hosts}/distant.test.ts`, name: 'store over', env: { SIM_KV_SEEDS: '4' } },
-  { file: 'tests/integration/test/operator/simulated.test.ts', env: { OPERATOR_SEEDS: '200' } },
-  { file: `${hosts}/options.test.ts`, env: { SOAK_SEED: undefined } },
+  { file: `${hosts}/raft.long.test.ts`, name: 'survives every fault', env: { SIM_SEEDS: '1000' } },
+  { file: `${hosts}/paxos.long.test.ts`, name: 'survives every fault', env: { SIM_SEEDS: '1000' } },
+  { file: `${hosts}/distant.long.test.ts`, name: 'store over', env: { SIM_KV_SEEDS: '4' } },
+  { file: 'tests/integration/test/operator/simulated.long.test.ts', env: { OPERATOR_SEEDS: '200' } },
+  { file: `${hosts}/options.long.test.ts`, env: { SOAK_SEED: undefined } },
 ]
 
 const varies = new RegExp(
@@ -27,7 +27,7 @@ const varies = new RegExp(
 
 /** @param {string} file */
 function isSweep(file) {
-  if (soakTests.includes(file) || /\/(?:simulation\/|operator\/|composition\/matrix)/.test(file))
+  if (tierOf(file) === 'soak' || /\/(?:simulation\/|operator\/|composition\/matrix)/.test(file))
     return true
   return !file.startsWith('scripts/') && varies.test(readFileSync(join(root, file), 'utf8'))
 }

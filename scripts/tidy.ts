@@ -1,4 +1,4 @@
-// The repository's own rules, gathered: `scripts/test/tidy.test.ts` runs them over every tracked
+// The repository's own rules, gathered: `scripts/test/tidy.long.test.ts` runs them over every tracked
 // file, and hands each of them a sample that breaks it.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, readdirSync } from 'node:fs'

@@ -1,20 +1,16 @@
 // Every test file belongs to a tier, and what CI only samples runs in full in the soak run.
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { root } from '../setup.mjs'
 import { commandOf, parseBudget, soakJobs } from '../soak-jobs.mjs'
-import { longTests, mainJobTests, soakTests, testFiles } from '../tiers.mjs'
+import { testFiles, tierOf } from '../tiers.mjs'
 
-it('every path in a tier exists', () => {
-  const paths = [...longTests, ...mainJobTests, ...soakTests]
-  expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([])
+it('the suffix of a test file selects its tier', () => {
+  const files = ['a.test.ts', 'a.long.test.ts', 'a.soak.test.ts', 'test/soak.test.ts']
+  expect(files.map(tierOf)).toEqual(['quick', 'long', 'soak', 'quick'])
 })
 
-it('each test file is in one tier', () => {
-  expect([...testFiles('quick'), ...testFiles('long'), ...soakTests].toSorted()).toEqual(
-    testFiles(),
-  )
+it('no test file has a misspelt tier', () => {
+  const wellFormed = /\/[^./]+(?:\.long|\.soak)?\.test\.ts$/
+  expect(testFiles().filter((file) => !wellFormed.test(file))).toEqual([])
 })
 
 const packagesOf = (tier: string) =>
@@ -32,7 +28,7 @@ it.each([
   'store/moves',
   'demo-command',
 ])('the soak run includes %s', (name) => {
-  expect(soakJobs(7, [`/${name}.test.ts`]).map(commandOf)).toEqual([
+  expect(soakJobs(7, [`/${name}.long.test.ts`]).map(commandOf)).toEqual([
     expect.stringMatching(/^SOAK_SEED=7 npm test -- \S+$/),
   ])
 })
@@ -41,7 +37,7 @@ const orderOf = (seed: number) => soakJobs(seed, []).map(({ file }) => file)
 
 it('the soak run takes existing files in the order of its seed', () => {
   expect(testFiles()).toEqual(expect.arrayContaining(orderOf(1)))
-  expect(orderOf(1)).toEqual(expect.arrayContaining(soakTests))
+  expect(orderOf(1)).toEqual(expect.arrayContaining(testFiles('soak')))
   expect(orderOf(1)).toEqual(orderOf(1))
   expect(orderOf(2)).not.toEqual(orderOf(1))
 })

@@ -1,4 +1,4 @@
-// The main job on real processes, small enough for `npm test`. `load-and-kill.test.ts` does it with the bundled cities.
+// The main job on real processes, small enough for `npm test`. `load-and-kill.soak.test.ts` does it with the bundled cities.
 import { expect, it, onTestFinished } from 'vitest'
 import { processCluster } from '../support/processes.ts'
 

@@ -106,7 +106,7 @@ export async function sweepOf(
   name: AlgorithmName,
   change: Partial<SweepOptions> = {},
   seeds = Number(process.env.SIM_SEEDS ?? sampled(25)),
-  test = change.storage === undefined ? `${name}.test.ts` : `files.test.ts -t ${name}`,
+  test = change.storage === undefined ? `${name}.long.test.ts` : `files.long.test.ts -t ${name}`,
 ): Promise<JudgedSweep> {
   const firstSeed = Number(process.env.SIM_FIRST_SEED ?? 1)
   const verdicts: Verdicts = { ok: 0, unknown: 0 }

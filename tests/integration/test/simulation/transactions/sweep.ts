@@ -51,7 +51,7 @@ export async function sweep(name: AlgorithmName, seeds: readonly number[]): Prom
     const { problems, counts } = await runSchedule(drawSchedule(name, seed))
     for (const [what, count] of Object.entries({ ...counts, schedules: 1 }))
       totals[what] = (totals[what] ?? 0) + count
-    const replay = `SOAK_SEED=${seed} TXN_SEEDS=1 TXN_DURATION_MS=${DURATION_MS} TXN_CONSENSUS=${name} npm test -- tests/integration/test/simulation/transactions/serializability.test.ts`
+    const replay = `SOAK_SEED=${seed} TXN_SEEDS=1 TXN_DURATION_MS=${DURATION_MS} TXN_CONSENSUS=${name} npm test -- tests/integration/test/simulation/transactions/serializability.long.test.ts`
     if (problems.length > 0) failures.push([...problems, `replay: ${replay}`].join('\n'))
     if (failures.length === FAILURES_MAX) break
   }

@@ -45,7 +45,7 @@ describe.each(sampledCases(['raft', 'paxos'] as const))('%s', (algorithm) => {
           },
         },
         seeds,
-        `options.test.ts -t "${algorithm} keeps its promises in groups of ${name}\\."`,
+        `options.long.test.ts -t "${algorithm} keeps its promises in groups of ${name}\\."`,
       )
       expect(result.failures).toEqual([])
       expect(result.committed).toBeGreaterThan(0)

@@ -39,7 +39,7 @@ describe.each(sampledCases<AlgorithmName>(['raft', 'paxos']))('over %s', (algori
         const result = await runPlan(algorithm, scenario, point)
         if (result.crashed) crashed++
         if (result.wrong === undefined) continue
-        const replay = `SIM_KV_POINT=${nameOf(point)} npx vitest run tests/integration/test/simulation/store/moves.test.ts -t '${algorithm} ${name}'`
+        const replay = `SIM_KV_POINT=${nameOf(point)} npx vitest run tests/integration/test/simulation/store/moves.long.test.ts -t '${algorithm} ${name}'`
         failures.push(`at "${clean.events[point.event] ?? ''}": ${result.wrong}\nreplay: ${replay}`)
         if (failures.length >= 3) break
       }

@@ -8,7 +8,7 @@ test.each(['raft', 'paxos'] as const)(
   '%s survives every fault with late results',
   { timeout: 3_600_000 },
   async (name) => {
-    const replay = `late-results.test.ts -t ${name}`
+    const replay = `late-results.long.test.ts -t ${name}`
     const result = await sweepOf(name, { lateResults: true }, undefined, replay)
     expect(result.failures).toEqual([])
     expect(result.committed).toBeGreaterThan(0)

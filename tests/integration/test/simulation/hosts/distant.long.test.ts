@@ -7,7 +7,7 @@ import { distantOf, sweepOf } from './sweep.ts'
 describe.each(['raft', 'paxos'] as const)('between regions', { timeout: 3_600_000 }, (name) => {
   test(`groups of ${name} survive every fault`, async () => {
     const seeds = Number(process.env.SIM_SEEDS ?? 2)
-    const replay = `distant.test.ts -t "groups of ${name}"`
+    const replay = `distant.long.test.ts -t "groups of ${name}"`
     const result = await sweepOf(name, distantOf(name), seeds, replay)
     expect(result.failures).toEqual([])
     expect(result.committed).toBeGreaterThan(0)

@@ -1,4 +1,4 @@
-// The limits and the isolation of Lua scripts. like-redis.test.ts compares their replies with those of Redis.
+// The limits and the isolation of Lua scripts. like-redis.long.test.ts compares their replies with those of Redis.
 import { systemClock } from '@quorate/core'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { serveRedis } from '../src/index.ts'
