@@ -77,7 +77,18 @@ export function editsOf({ file, find, replace, also = [] }) {
  * @returns {readonly Killer[]}
  */
 export function killersOf({ killedBy }) {
-  return killedBy.map((killer) => (typeof killer === 'string' ? { file: killer } : killer))
+  return killedBy
+    .map((killer) => (typeof killer === 'string' ? { file: killer } : killer))
+    .map((killer) => ({ ...killer, file: withTier(killer.file) }))
+}
+
+/**
+ * The path of a test file with the suffix of its tier. Mutants omit the suffix, so that a test can change tiers.
+ * @param {string} file
+ */
+function withTier(file) {
+  const paths = ['', '.long', '.soak'].map((tier) => file.replace(/\.test\.ts$/, `${tier}$&`))
+  return paths.find((path) => existsSync(join(root, path))) ?? file
 }
 
 /**

@@ -66,6 +66,12 @@ describe('an edit', () => {
   })
 })
 
+it('finds a killer in the long tier without its suffix', () => {
+  expect(killersOf({ ...sample, killedBy: ['scripts/test/tidy.test.ts'] })).toEqual([
+    { file: 'scripts/test/tidy.long.test.ts' },
+  ])
+})
+
 it('writes killers as commands', () => {
   expect(killersOf(sample).map(killerName)).toEqual(['a.test.ts', 'SEEDS=3 b.test.ts -t "some"'])
 })

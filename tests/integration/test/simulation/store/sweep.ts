@@ -79,9 +79,9 @@ export function report(name: AlgorithmName, result: ScheduleResult, file?: strin
   const { schedule, failure, traceHash, events } = result
   if (failure === undefined) return ''
   const kind = schedule.ranges === undefined ? '' : 'ranges-'
-  const usual =
-    file !== undefined ? `store/${file}.test.ts -t ${name}` : `store/${kind}${name}.test.ts`
-  const test = schedule.distances ? `hosts/distant.test.ts -t "store over ${name}"` : usual
+  // Vitest matches a part of the path, so the name ends before the suffix of the file's tier.
+  const usual = file !== undefined ? `store/${file}. -t ${name}` : `store/${kind}${name}.`
+  const test = schedule.distances ? `hosts/distant. -t "store over ${name}"` : usual
   const { faults, orders, algorithm: _algorithm, ...rest } = schedule
   const plan = [...faults, ...orders].toSorted((a, b) => a.atMs - b.atMs)
   const text = String(failure.error instanceof Error ? failure.error.stack : failure.error)
