@@ -61,6 +61,8 @@ import type {
 import type { HostedReplica, ReplicaContext } from '../replica/hosted-replica.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import { createMeters } from '../metrics/metrics.ts'
+import { ON_OPEN } from '../replica/companion.ts'
+import type { OpenHook } from '../replica/companion.ts'
 import { openReplica } from '../replica/open-replica.ts'
 import { messageSender } from './message-sender.ts'
 import type { Outbox } from '../rpc/outbox.ts'
@@ -589,6 +591,8 @@ class RunningHost implements Host {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
+    const onOpen = Reflect.get(options.stateMachine, ON_OPEN) as OpenHook | undefined
+    onOpen?.(this, replica)
     if (this.#draining !== undefined) replica.drain({ signal: this.#drainEnd.signal }).catch(ignore)
     return replica
   }

@@ -69,6 +69,8 @@ export class ProgramMachine implements StateMachine {
   unknownFields: readonly Field[] = []
   /** Called after entries or a snapshot were applied. */
   onChange: () => void = ignore
+  /** Whether a large batch is applied in one step, for readers that cannot wait for `applying`. */
+  appliesAtOnce: boolean = false
   readonly #clock: Pick<Clock, 'defer'>
   /** A `ledger.initial` that has all fields of this program. */
   #declared: Container | undefined
@@ -194,8 +196,8 @@ export class ProgramMachine implements StateMachine {
       return APPLIED
     }
     this.revise(index)
-    if (page === 0) {
-      this.#applyLines(text)
+    if (page === 0 || this.appliesAtOnce) {
+      this.#applyLines(page === 0 ? text : pages.join('') + text)
       return APPLIED
     }
     this.applying = this.#applyInTurns([...pages, text])

@@ -3,6 +3,7 @@
 import { ByteReader, QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
 import { releaseOf } from '../compat/releases.ts'
+import { lacksService } from '../rpc/calls.ts'
 import { ignore, timeoutOf } from '../time/waiting.ts'
 import { BackgroundJob } from './background.ts'
 import type { ProgramContext, ProgramEnvironment } from './context.ts'
@@ -63,7 +64,7 @@ export class ProgramReplica {
         () => this.#migrator.step(),
       ),
       this.#job(
-        () => (needsUpgrade(machine) ? 0 : Infinity),
+        () => (needsUpgrade(machine) && environment.keepsReplaying !== true ? 0 : Infinity),
         () => upgradeStep(context),
       ),
     ]
@@ -109,13 +110,7 @@ export class ProgramReplica {
   async submit(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
-    const { commandBytesMax: limit } = host.limits
-    if (requests.length > limit) {
-      const message = `the command has ${requests.length} bytes, the limit is ${limit}`
-      throw new QuorateError('LIMIT_EXCEEDED', message, {
-        details: { limit, size: requests.length },
-      })
-    }
+    this.#checkSize(requests)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
     if ((machine.version || 1) === machine.program.version) return this.#execute(requests, options)
@@ -131,10 +126,22 @@ export class ProgramReplica {
     if (leader === undefined) throw this.#notLeader()
     if (machine.ledger === undefined && (await releaseOf(host, leader)) === 'old')
       return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
-    return askPeer(this.#context, leader, 'submit', requests, options).catch((error: unknown) => {
+    try {
+      return await askPeer(this.#context, leader, 'submit', requests, options)
+    } catch (error) {
       this.#checkLeader()
-      throw error
-    })
+      if (!lacksService(error)) throw error
+    }
+    // The leader only applies entries: it is a `commandMachine` of release 0.3.0, or one inside another state machine.
+    this.#checkSize(requests)
+    if (machine.ledger === undefined && (await this.#mustReplay(options)))
+      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+    return this.executeHere(requests, options)
+  }
+
+  /** Runs requests on this host, whether or not it leads, within `timeoutMs`. The group must be able to apply effects. */
+  executeHere(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    return askPeer(this.#context, this.#context.host.id, 'execute', requests, options)
   }
 
   /** Runs a linearizable query, here or on a member that runs the version of the state. */
@@ -208,6 +215,13 @@ export class ProgramReplica {
   /** Stops the background work. The replica stays open. */
   close(): void {
     for (const job of this.#jobs) job.close()
+  }
+
+  #checkSize({ length: size }: Uint8Array): void {
+    const { commandBytesMax: limit } = this.#context.host.limits
+    if (size <= limit) return
+    const message = `the command has ${size} bytes, the limit is ${limit}`
+    throw new QuorateError('LIMIT_EXCEEDED', message, { details: { limit, size } })
   }
 
   async #execute(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {

@@ -3,7 +3,7 @@ import type { CallOptions, LogIndex } from '@quorate/core'
 import type { ProgramContext } from './context.ts'
 import { APPLIED, encodeEntry, pageLength } from './entries.ts'
 import type { Header } from './entries.ts'
-import { retry } from './retry.ts'
+import { retry } from '../time/retry.ts'
 
 /** Proposes once, and resolves with whether the entry took effect. */
 export async function propose(

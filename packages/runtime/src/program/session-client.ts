@@ -4,7 +4,7 @@ import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { timeoutOf, within } from '../time/waiting.ts'
 import { parse } from './messages.ts'
 import type { Request, Response } from './messages.ts'
-import { retry } from './retry.ts'
+import { retry } from '../time/retry.ts'
 
 /** Most concurrent calls of one client. */
 const CALLS_MAX = 65_536

@@ -23,6 +23,7 @@ import type { ReportSlowRequest } from '../health/slow-requests.ts'
 import type { CommitObserver } from '../api/guard.ts'
 import type { Calls } from '../rpc/calls.ts'
 import type { InWindow } from '../snapshot/chunk-windows.ts'
+import type { Companion } from './companion.ts'
 import type { Readiness } from './successor.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { ServedChunks } from '../snapshot/served-chunks.ts'
@@ -113,6 +114,7 @@ export interface ReplicaStart {
 /** A replica as its host sees it. */
 export interface HostedReplica extends Replica, MonitoredReplica {
   readonly consensusFactory: ConsensusFactory
+  companion: Companion | undefined
   /** The algorithm's tag in frames. */
   readonly tag: number
   /** Its log, from which other hosts may fetch snapshots. */

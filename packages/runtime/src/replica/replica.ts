@@ -31,6 +31,7 @@ import {
   sameMembers,
 } from '@quorate/core'
 import { Barriers } from './barriers.ts'
+import type { Companion } from './companion.ts'
 import { CoreCalls } from './core-calls.ts'
 import type { CoreDriverOwner } from './core-driver.ts'
 import { CoreDriver } from './core-driver.ts'
@@ -64,6 +65,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly tag: number
   failure: QuorateError | undefined
   full = false
+  companion: Companion | undefined
   readonly #context: ReplicaContext
   readonly #driver: CoreDriver
   readonly #random: Random
@@ -185,7 +187,19 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#driver.drive({ type: state === 'reachable' ? 'peerReachable' : 'peerUnreachable', peer })
   }
 
-  async propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Uint8Array> {
+  propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Uint8Array> {
+    const { companion } = this
+    if (companion === undefined || !isBytes(command)) return this.#route(command, options)
+    const { clock } = this.#context
+    // The caller may reuse its buffer.
+    const [copy, beganMs] = [new Uint8Array(command), clock.now()]
+    return this.#route(copy, options).then((result) => {
+      const timeoutMs = Math.max(1, timeoutOf(options) - (clock.now() - beganMs))
+      return companion.complete(copy, result, { signal: options.signal, timeoutMs })
+    })
+  }
+
+  async #route(command: Uint8Array, options: ProposeOptions): Promise<Uint8Array> {
     this.#checkOpen()
     if (!isBytes(command)) throw new TypeError('a command must be a Uint8Array')
     checkBatchSize(options)
@@ -470,6 +484,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   async #release(): Promise<void> {
     this.#status = 'closing'
     if (this.failure === undefined) this.#stop(new Failure('CLOSED', 'the replica was closed'))
+    this.companion?.stop()
     try {
       await this.#driver.close()
     } finally {
@@ -616,6 +631,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#status = 'closing'
     this.#stop(error)
     this.#events?.emit('failed', error)
+    this.companion?.stop()
     this.#context.onFailed(this.group, error)
   }
 

@@ -2,6 +2,9 @@
 import type { StateMachine } from '@quorate/core'
 import { ProgramMachine } from '../program/machine.ts'
 import { programOf } from '../program/program.ts'
+import { ON_OPEN } from '../replica/companion.ts'
+import type { OpenHook } from '../replica/companion.ts'
+import { serveProgram } from './serve-program.ts'
 
 /** Synchronous functions of a state, by name. Their arguments and results are JSON values or `undefined`. */
 export type StateFunctions<State> = Readonly<
@@ -41,6 +44,8 @@ export interface CommandMachine<State> extends StateMachine {
 /**
  * Makes the state machine for one replica. Every replica runs every command, also after a restart.
  *
+ * In a group that it shares with {@link replicate}, one replica runs each command instead.
+ *
  * @throws TypeError unless `initial` is a JSON object or array, and all commands are functions
  * @deprecated Its commands must be deterministic, and must never change. Use {@link replicate} or `defineStore`.
  */
@@ -48,7 +53,11 @@ export function commandMachine<State>(definition: StateDefinition<State>): Comma
   const machine = new ProgramMachine(programOf(definition), {
     defer: (next) => queueMicrotask(next),
   })
+  machine.appliesAtOnce = true
+  const onOpen: OpenHook = (host, replica) =>
+    void serveProgram(host, machine, replica, { keepsReplaying: true })
   return {
+    [ON_OPEN]: onOpen,
     restoresAtomically: true,
     apply: (entries) => machine.apply(entries),
     query: (query) => machine.query(query),

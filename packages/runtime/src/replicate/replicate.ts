@@ -1,5 +1,5 @@
 // A typed replicated state machine in one call: a program on a replica, with a method for each command.
-import { QuorateError, activeCalls, crc32c, encodeUtf8, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError, activeCalls, checkTimeout, rejectUnknownOptions } from '@quorate/core'
 import type {
   AbortOptions,
   CallOptions,
@@ -9,17 +9,20 @@ import type {
   NodeId,
   ReadMode,
   Replica,
-  Unsubscribe,
 } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '../api/host.ts'
 import { ProgramMachine } from '../program/machine.ts'
-import { ProgramReplica } from '../program/program-replica.ts'
+import type { ProgramReplica } from '../program/program-replica.ts'
 import { programOf } from '../program/program.ts'
 import { requestBatcher } from '../program/request-batcher.ts'
-import { retry } from '../program/retry.ts'
+import { retry } from '../time/retry.ts'
 import { SessionClient } from '../program/session-client.ts'
 import { snapshotPolicyOf } from '../program/upgrade.ts'
+import type { HostedReplica } from '../replica/hosted-replica.ts'
 import type { StateDefinition, StateFunctions } from './command-machine.ts'
+import { serveProgram } from './serve-program.ts'
+import { leadershipSource, subscribe } from './subscriptions.ts'
+import type { Leadership, Source } from './subscriptions.ts'
 
 /** Options of {@link replicate}; the same on every host. */
 export interface ReplicateOptions<State, Commands> extends Omit<
@@ -103,10 +106,56 @@ export interface ReplicatedState<State, Commands> extends Closeable {
 /** A replicated state with a method for each command. */
 export type Replicated<State, Commands> = ReplicatedState<State, Commands> & Calls<Commands>
 
+/** The subscriptions and membership changes of a {@link ReplicatedGroup}. */
+export interface GroupMethods<State> {
+  /**
+   * Subscribes to the JSON value that `select` returns.
+   *
+   * The first result is read with `mode` and `timeoutMs`. Each later result differs from the previous
+   * one, and a slow reader skips results. `break`, `signal` and closing the group or its host end the
+   * loop. It throws if `select` throws or the replica fails.
+   *
+   * @example
+   * ```ts
+   * import type { GroupMethods } from '@quorate/runtime'
+   *
+   * declare const counter: GroupMethods<{ count: number }>
+   *
+   * for await (const count of counter.watch((state) => state.count)) {
+   *   console.log(count)
+   * }
+   * ```
+   */
+  watch<T>(select: (state: State) => T, options?: StateReadOptions): AsyncIterableIterator<T>
+  /**
+   * Subscribes to the group's leadership: first the current value, then its changes.
+   *
+   * The loop ends like that of {@link GroupMethods.watch}.
+   *
+   * @example
+   * ```ts
+   * import type { GroupMethods } from '@quorate/runtime'
+   *
+   * declare const group: GroupMethods<object>
+   * declare function runJobs(until: AbortSignal): Promise<void>
+   *
+   * for await (const { isLeader, signal } of group.watchLeader()) {
+   *   if (isLeader) await runJobs(signal)
+   * }
+   * ```
+   */
+  watchLeader(options?: AbortOptions): AsyncIterableIterator<Leadership>
+}
+
+/** The result of {@link replicate}. A command hides the member of {@link GroupMethods} that has its name. */
+export type ReplicatedGroup<State, Commands> = Replicated<State, Commands> &
+  Omit<GroupMethods<State>, keyof Commands>
+
 /** How long `close` waits for commands in flight. */
 const DRAIN_MS = 1_000
 const OPTIONS = ['group', 'consensus', 'voters', 'initial', 'commands', 'snapshots']
 const CALL_OPTIONS = ['timeoutMs', 'signal']
+const READ_OPTIONS = [...CALL_OPTIONS, 'mode']
 /** With `then`, the result would be taken for a promise. */
 const RESERVED = ['read', 'with', 'replica', 'status', 'close', 'then']
 
@@ -145,7 +194,7 @@ const RESERVED = ['read', 'with', 'replica', 'status', 'close', 'then']
 export async function replicate<State extends object, Commands extends StateFunctions<State>>(
   host: Host,
   options: ReplicateOptions<State, Commands>,
-): Promise<Replicated<State, Commands>> {
+): Promise<ReplicatedGroup<State, Commands>> {
   rejectUnknownOptions(options, OPTIONS, 'replicate')
   const { group, consensus, voters, initial, commands, snapshots } = options
   const { clock, random, limits } = host
@@ -165,7 +214,9 @@ export async function replicate<State extends object, Commands extends StateFunc
     members: voters && { voters },
     snapshots: snapshotPolicyOf(stateMachine, snapshots),
   })
-  const [program, stop] = serveProgram(host, stateMachine, replica)
+  const closed = new AbortController()
+  const program = serveProgram(host, stateMachine, replica, { onStop: () => closed.abort() })
+  if (replica.status !== 'open') closed.abort()
   const client = new SessionClient({
     clock,
     random: random.fork(`replicate/${group}`),
@@ -178,22 +229,22 @@ export async function replicate<State extends object, Commands extends StateFunc
   const active = activeCalls(client)
   let draining: Promise<void> | undefined
   const close = async (how?: AbortOptions): Promise<void> => {
+    closed.abort()
     await (draining ??= active.drain(clock, DRAIN_MS, how))
-    stop()
     await replica.close(how)
   }
+  const read = <T>(select: (state: State) => T, how: StateReadOptions): Promise<T> =>
+    retry(clock, 'the read', how, (left) =>
+      program.whenReadable(how.mode ?? 'quorum', left, () => stateMachine.read(select)),
+    ) as Promise<T>
   const handle: ReplicatedState<State, Commands> = {
     replica,
     get status() {
       return replica.status
     },
-    async read<T>(select: (state: State) => T, how: StateReadOptions = {}) {
-      rejectUnknownOptions(how, [...CALL_OPTIONS, 'mode'], 'read')
-      const read = (): T => stateMachine.read(select)
-      const mode = how.mode ?? 'quorum'
-      return (await retry(clock, 'the read', how, (left) =>
-        program.whenReadable(mode, left, read),
-      )) as T
+    async read(select, how = {}) {
+      rejectUnknownOptions(how, READ_OPTIONS, 'read')
+      return read(select, how)
     },
     with(how) {
       rejectUnknownOptions(how, CALL_OPTIONS, 'with')
@@ -206,38 +257,36 @@ export async function replicate<State extends object, Commands extends StateFunc
     close,
     [Symbol.asyncDispose]: () => close(),
   }
-  return Object.assign(handle, handle.with({}))
+  const methods = groupMethods(replica as HostedReplica, program, closed.signal, read)
+  return Object.assign(handle, methods, handle.with({}))
 }
 
-/** Stops the program of a group. A replica can also end without its handle, as by `dropReplica`. */
-const served = new WeakMap<Host, Map<GroupId, Unsubscribe>>()
-
-/** Connects the program to the other replicas, until the returned function is called. */
-function serveProgram(
-  host: Host,
-  machine: ProgramMachine,
-  replica: Replica,
-): readonly [ProgramReplica, Unsubscribe] {
-  const { group } = replica
-  const service = `program-${crc32c(encodeUtf8(group))}-${group.slice(0, 40)}`
-  const program = new ProgramReplica(
-    {
-      host,
-      name: `group "${group}"`,
-      logFields: { group },
-      ask: (to, request, how) => host.call(to, service, request, how),
+function groupMethods<State>(
+  replica: HostedReplica,
+  program: ProgramReplica,
+  closed: AbortSignal,
+  read: <T>(select: (state: State) => T, options: StateReadOptions) => Promise<T>,
+): GroupMethods<State> {
+  return {
+    watch<T>(select: (state: State) => T, options: StateReadOptions = {}) {
+      rejectUnknownOptions(options, READ_OPTIONS, 'watch')
+      checkTimeout(options.timeoutMs)
+      if (typeof select !== 'function')
+        throw new TypeError('watch needs a function, such as (state) => state.count')
+      let next = options
+      const source: Source<T> = {
+        listen: (changed) => program.onChange(changed),
+        async read(signal) {
+          const value = await read(select, { ...next, signal })
+          next = { mode: 'local', timeoutMs: Infinity }
+          return { value, identity: JSON.stringify(value) }
+        },
+      }
+      return subscribe(replica, closed, source, options)
     },
-    machine,
-    replica,
-  )
-  const groups = served.get(host) ?? new Map<GroupId, Unsubscribe>()
-  groups.get(group)?.()
-  const stopServing = host.serve(service, (request) => program.answer(request))
-  const stop = (): void => {
-    program.close()
-    stopServing()
-    if (groups.get(group) === stop) groups.delete(group)
+    watchLeader(options = {}) {
+      rejectUnknownOptions(options, ['signal'], 'watchLeader')
+      return subscribe(replica, closed, leadershipSource(replica), options)
+    },
   }
-  served.set(host, groups.set(group, stop))
-  return [program, stop]
 }

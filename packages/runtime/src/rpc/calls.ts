@@ -10,7 +10,7 @@ import type {
   Random,
   Unsubscribe,
 } from '@quorate/core'
-import { abortError, checkId, isBytes, QuorateError } from '@quorate/core'
+import { abortError, checkId, isBytes, isQuorateError, QuorateError } from '@quorate/core'
 import { Arrivals } from './arrivals.ts'
 import type { FrameRecord } from './frame.ts'
 import { failureOf, writeCall, writeFailure, writeResult } from './frame.ts'
@@ -214,6 +214,11 @@ export class Calls {
   #noService(service: string): QuorateError {
     return new QuorateError('UNAVAILABLE', `host ${this.#host.id} has no service "${service}"`)
   }
+}
+
+/** Whether a call has failed because the other host lacks the service. Earlier releases say so only in the message. */
+export function lacksService(error: unknown): boolean {
+  return isQuorateError(error, 'UNAVAILABLE') && error.message.includes('has no service')
 }
 
 function tooMany(): QuorateError {

@@ -1,7 +1,7 @@
 // Repeats a request to a group through elections and lost connections, until the caller's deadline.
 import { QuorateError, abortError, backoffMs, isQuorateError, sleep } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
-import { timeoutOf } from '../time/waiting.ts'
+import { timeoutOf } from './waiting.ts'
 
 /** A frozen leader never responds, so an attempt gets only this long. It doubles for a group that is merely slow. */
 const ATTEMPT_MS = 2_000

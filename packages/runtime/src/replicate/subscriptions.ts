@@ -1,0 +1,107 @@
+// Subscriptions to the state and the leadership of a `replicate` group. A value is computed when the reader asks for
+// it, so a slow reader skips values and nothing is queued.
+import { checkSignal, offAbort, onAbort } from '@quorate/core'
+import type { AbortOptions, Epoch, NodeId, Unsubscribe } from '@quorate/core'
+import type { HostedReplica } from '../replica/hosted-replica.ts'
+import { ignore } from '../time/waiting.ts'
+
+/** Who leads a group, as far as this host knows. */
+export interface Leadership {
+  /** The leader's host; `undefined` during an election. */
+  readonly leader: NodeId | undefined
+  /** Whether this host leads. A leader that was paused or cut off learns late that it was replaced. */
+  readonly isLeader: boolean
+  /** The term in Raft, the ballot in Paxos. It grows with each election. */
+  readonly epoch: Epoch
+  /** Aborts when this value is outdated or the subscription ends. Pass it to the leader's work. */
+  readonly signal: AbortSignal
+}
+
+/** What one subscription observes. */
+export interface Source<T> {
+  /** Calls `changed` whenever the value may have changed. */
+  listen(changed: () => void): Unsubscribe
+  /** The current value. It is skipped if the previous value had the same identity. */
+  read(ended: AbortSignal): Promise<{ readonly value: T; readonly identity: unknown }>
+}
+
+/** Subscribes at the first `next`, until the reader leaves or one of the signals aborts. Throws if the replica fails. */
+export function subscribe<T>(
+  replica: HostedReplica,
+  closed: AbortSignal,
+  source: Source<T>,
+  { signal }: AbortOptions,
+): AsyncIterableIterator<T> {
+  checkSignal(signal)
+  const ended = new AbortController()
+  const end = (): void => ended.abort()
+  const whenEnded = (cleanup: () => void): void => onAbort(ended.signal, cleanup)
+
+  async function* values(): AsyncGenerator<T, void> {
+    let [isStale, wake] = [true, ignore]
+    let previous: { readonly identity: unknown } | undefined
+    const changed = (): void => {
+      isStale = true
+      wake()
+    }
+    const signals = signal === undefined ? [closed] : [closed, signal]
+    whenEnded(source.listen(changed))
+    whenEnded(changed)
+    for (const each of signals) {
+      onAbort(each, end)
+      whenEnded(() => offAbort(each, end))
+    }
+    if (signals.some(({ aborted }) => aborted)) end()
+    try {
+      while (!ended.signal.aborted) {
+        isStale = false
+        const current = await source.read(ended.signal)
+        const isNew = previous === undefined || current.identity !== previous.identity
+        previous = current
+        if (isNew && !ended.signal.aborted) yield current.value
+        if (!isStale) await new Promise<void>((resolve) => (wake = resolve))
+      }
+    } catch (error) {
+      if (!ended.signal.aborted && replica.status === 'open') throw error
+    } finally {
+      end()
+    }
+    if (replica.failure !== undefined) throw replica.failure
+  }
+
+  const generator = values()
+  return {
+    next: () => generator.next(),
+    return() {
+      // A generator would first wait for its pending `next`.
+      end()
+      return generator.return()
+    },
+    [Symbol.asyncIterator]() {
+      return this
+    },
+  }
+}
+
+/** The leadership of a replica. Each value is aborted at once, also while its reader is busy. */
+export function leadershipSource(replica: HostedReplica): Source<Leadership> {
+  let outdated = new AbortController()
+  return {
+    listen(changed) {
+      const stop = replica.on('leadership', () => {
+        outdated.abort()
+        outdated = new AbortController()
+        changed()
+      })
+      return () => {
+        stop()
+        outdated.abort()
+      }
+    },
+    read() {
+      const { role, leader, epoch } = replica.consensus()
+      const value = { leader, isLeader: role === 'leader', epoch, signal: outdated.signal }
+      return Promise.resolve({ value, identity: outdated })
+    },
+  }
+}
