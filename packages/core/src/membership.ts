@@ -4,6 +4,7 @@ import type { Codec } from './codec.ts'
 import { QuorateError } from './errors.ts'
 import type { NodeId } from './ids.ts'
 import { checkId, compareIds, isId } from './ids.ts'
+import { rejectStringForList } from './options.ts'
 
 /**
  * The members of a group at one position of its log.
@@ -136,6 +137,7 @@ export const membershipCodec: Codec<Membership> = {
 }
 
 function sortedIds(ids: readonly NodeId[], what: string): readonly NodeId[] {
+  rejectStringForList(`the ${what} list`, ids, 'INVALID_MEMBERSHIP')
   const sorted = ids.map((id) => checkId(id, `a ${what}`)).sort(compareIds)
   const twice = sorted.find((id, at) => at > 0 && sorted[at - 1] === id)
   if (twice !== undefined) {

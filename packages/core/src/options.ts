@@ -13,17 +13,89 @@ const NAME_LENGTH_MAX = 64
  * also `details.nearest`; TypeError where the options are no object
  */
 export function rejectUnknownOptions(options: object, known: readonly string[], of: string): void {
-  if (typeof options !== 'object' || options === null)
-    throw new TypeError(`the options of ${of} are an object, got ${shownPart(options)}`)
-  for (const name of Object.keys(options)) {
-    if (known.includes(name)) continue
-    const nearest = nearestName(name, known)
-    const hint = nearest === undefined ? `known are ${known.join(', ')}` : `is "${nearest}" meant?`
-    const shown = name.slice(0, NAME_LENGTH_MAX)
-    throw new QuorateError('INVALID_OPTIONS', `unknown option "${shown}" of ${of}; ${hint}`, {
-      details: { option: shown, nearest },
-    })
+  for (const name of namesOf(options, of))
+    if (!known.includes(name)) throw unknownOption(name, nearestName(name, known), known, of)
+}
+
+/** What {@link rejectMisspeltOptions} cannot tell from the spelling of a name. */
+export interface SpellingHints {
+  /** Other names that users give an option, such as `{ remove: ['delete'] }`. */
+  readonly synonyms?: Readonly<Record<string, readonly string[]>> | undefined
+  /** Names that resemble an option, but usually mean something else. */
+  readonly unrelated?: readonly string[] | undefined
+}
+
+/**
+ * Refuses a name that resembles an absent option, and ignores other unknown names.
+ *
+ * It serves calls to which programs pass objects with further properties. New calls use
+ * {@link rejectUnknownOptions}.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`, with the intended name as `details.nearest`; TypeError if
+ * the options are not an object
+ */
+export function rejectMisspeltOptions(
+  options: object,
+  known: readonly string[],
+  of: string,
+  { synonyms = {}, unrelated = [] }: SpellingHints = {},
+): void {
+  for (const name of namesOf(options, of)) {
+    if (known.includes(name) || unrelated.includes(name)) continue
+    const meant = known.find(
+      (option) =>
+        !(option in options) &&
+        (isTypo(name, option) || synonyms[option]?.map(lettersOf).includes(lettersOf(name))),
+    )
+    if (meant !== undefined) throw unknownOption(name, meant, known, of)
   }
+}
+
+/**
+ * Refuses a string where a list belongs, which would otherwise be read as a list of characters.
+ *
+ * @throws QuorateError with `code`
+ */
+export function rejectStringForList(
+  name: string,
+  list: unknown,
+  code: 'INVALID_OPTIONS' | 'INVALID_ARGUMENT' | 'INVALID_MEMBERSHIP' = 'INVALID_OPTIONS',
+): void {
+  if (typeof list !== 'string' || list === '') return
+  throw new QuorateError(code, `${name} must be an array, got a string; write [${shownPart(list)}]`)
+}
+
+function namesOf(options: object, of: string): string[] {
+  if (typeof options === 'object' && options !== null) return Object.keys(options)
+  throw new TypeError(`the options of ${of} are an object, got ${shownPart(options)}`)
+}
+
+function unknownOption(
+  name: string,
+  nearest: string | undefined,
+  known: readonly string[],
+  of: string,
+): QuorateError {
+  const hint = nearest === undefined ? `known are ${known.join(', ')}` : `is "${nearest}" meant?`
+  const shown = name.slice(0, NAME_LENGTH_MAX)
+  return new QuorateError('INVALID_OPTIONS', `unknown option "${shown}" of ${of}; ${hint}`, {
+    details: { option: shown, nearest },
+  })
+}
+
+/** Whether two names differ only in case, in separators, and in one letter or the order of two. */
+function isTypo(name: string, option: string): boolean {
+  const [given, wanted] = [lettersOf(name), lettersOf(option)]
+  const distance = editDistance(given, wanted)
+  return distance <= 1 || (distance === 2 && sortedLetters(given) === sortedLetters(wanted))
+}
+
+function lettersOf(name: string): string {
+  return name.toLowerCase().replace(/[-_ ]/g, '')
+}
+
+function sortedLetters(name: string): string {
+  return name.split('').sort().join('')
 }
 
 /** The names of an options type, as a table that does not compile if a name is missing. */

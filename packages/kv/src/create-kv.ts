@@ -27,6 +27,7 @@ import {
   requirePart,
   responseBudget,
   sharedState,
+  rejectStringForList,
 } from '@quorate/core'
 import type {
   AbortOptions,
@@ -482,6 +483,7 @@ function checkNames(options: KvOptions): void {
   const { managed } = options
   if (!managed) return
   checkOptionNames('createKv.managed', managed, MANAGED)
+  rejectStringForList('mapHosts', managed.mapHosts)
   if (!managed.ranges) return
   checkOptionNames('createKv.managed.ranges', managed.ranges, RANGES)
   if (!['undefined', 'function'].includes(typeof managed.ranges.rowPrefixBytes)) {

@@ -35,10 +35,18 @@ export { md5Ketama } from './hashes/md5.ts'
 export { memento, mementoFrom } from './algorithms/memento.ts'
 export type { Memento, MementoJson } from './algorithms/memento.ts'
 export type { Member, MemberOptions, MembershipChange } from './members.ts'
-export type { BatchLimit, LeaderMove, Move, MoveCertificate, MovePlan } from './table/move-plan.ts'
+export type {
+  BatchLimit,
+  LeaderMove,
+  Move,
+  MoveCertificate,
+  MovePlan,
+  OwnerChanges,
+} from './table/move-plan.ts'
 export { multiProbe, multiProbeFrom } from './algorithms/multi-probe.ts'
 export type { MultiProbe, MultiProbeJson, MultiProbeOptions } from './algorithms/multi-probe.ts'
 export { murmur3 } from './hashes/murmur3.ts'
+export type { StrictOption } from './options.ts'
 export { ringSvg } from './ring/picture.ts'
 export type { RingMark, RingSvgOptions } from './ring/picture.ts'
 export type {

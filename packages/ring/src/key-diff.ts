@@ -1,4 +1,5 @@
 // What changes for given keys: the comparison for algorithms that have no finite table to compare.
+import { rejectStringForList } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
 import type { Placement } from './placement.ts'
 
@@ -40,6 +41,7 @@ export interface KeyFlow {
  * ```
  */
 export function diffKeys(before: Placement, after: Placement, keys: Iterable<Key>): KeyDiff {
+  rejectStringForList('keys', keys, 'INVALID_ARGUMENT')
   const weights = new Map(before.members.map((member) => [member.id, member.weight]))
   const same = new Set<NodeId | undefined>(
     after.members.filter((member) => weights.get(member.id) === member.weight).map(({ id }) => id),

@@ -1,6 +1,6 @@
 // The members. They are checked once, on input, and sorted by id, so that no result depends on the
 // order in the options.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, rejectMisspeltOptions, rejectStringForList } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 
 /** The most members that one snapshot can have; the owner of a point is a 16-bit index. */
@@ -12,6 +12,15 @@ const ZONE_LEVELS_MAX = 4
 const WEIGHT_MIN = 1e-6
 const WEIGHT_MAX = 1e6
 const PRINTABLE = /^[!-~]{1,255}$/
+
+const MEMBER_HINTS = { unrelated: ['height', 'done'] }
+const CHANGE_HINTS = {
+  synonyms: {
+    add: ['join', 'added'],
+    remove: ['delete', 'drop', 'leave'],
+    reweight: ['weight', 'weights'],
+  },
+}
 
 /** A member with an optional weight and zone. */
 export interface MemberOptions {
@@ -51,6 +60,15 @@ export interface MembershipChange {
   readonly remove?: readonly NodeId[] | undefined
   /** New weights by id. */
   readonly reweight?: Readonly<Record<NodeId, number>> | undefined
+  /**
+   * Whether a table changes the owners of as few shards as it can.
+   *
+   * `false` gives exactly the table that releases up to 0.3.0 computed. Use it to repeat a change
+   * that such a release made, if the resulting table was not stored.
+   *
+   * @defaultValue `true`
+   */
+  readonly keepOwners?: boolean | undefined
 }
 
 /** Makes the error for members that cannot be. */
@@ -67,6 +85,7 @@ function readMember(given: NodeId | MemberOptions): Member {
       id,
     )
   }
+  rejectMisspeltOptions(options, ['id', 'weight', 'zone'], `member ${id}`, MEMBER_HINTS)
   const zone = typeof options.zone === 'string' ? [options.zone] : [...(options.zone ?? [])]
   if (
     zone.length > ZONE_LEVELS_MAX ||
@@ -99,7 +118,8 @@ function show(value: unknown): string {
  * paths of different lengths; `LIMIT_EXCEEDED` for more than {@link MEMBERS_MAX}
  */
 export function readMembers(given: readonly (NodeId | MemberOptions)[]): readonly Member[] {
-  if (!Array.isArray(given)) throw new TypeError('members must be an array')
+  if (!Array.isArray(given))
+    throw new TypeError(`members must be an array such as ['a', 'b'], got ${show(given)}`)
   if (given.length > MEMBERS_MAX) {
     throw new QuorateError('LIMIT_EXCEEDED', `${given.length} members are more than ${MEMBERS_MAX}`)
   }
@@ -127,6 +147,7 @@ export function changeMembers(
   members: readonly Member[],
   change: MembershipChange,
 ): readonly Member[] {
+  checkChange(change)
   const byId = new Map(members.map((member) => [member.id, member]))
   for (const id of change.remove ?? []) {
     if (!byId.delete(id)) throw invalidMember(`${id} is not a member and cannot be removed`, id)
@@ -137,6 +158,16 @@ export function changeMembers(
     byId.set(id, { ...member, weight: readWeight(id, weight) })
   }
   return readMembers([...byId.values(), ...(change.add ?? [])])
+}
+
+function checkChange(change: MembershipChange): void {
+  if (Array.isArray(change) || typeof change === 'string') {
+    const message = `A change must be an object such as { add: ['d'] }, got ${show(change)}`
+    throw new QuorateError('INVALID_ARGUMENT', message)
+  }
+  rejectMisspeltOptions(change, ['add', 'remove', 'reweight', 'keepOwners'], 'with', CHANGE_HINTS)
+  rejectStringForList('add', change.add, 'INVALID_MEMBERSHIP')
+  rejectStringForList('remove', change.remove, 'INVALID_MEMBERSHIP')
 }
 
 /** Indexes into `members` by id. */

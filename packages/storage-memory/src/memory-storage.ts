@@ -11,7 +11,15 @@ import type {
   StorageSupports,
   StoredGroup,
 } from '@quorate/core'
-import { QuorateError, abortError, assert, checkId, compareIds, defined } from '@quorate/core'
+import {
+  QuorateError,
+  abortError,
+  assert,
+  checkId,
+  compareIds,
+  defined,
+  rejectMisspeltOptions,
+} from '@quorate/core'
 import { LogImage } from './log-image.ts'
 import type { DiskChange, MemoryDisk } from './memory-disk.ts'
 import { DiskState, memoryDisk } from './memory-disk.ts'
@@ -96,6 +104,11 @@ export interface MemoryStorage extends HostStorage {
  * ```
  */
 export function memoryStorage(options: MemoryStorageOptions = {}): MemoryStorage {
+  rejectMisspeltOptions(
+    options,
+    ['disk', 'syncMs', 'capacityBytes', 'lowWaterBytes', 'fault'],
+    'memoryStorage',
+  )
   return new InMemoryStorage(options)
 }
 

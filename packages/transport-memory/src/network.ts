@@ -11,6 +11,7 @@ import {
   type NodeId,
   type Transport,
   type TransportContext,
+  rejectMisspeltOptions,
 } from '@quorate/core'
 import { dialer, MemoryListener } from './client.ts'
 import { MemoryTransport, type Switchboard } from './transport.ts'
@@ -218,5 +219,6 @@ function cutName(host: NodeId, other?: NodeId): string {
  * ```
  */
 export function memoryNetwork(options: MemoryNetworkOptions = {}): MemoryNetwork {
+  rejectMisspeltOptions(options, ['clock', 'limits'], 'memoryNetwork')
   return new Network(options)
 }

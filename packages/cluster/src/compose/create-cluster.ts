@@ -1,5 +1,12 @@
 // Starts a cluster without a key-value store: a host record, a shard map, and the sets that stores register.
-import { QuorateError, checkOptionNames, compareIds, isId, requirePart } from '@quorate/core'
+import {
+  QuorateError,
+  checkOptionNames,
+  compareIds,
+  isId,
+  requirePart,
+  rejectStringForList,
+} from '@quorate/core'
 import type { AbortOptions, ConsensusFactory, NodeId, OptionNames } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { Cluster } from '../api/cluster.ts'
@@ -268,6 +275,8 @@ function checkOptions(options: ClusterOptions): void {
   const demand = (isMet: boolean, rule: string): void => {
     if (!isMet) throw new QuorateError('INVALID_OPTIONS', `createCluster: ${rule}`)
   }
+  rejectStringForList('members', members)
+  rejectStringForList('mapHosts', mapHosts)
   demand(areVoterLists([members]), 'members must list at least one host name')
   demand(
     mapHosts.every((id) => members.includes(id)),

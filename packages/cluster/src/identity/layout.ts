@@ -23,6 +23,11 @@ const LABELS: Partial<Record<keyof Layout, string>> = {
   hashing: 'key hashing checksum',
   placement: 'placement checksum (zones, weights, splits)',
 }
+const HINTS: Partial<Record<keyof Layout, string>> = {
+  members: '; to add hosts, join them to a managed store',
+  placement:
+    '; if its table was changed by with() up to release 0.3.0, add keepOwners: false to that change',
+}
 
 /** How `given` differs from the layout of `owner`, with both values. Hosts that bootstrap must agree on everything. */
 export function bootstrapConflict(given: Layout, known: Layout, owner: string): string | undefined {
@@ -48,6 +53,5 @@ function difference(
   )
   if (field === undefined) return undefined
   const [label, wanted] = [LABELS[field] ?? field, String(known[field])]
-  const growth = field === 'members' ? '; to add hosts, join them to a managed store' : ''
-  return `its options have ${label} ${String(given[field])}, but ${owner} has ${label} ${wanted}: start it with the options that the store was created with${growth}`
+  return `its options have ${label} ${String(given[field])}, but ${owner} has ${label} ${wanted}: start it with the options that the store was created with${HINTS[field] ?? ''}`
 }

@@ -21,9 +21,10 @@ import { rankOrder, saltPairs } from './rank.ts'
 import type { Salts } from './rank.ts'
 import { readRules, zoneMap } from '../zones.ts'
 import type { ZoneRule } from '../zones.ts'
+import type { StrictOption } from '../options.ts'
 
 /** Options that the placement algorithms share. */
-export interface PlacementOptions {
+export interface PlacementOptions extends StrictOption {
   /**
    * Members to place keys on.
    *

@@ -10,6 +10,7 @@ import { murmur3 } from '../hashes/murmur3.ts'
 import { checkJson } from '../placement.ts'
 import type { Placement, PlacementJson } from '../placement.ts'
 import type { ZoneRule } from '../zones.ts'
+import { checkPlacementOptions } from '../options.ts'
 
 // The halves of the multiplier 2862933555777941757, and the halves of its lower half.
 const FACTOR_HIGH = 0x27bb2ee6
@@ -101,6 +102,7 @@ export interface Jump extends Placement {
  * ```
  */
 export function jump(options: PlacementOptions): Jump {
+  checkPlacementOptions('jump', options, ['hash'])
   const head = readHead(options)
   return new JumpPlacement(
     head,

@@ -11,6 +11,7 @@ import type { Placement, PlacementJson } from '../placement.ts'
 import { arcLengths, mergePoints, noPoints, pointAt } from '../ring/points.ts'
 import type { Points } from '../ring/points.ts'
 import type { ZoneRule } from '../zones.ts'
+import { checkPlacementOptions } from '../options.ts'
 
 const CIRCLE = 4_294_967_296
 
@@ -68,6 +69,7 @@ export interface KetamaPoint {
  * ```
  */
 export function ketama(options: Omit<PlacementOptions, 'hash'>): Ketama {
+  checkPlacementOptions('ketama', options, [])
   return new KetamaRing(readHead({ ...options, hash: md5Ketama }))
 }
 

@@ -1,7 +1,7 @@
 // Bounded loads for current requests: each goes to the first member in the order of its key that is
 // below its bound. The only object here that changes.
 import type { Key, NodeId } from '@quorate/core'
-import { assert } from '@quorate/core'
+import { assert, rejectMisspeltOptions } from '@quorate/core'
 import { checkEpsilon, loadBound } from './bounded-loads.ts'
 import type { Placement } from '../placement.ts'
 
@@ -56,6 +56,7 @@ export interface LoadTracker {
  * ```
  */
 export function loadTracker(placement: Placement, options: LoadTrackerOptions = {}): LoadTracker {
+  rejectMisspeltOptions(options, ['epsilon'], 'loadTracker')
   return new Tracker(placement, checkEpsilon(options.epsilon ?? 0.25))
 }
 

@@ -10,6 +10,7 @@ import { checkJson } from '../placement.ts'
 import type { Placement, PlacementJson } from '../placement.ts'
 import { xxh64Modulo } from '../hashes/xxh64.ts'
 import type { ZoneRule } from '../zones.ts'
+import { checkPlacementOptions } from '../options.ts'
 
 /** Options of {@link maglev}. */
 export interface MaglevOptions extends PlacementOptions {
@@ -71,6 +72,7 @@ export interface Maglev extends Placement {
  * ```
  */
 export function maglev(options: MaglevOptions): Maglev {
+  checkPlacementOptions('maglev', options, ['hash', 'tableSize'])
   const head = readHead(options)
   const size = checkInteger('tableSize', options.tableSize ?? 65_537, 2, 5_000_011)
   if (!isPrime(size)) throw new QuorateError('INVALID_OPTIONS', `tableSize ${size} is not a prime`)

@@ -12,6 +12,7 @@ import { murmur3 } from '../hashes/murmur3.ts'
 import { checkJson } from '../placement.ts'
 import type { Placement, PlacementJson } from '../placement.ts'
 import type { ZoneRule } from '../zones.ts'
+import { checkPlacementOptions } from '../options.ts'
 
 /** JSON form of a {@link Memento} placement. */
 export interface MementoJson extends PlacementJson {
@@ -57,6 +58,7 @@ export interface Memento extends Placement {
  * ```
  */
 export function memento(options: PlacementOptions): Memento {
+  checkPlacementOptions('memento', options, ['hash'])
   const head = readHead(options)
   const buckets = checkEven(head.members).map((member) => member.id)
   return new MementoPlacement(head, { buckets, left: [] })

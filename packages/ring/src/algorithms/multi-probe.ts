@@ -14,6 +14,7 @@ import type { Placement, PlacementJson } from '../placement.ts'
 import { arcLengths, mergePoints, noPoints, pointAt } from '../ring/points.ts'
 import type { Points } from '../ring/points.ts'
 import type { ZoneRule } from '../zones.ts'
+import { checkPlacementOptions } from '../options.ts'
 
 const CIRCLE = 4_294_967_296
 const POSITION_TRIES = 16
@@ -74,6 +75,7 @@ export interface MultiProbe extends Placement {
  * ```
  */
 export function multiProbe(options: MultiProbeOptions): MultiProbe {
+  checkPlacementOptions('multiProbe', options, ['hash', 'probes'])
   const head = readHead(options)
   checkEven(head.members)
   return new Probing(head, checkInteger('probes', options.probes ?? 21, 1, 256))

@@ -9,6 +9,7 @@ import { checkJson } from '../placement.ts'
 import type { Placement, PlacementJson } from '../placement.ts'
 import { bestRank } from './rank.ts'
 import type { ZoneRule } from '../zones.ts'
+import { checkPlacementOptions } from '../options.ts'
 
 /** JSON form of a {@link Rendezvous} placement. */
 export interface RendezvousJson extends PlacementJson {
@@ -53,6 +54,7 @@ export interface Rendezvous extends Placement {
  * ```
  */
 export function rendezvous(options: PlacementOptions): Rendezvous {
+  checkPlacementOptions('rendezvous', options, ['hash'])
   return new WeightedRendezvous(readHead(options))
 }
 

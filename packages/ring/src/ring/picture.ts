@@ -1,5 +1,6 @@
 // A picture of a ring with the owner of each arc. It is plain SVG text, for a page, a document or a
 // dashboard, and needs neither a browser nor a style sheet.
+import { rejectStringForList, rejectMisspeltOptions } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { Arc, HashRing } from './hash-ring.ts'
 import type { Placement } from '../placement.ts'
@@ -76,6 +77,12 @@ const PALETTE = ['#0072b2', '#e69f00', '#009e73', '#cc79a7', '#56b4e9', '#d55e00
  * ```
  */
 export function ringSvg(ring: HashRing | ShardTable, options: RingSvgOptions = {}): string {
+  rejectMisspeltOptions(
+    options,
+    ['size', 'colors', 'highlight', 'marks', 'legend', 'title'],
+    'ringSvg',
+  )
+  rejectStringForList('highlight', options.highlight)
   const size = Math.max(80, options.size ?? 320)
   const arcs = ring.kind === 'ring' ? ring.ranges() : tableArcs(ring)
   const legend = options.legend ?? true

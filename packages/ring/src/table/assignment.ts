@@ -34,6 +34,18 @@ export interface Assignment {
   readonly high: Int32Array
   /** What a member may be replaced by. */
   readonly rule: ExchangeRule
+  /** Decides between assignments that move equally many places: the one with more preferred places wins. */
+  readonly prefers?: ((shard: number, member: number) => boolean) | undefined
+}
+
+/**
+ * The cost of giving `member` a place of `shard`. A cycle of replacements has at most one step per
+ * member, so all preferences along a cycle together weigh less than one move.
+ */
+export function placeCost(a: Assignment, shard: number, member: number): number {
+  const moved = held(a, shard, member) ? 0 : 1
+  if (a.prefers === undefined) return moved
+  return moved * (a.members + 1) + (a.prefers(shard, member) ? 0 : 1)
 }
 
 /** Whether `member` holds a place of `shard`. */

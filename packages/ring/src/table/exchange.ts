@@ -1,17 +1,17 @@
 // The search for the table that moves least. Replacing one member by another at one shard is an
 // edge between the two; a cycle of negative cost is a better table, and where no such cycle is
 // left there is no better table. The distances then found are prices that prove it.
-import { held, holds, NONE, replace } from './assignment.ts'
+import { held, holds, NONE, placeCost, replace } from './assignment.ts'
 import type { Assignment } from './assignment.ts'
 
 // Costs a place that is over or under quota more than any chain of moves can.
-const PENALTY = 1 << 20
+const PENALTY = 1 << 22
 
-const IMPOSSIBLE = 127
+const IMPOSSIBLE = 0x7fff
 
 interface Edges {
-  /** By `gone * members + next`: places moved by the cheapest replacement, or IMPOSSIBLE. */
-  readonly cost: Int8Array
+  /** By `gone * members + next`: the cost of the cheapest replacement, or IMPOSSIBLE. */
+  readonly cost: Int16Array
   /** The shard at which that replacement is. */
   readonly shard: Int32Array
 }
@@ -24,17 +24,17 @@ function eachExchange(
 ): void {
   for (let place = 0; place < a.width; place++) {
     const gone = a.owners[shard * a.width + place]!
-    const saved = held(a, shard, gone) ? 0 : 1
+    const saved = placeCost(a, shard, gone)
     a.rule.open(a.owners, shard, gone)
     for (let next = 0; next < a.members; next++) {
       if (!a.rule.allows(next) || holds(a, shard, next)) continue
-      visit(shard, gone, next, (held(a, shard, next) ? 0 : 1) - saved)
+      visit(shard, gone, next, placeCost(a, shard, next) - saved)
     }
   }
 }
 
 function findEdges(a: Assignment): Edges {
-  const cost = new Int8Array(a.members * a.members).fill(IMPOSSIBLE)
+  const cost = new Int16Array(a.members * a.members).fill(IMPOSSIBLE)
   const at = new Int32Array(a.members * a.members)
   const note = (shard: number, gone: number, next: number, moved: number): void => {
     const edge = gone * a.members + next
@@ -49,8 +49,9 @@ function findEdges(a: Assignment): Edges {
 /**
  * Moves places that are over quota straight to members that are under it, as long as there are
  * any: nearly all of the work, at one pass over the table for each kind.
+ * Places before `firstPlace` stay as they are.
  */
-export function level(a: Assignment): void {
+export function level(a: Assignment, firstPlace = 0): void {
   const { load, low, high } = a
   const kinds: readonly (readonly [Int32Array, Int32Array])[] = [
     [high, low],
@@ -65,12 +66,18 @@ export function level(a: Assignment): void {
       wanted += Math.max(0, below[member]! - load[member]!)
     }
     if (spare === 0 || wanted === 0) continue
-    for (let shard = 0; shard < a.shards; shard++) levelShard(a, shard, above, below)
+    for (let shard = 0; shard < a.shards; shard++) levelShard(a, shard, firstPlace, above, below)
   }
 }
 
-function levelShard(a: Assignment, shard: number, above: Int32Array, below: Int32Array): void {
-  for (let place = 0; place < a.width; place++) {
+function levelShard(
+  a: Assignment,
+  shard: number,
+  firstPlace: number,
+  above: Int32Array,
+  below: Int32Array,
+): void {
+  for (let place = firstPlace; place < a.width; place++) {
     const gone = a.owners[shard * a.width + place]!
     if (a.load[gone]! <= above[gone]!) continue
     a.rule.open(a.owners, shard, gone)
@@ -95,11 +102,18 @@ export function settle(a: Assignment): Int32Array {
   let edges = findEdges(a)
   // Whether the edges are as findEdges left them, and not kept up cycle by cycle.
   let whole = true
-  for (let round = 0; ; round++) {
+  for (let round = 0; ;) {
     const found = shortestPaths(a, edges)
     // Prices that are not final still give a true, if lower, bound.
     if (round === rounds || (found.cycle.length === 0 && whole)) return found.price
-    const steps = splitSteps(a, stepsOf(a, edges, found.cycle))
+    const cycle = stepsOf(a, edges, found.cycle)
+    // Preferences cause many more cycles, so an outdated edge is renewed alone. New tables have no
+    // preferences, and their placement depends on the order in which edges are found.
+    const outdated = a.prefers === undefined ? [] : cycle.filter((step) => !isPossible(a, step))
+    for (const step of outdated) renewEdge(a, edges, step)
+    if (outdated.length > 0) continue
+    round++
+    const steps = splitSteps(a, cycle)
     const applied = found.cycle.length > 0 && applySteps(a, steps)
     if (!applied && whole) return found.price
     if (applied) for (const step of steps) renewEdge(a, edges, step)
@@ -230,15 +244,19 @@ function stepAt(a: Assignment, shard: number, gone: number, next: number): Step 
     gone,
     next,
     shard,
-    cost: (held(a, shard, next) ? 0 : 1) - (held(a, shard, gone) ? 0 : 1),
+    cost: placeCost(a, shard, next) - placeCost(a, shard, gone),
   }
+}
+
+function isPossible(a: Assignment, { shard, gone, next, cost }: Step): boolean {
+  return shard < 0 || stepAt(a, shard, gone, next)?.cost === cost
 }
 
 function applySteps(a: Assignment, steps: readonly Step[]): boolean {
   for (let i = 0; i < steps.length; i++) {
-    const { shard, gone, next, cost } = steps[i]!
+    const { shard, gone, next } = steps[i]!
     if (shard < 0) continue
-    if (stepAt(a, shard, gone, next)?.cost !== cost) {
+    if (!isPossible(a, steps[i]!)) {
       for (const done of steps.slice(0, i).reverse()) {
         if (done.shard >= 0) replace(a, done.shard, done.next, done.gone)
       }

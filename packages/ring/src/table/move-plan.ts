@@ -4,6 +4,7 @@ import { QuorateError, checkInteger } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { countMoved, NONE } from './assignment.ts'
 import { level, lowerBound, settle } from './exchange.ts'
+import { leastOwnerChanges } from './leaders.ts'
 import type { Member } from '../members.ts'
 import { replicaAssignment, solveTable } from './replica-table.ts'
 import type { TableProblem } from './replica-table.ts'
@@ -53,6 +54,18 @@ export interface MoveCertificate {
   readonly prices: ReadonlyMap<NodeId, number>
 }
 
+/** The number of shards that change their owner, and the number that balance requires. */
+export interface OwnerChanges {
+  /** Number of shards whose preferred leader changes. */
+  readonly changed: number
+  /**
+   * Number of changes that any table needs to give each member its share of leaders.
+   *
+   * The bound ignores zones and the cost of copying replicas, so it cannot always be reached.
+   */
+  readonly lowerBound: number
+}
+
 /** The limit on simultaneous moves. */
 export interface BatchLimit {
   /** Maximum moves per member in a batch, with incoming and outgoing moves counted separately. */
@@ -75,6 +88,8 @@ export interface MovePlan {
   readonly moves: readonly Move[]
   /** Changes of preferred leaders, which copy no data. */
   readonly leaders: readonly LeaderMove[]
+  /** How many shards change their owner, which is the member that `locate` returns. */
+  readonly ownerChanges: OwnerChanges
   /** Proof of the minimum number of moves. */
   readonly certificate: MoveCertificate
   /** Placement rules that the new table violates. */
@@ -119,12 +134,16 @@ export function planMoves(before: ShardTable, after: ShardTable): MovePlan {
     moves.push(...movesOf(shard, old, next, zones, zonesOfId))
     if (old[0] !== next[0]) leaders.push({ shard, from: old[0], to: next[0] })
   }
+  const problem = problemOf(a, b, zones)
+  const placed = replicaAssignment({ ...problem, replicas: b.rows.width }, b.rows.owners)
+  const least = placed.width === 0 ? leaders.length : leastOwnerChanges(placed, problem.weights)
   return {
     from: a.version,
     to: b.version,
     moves,
     leaders,
-    certificate: certify(a, b, zones),
+    ownerChanges: { changed: leaders.length, lowerBound: least },
+    certificate: certify(problem, b, countMoved(placed)),
     violations: after.violations,
     batches: (limit) => inBatches(moves, limit),
   }
@@ -189,8 +208,8 @@ function bestPair(
   return best
 }
 
-function certify(a: TableParts, b: TableParts, zones: ZoneMap): MoveCertificate {
-  const problem: TableProblem = {
+function problemOf(a: TableParts, b: TableParts, zones: ZoneMap): TableProblem {
+  return {
     shards: b.shards,
     replicas: b.replicas,
     weights: b.members.map((member) => member.weight),
@@ -198,8 +217,10 @@ function certify(a: TableParts, b: TableParts, zones: ZoneMap): MoveCertificate 
     zones,
     before: renumber(a.rows, a.members, b.members),
   }
-  const moved = countMoved(replicaAssignment({ ...problem, replicas: b.rows.width }, b.rows.owners))
-  const start = isBest(b, zones) ? b.rows.owners.slice() : solveTable(problem).owners
+}
+
+function certify(problem: TableProblem, b: TableParts, moved: number): MoveCertificate {
+  const start = isBest(b, problem.zones) ? b.rows.owners.slice() : solveTable(problem).owners
   const best = replicaAssignment(problem, start)
   level(best)
   const price = settle(best)

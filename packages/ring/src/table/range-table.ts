@@ -1,6 +1,6 @@
 // Keys in order: every shard is a range of keys, which can be split where it grows too large and
 // merged where it has become small. Ranges are assigned to members like the shards of any table.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError, checkInteger, rejectStringForList } from '@quorate/core'
 import type { Key, NodeId, Partitioner, ShardId } from '@quorate/core'
 import { NONE } from './assignment.ts'
 import { checkKey } from '../key.ts'
@@ -14,9 +14,11 @@ import { extendRow } from './shard-candidates.ts'
 import { renumber, saltsOf, SHARDS_MAX, TABLE_MEMBERS_MAX } from './shard-table.ts'
 import { readRules, REPLICAS_MAX, zoneMap } from '../zones.ts'
 import type { ZoneRule } from '../zones.ts'
+import { checkPlacementOptions } from '../options.ts'
+import type { StrictOption } from '../options.ts'
 
 /** Options of {@link rangeTable}. */
-export interface RangeTableOptions {
+export interface RangeTableOptions extends StrictOption {
   /**
    * Members to place keys on.
    *
@@ -211,7 +213,9 @@ interface Parts {
  * ```
  */
 export function rangeTable(options: RangeTableOptions): RangeTable {
+  checkPlacementOptions('rangeTable', options, ['splits', 'shards', 'replicas'])
   const shards = checkInteger('shards', options.shards ?? 1024, 1, SHARDS_MAX)
+  rejectStringForList('splits', options.splits)
   const starts = [new Uint8Array(0), ...(options.splits ?? []).map(copyOfKey)].sort(compareBytes)
   starts.forEach((start, i) => {
     if (i === 0 || compareBytes(starts[i - 1]!, start) !== 0) return
@@ -236,18 +240,21 @@ function readTableMembers(given: readonly (NodeId | MemberOptions)[]): readonly 
   throw new QuorateError('LIMIT_EXCEEDED', `A table has at most ${TABLE_MEMBERS_MAX} members`)
 }
 
-function placed(parts: Parts): RangeTable {
+function placed(parts: Parts, keepOwners = true): RangeTable {
   const widthBefore = Math.max(...parts.entries.map((entry) => entry.row.length))
   const before = new Uint16Array(parts.entries.length * widthBefore).fill(NONE)
   parts.entries.forEach((entry, i) => before.set(entry.row, i * widthBefore))
-  const { width, owners } = solveTable({
-    shards: parts.entries.length,
-    replicas: parts.replicas,
-    weights: parts.members.map((member) => member.weight),
-    salts: saltsOf(parts.members),
-    zones: zoneMap(parts.members, parts.zones),
-    before: { width: widthBefore, owners: before },
-  })
+  const { width, owners } = solveTable(
+    {
+      shards: parts.entries.length,
+      replicas: parts.replicas,
+      weights: parts.members.map((member) => member.weight),
+      salts: saltsOf(parts.members),
+      zones: zoneMap(parts.members, parts.zones),
+      before: { width: widthBefore, owners: before },
+    },
+    keepOwners,
+  )
   const entries = parts.entries.map((entry, i) => ({
     ...entry,
     row: owners.slice(i * width, (i + 1) * width),
@@ -376,6 +383,7 @@ class Ranges implements RangeTable {
 
   place(key: Key, owners: readonly NodeId[]): RangeTable {
     const at = this.#find(key)
+    rejectStringForList('owners', owners, 'INVALID_ARGUMENT')
     const row = owners.map((id) => this.members.findIndex((member) => member.id === id))
     const { length } = this.#parts.entries[at]!.row
     if (row.includes(-1) || new Set(row).size !== length || row.length !== length) {
@@ -394,7 +402,10 @@ class Ranges implements RangeTable {
       const rows = { width: entry.row.length, owners: entry.row }
       return { ...entry, row: renumber(rows, this.members, members).owners }
     })
-    return placed({ ...this.#parts, members, entries, version: this.version + 1 })
+    return placed(
+      { ...this.#parts, members, entries, version: this.version + 1 },
+      change.keepOwners,
+    )
   }
 
   toJSON(): RangeTableJson {

@@ -7,6 +7,7 @@ import { tagEnd, tagStart } from '../key.ts'
 import { tableByRule, tableFromJson } from './shard-table.ts'
 import type { ShardTable, ShardTableJson, ShardTableOptions } from './shard-table.ts'
 import type { ShardRule } from './table-parts.ts'
+import { checkPlacementOptions } from '../options.ts'
 
 /** Number of hash slots in Redis Cluster. */
 export const REDIS_SLOTS = 16_384
@@ -79,6 +80,7 @@ export type RedisSlotsOptions = Omit<ShardTableOptions, 'shards' | 'hash' | 'has
  * ```
  */
 export function redisSlots(options: RedisSlotsOptions): ShardTable {
+  checkPlacementOptions('redisSlots', options, ['replicas'])
   return tableByRule({ ...options, shards: REDIS_SLOTS }, slotRule)
 }
 

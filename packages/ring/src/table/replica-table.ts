@@ -1,11 +1,12 @@
 // Assigns shards to members: keep valid replicas, fill empty places, then make the fewest moves
 // that give every member its share. Input and output are numbers.
 import { assert } from '@quorate/core'
-import { held, holds, NONE } from './assignment.ts'
+import { holds, NONE } from './assignment.ts'
 import type { Assignment, ExchangeRule } from './assignment.ts'
 import { level, settle } from './exchange.ts'
 import { mix32 } from '../hashes/hash.ts'
-import { leaderQuotas, replicaQuotas } from './quotas.ts'
+import { anyLeaders, handOverLeaders, keepLeaders, placeLeaders } from './leaders.ts'
+import { replicaQuotas } from './quotas.ts'
 import { ZoneCounts } from '../zones.ts'
 import type { ZoneMap } from '../zones.ts'
 
@@ -76,17 +77,30 @@ export function replicaAssignment(problem: TableProblem, owners?: Uint16Array): 
   }
 }
 
-/** Works out the table that moves least from `problem.before`. */
-export function solveTable(problem: TableProblem): Rows {
+/**
+ * Works out the table that moves least from `problem.before`.
+ *
+ * @param keepOwners whether to keep the previous leaders too. Without it, the result must stay that
+ * of release 0.3.0, because stores recompute their first table at every start.
+ */
+export function solveTable(problem: TableProblem, keepOwners = false): Rows {
   const a = replicaAssignment(problem)
   if (a.width > 0) {
     const costs = problem.zones.root.costs
     const share = replicaQuotas(problem.zones.root, a.members, a.shards, a.width).share
     for (let shard = 0; shard < a.shards; shard++) keepRow(a, problem, costs, shard)
     for (let shard = 0; shard < a.shards; shard++) fillRow(a, problem, costs, share, shard)
+    const keepsLeaders = keepOwners && a.widthBefore > 0
+    if (keepsLeaders) {
+      handOverLeaders(a, problem.weights)
+      level(a, 1)
+    }
     level(a)
-    settle(a)
-    placeLeaders(a, problem)
+    const price = settle(a)
+    placeLeaders(
+      a,
+      keepsLeaders ? keepLeaders(a, problem.weights, price) : anyLeaders(a, problem.weights),
+    )
   }
   return { width: a.width, owners: a.owners }
 }
@@ -176,55 +190,4 @@ function emptiest(
   }
   assert(best >= 0, 'a shard has a place that no member fits')
   return best
-}
-
-/** The leaders of every shard as an assignment with one place per shard. */
-function leaderAssignment(a: Assignment, problem: TableProblem): Assignment {
-  const leaders = new Uint16Array(a.shards)
-  const load = new Int32Array(a.members)
-  for (let shard = 0; shard < a.shards; shard++) {
-    leaders[shard] = firstLeader(a, shard)
-    load[leaders[shard]!]!++
-  }
-  const { low, high } = leaderQuotas(problem.weights, a.load, a.shards)
-  const { owners, width } = a
-  let at = 0
-  return {
-    shards: a.shards,
-    members: a.members,
-    width: 1,
-    owners: leaders,
-    widthBefore: 1,
-    before: leaders.slice(),
-    load,
-    low,
-    high,
-    rule: {
-      open: (_, shard) => void (at = shard * width),
-      allows: (next) => {
-        for (let i = at; i < at + width; i++) if (owners[i] === next) return true
-        return false
-      },
-    },
-  }
-}
-
-// The first leader is a member that already has the data.
-function firstLeader(a: Assignment, shard: number): number {
-  for (let i = shard * a.width, end = i + a.width; i < end; i++) {
-    if (held(a, shard, a.owners[i]!)) return a.owners[i]!
-  }
-  return a.owners[shard * a.width]!
-}
-
-function placeLeaders(a: Assignment, problem: TableProblem): void {
-  const leaders = leaderAssignment(a, problem)
-  level(leaders)
-  settle(leaders)
-  for (let shard = 0; shard < a.shards; shard++) {
-    const first = shard * a.width
-    const place = a.owners.indexOf(leaders.owners[shard]!, first)
-    a.owners[place] = a.owners[first]!
-    a.owners[first] = leaders.owners[shard]!
-  }
 }

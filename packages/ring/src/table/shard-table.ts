@@ -19,6 +19,8 @@ import { equalArcs } from './table-parts.ts'
 import type { ShardRule, TableParts } from './table-parts.ts'
 import { readRules, REPLICAS_MAX, zoneMap } from '../zones.ts'
 import type { ZoneMap, ZoneRule } from '../zones.ts'
+import { checkPlacementOptions } from '../options.ts'
+import type { StrictOption } from '../options.ts'
 
 /** The most shards that a table can have. */
 export const SHARDS_MAX = 65_536
@@ -27,7 +29,7 @@ export const SHARDS_MAX = 65_536
 export const TABLE_MEMBERS_MAX = 1024
 
 /** Options of {@link shardTable}. */
-export interface ShardTableOptions {
+export interface ShardTableOptions extends StrictOption {
   /**
    * Members to place keys on.
    *
@@ -128,6 +130,8 @@ export interface ShardTable extends Placement, Partitioner {
   /**
    * Returns a new table with a membership change applied, rebalanced with the fewest moves.
    *
+   * About as many keys change their owner as the new shares require: a quarter for a fourth member.
+   *
    * @throws `INVALID_MEMBERSHIP` if the change names an unknown member, or leaves an invalid or
    *   duplicate member.
    * @throws `LIMIT_EXCEEDED` if there are more than 1,024 members.
@@ -180,6 +184,7 @@ export interface HeldShards {
  * ```
  */
 export function shardTable(options: ShardTableOptions): ShardTable {
+  checkPlacementOptions('a shard table', options, ['shards', 'replicas', 'hashTags', 'hash'])
   const hash = options.hash ?? murmur3
   return tableByRule(options, equalArcs(hash, options.hashTags ?? true))
 }
@@ -209,16 +214,19 @@ function readTableMembers(given: readonly (NodeId | MemberOptions)[]): readonly 
   )
 }
 
-function solved(parts: Omit<TableParts, 'rows'>, before: Rows): ShardTable {
+function solved(parts: Omit<TableParts, 'rows'>, before: Rows, keepOwners = true): ShardTable {
   const zones = zoneMap(parts.members, parts.zones)
-  const rows = solveTable({
-    shards: parts.shards,
-    replicas: parts.replicas,
-    weights: parts.members.map((member) => member.weight),
-    salts: saltsOf(parts.members),
-    zones,
-    before,
-  })
+  const rows = solveTable(
+    {
+      shards: parts.shards,
+      replicas: parts.replicas,
+      weights: parts.members.map((member) => member.weight),
+      salts: saltsOf(parts.members),
+      zones,
+      before,
+    },
+    keepOwners,
+  )
   return new Table({ ...parts, rows }, zones)
 }
 
@@ -353,7 +361,7 @@ class Table implements ShardTable {
   with(change: MembershipChange): ShardTable {
     const members = readTableMembers(changeMembers(this.members, change))
     const before = renumber(this.parts.rows, this.members, members)
-    return solved({ ...this.parts, members, version: this.version + 1 }, before)
+    return solved({ ...this.parts, members, version: this.version + 1 }, before, change.keepOwners)
   }
 
   ownership(): ReadonlyMap<NodeId, number> {

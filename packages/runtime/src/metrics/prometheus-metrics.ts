@@ -1,5 +1,6 @@
 // Metrics kept in this process and written as Prometheus' text format (version 0.0.4), so that a
 // host can be scraped without any library.
+import { rejectMisspeltOptions } from '@quorate/core'
 import type { Counter, Gauge, Histogram, MetricLabels, Metrics } from '@quorate/core'
 
 /** Options of {@link prometheusMetrics}. */
@@ -55,6 +56,7 @@ interface Series {
  * ```
  */
 export function prometheusMetrics(options: PrometheusMetricsOptions = {}): PrometheusMetrics {
+  rejectMisspeltOptions(options, ['buckets'], 'prometheusMetrics')
   const buckets = options.buckets ?? defaultBuckets()
   const families = new Map<string, Family>()
 

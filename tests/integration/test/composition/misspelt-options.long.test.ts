@@ -1,7 +1,12 @@
 // Every factory refuses an option that it does not know, and says which was probably meant.
+import { membershipOf } from '@quorate/core'
+import { connect } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { prometheusMetrics } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
+import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketDialer, webSocketListener, webSockets } from '@quorate/transport-ws'
 import { webSocketDialer as browserDialer } from '@quorate/transport-ws/browser'
 import { expect, it } from 'vitest'
@@ -10,6 +15,9 @@ it.each<[string, string, (options: object) => unknown]>([
   ['raft', 'electionTimeoutMs', (options) => raft(options)],
   ['paxos', 'electionTimeoutMs', (options) => paxos(options)],
   ['fsStorage', 'segmentBytes', (options) => fsStorage('/nowhere', options)],
+  ['memoryStorage', 'capacityBytes', (options) => memoryStorage(options)],
+  ['memoryNetwork', 'limits', (options) => memoryNetwork(options)],
+  ['prometheusMetrics', 'buckets', (options) => prometheusMetrics(options)],
   ['webSockets', 'checkIntervalMs', (options) => webSockets(options)],
   ['webSocketListener', 'checkIntervalMs', (options) => webSocketListener(options)],
   ['webSocketDialer', 'checkIntervalMs', (options) => webSocketDialer(options)],
@@ -22,6 +30,12 @@ it.each<[string, string, (options: object) => unknown]>([
       message: `unknown option "${misspelt}" of ${name}; is "${option}" meant?`,
     }),
   )
+})
+
+it('a string in place of a list of voters or addresses is refused with the remedy', async () => {
+  expect(() => membershipOf({ voters: 'abc' as never })).toThrow('write ["abc"]')
+  const options = { addresses: 'ws://127.0.0.1:1' as never, dialer: webSocketDialer() }
+  await expect(connect(options)).rejects.toThrow('write ["ws://127.0.0.1:1"]')
 })
 
 it.each(['tls', 'checkIntervalMs'])('a page is told that its dialer has no %s', (option) => {

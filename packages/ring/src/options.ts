@@ -1,0 +1,43 @@
+// The check of option names that all placements share.
+import { rejectMisspeltOptions, rejectUnknownOptions } from '@quorate/core'
+
+/** The option that decides how a placement treats unknown options. */
+export interface StrictOption {
+  /**
+   * Whether every unknown option is refused.
+   *
+   * By default, a name that resembles an option, such as `replica` or `vnodes`, is refused, and other
+   * names are ignored, so that an application can pass its whole configuration.
+   *
+   * @defaultValue `false`
+   */
+  readonly strict?: boolean | undefined
+}
+
+/** What other libraries call the options. */
+const SYNONYMS = {
+  members: ['nodes', 'servers', 'hosts'],
+  virtualNodes: ['vnodes', 'vnodeCount', 'points'],
+  shards: ['partitions', 'shardCount', 'numShards'],
+  replicas: ['replicationFactor', 'replicaCount'],
+  hash: ['hashFunction', 'hashFn', 'hasher'],
+}
+
+/** Common settings of applications that are one letter away from an option. */
+const UNRELATED = ['zone', 'token']
+
+/**
+ * Checks the option names of a placement's factory.
+ *
+ * @param own the options that this factory has beyond those of every placement
+ * @throws QuorateError `INVALID_OPTIONS`
+ */
+export function checkPlacementOptions(
+  of: string,
+  options: StrictOption,
+  own: readonly string[],
+): void {
+  const known = ['members', 'zones', 'version', 'strict', ...own]
+  rejectMisspeltOptions(options, known, of, { synonyms: SYNONYMS, unrelated: UNRELATED })
+  if (options.strict === true) rejectUnknownOptions(options, known, of)
+}

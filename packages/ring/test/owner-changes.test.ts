@@ -1,0 +1,95 @@
+// A change of members gives few shards another owner, which is the point of consistent hashing.
+import fc from 'fast-check'
+import { expect, it } from 'vitest'
+import { diff, rangeTable, shardTable } from '../src/index.ts'
+import type { MembershipChange, ShardTable } from '../src/index.ts'
+import { cases } from './seeds.ts'
+
+const ids = (count: number): string[] => Array.from({ length: count }, (_, at) => `m${at}`)
+
+/** The owner changes that the new weights require, computed without the package's quotas. */
+function necessaryChanges(before: ShardTable, after: ShardTable): number {
+  const total = after.members.reduce((sum, { weight }) => sum + weight, 0)
+  let kept = 0
+  let gained = 0
+  for (const { id, weight } of after.members) {
+    const share = (after.shards * weight) / total
+    const led = before.shardsOf(id).leads.length
+    kept += Math.min(led, Math.ceil(share))
+    gained += Math.max(0, Math.floor(share) - led)
+  }
+  return Math.max(after.shards - kept, gained)
+}
+
+const weight = fc.constantFrom(1, 1, 2, 0.5, 3)
+const history = fc.record({
+  weights: fc.array(weight, { minLength: 2, maxLength: 12 }),
+  shards: fc.oneof(fc.integer({ min: 1, max: 40 }), fc.constantFrom(64, 256)),
+  replicas: fc.integer({ min: 1, max: 5 }),
+  steps: fc.array(fc.tuple(fc.constantFrom('add', 'remove', 'reweight'), fc.nat(), weight), {
+    minLength: 1,
+    maxLength: 4,
+  }),
+})
+
+it('changes at most 1.2 times the necessary owners, or one more, and moves no needless replica', () => {
+  fc.assert(
+    fc.property(history, ({ weights, shards, replicas, steps }) => {
+      const members = ids(weights.length).map((id, at) => ({ id, weight: weights[at] }))
+      let before = shardTable({ members, shards, replicas })
+      for (const [kind, pick, newWeight] of steps) {
+        if (before.members.length === 1) return
+        const { id } = before.members[pick % before.members.length]!
+        const changes: Record<typeof kind, MembershipChange> = {
+          add: { add: [{ id: `n${before.version}`, weight: newWeight }] },
+          remove: { remove: [id] },
+          reweight: { reweight: { [id]: newWeight } },
+        }
+        const after = before.with(changes[kind])
+        const { leaders, certificate } = diff(before, after)
+        const necessary = necessaryChanges(before, after)
+        expect(leaders.length).toBeLessThanOrEqual(Math.max(1.2 * necessary, necessary + 1))
+        expect(certificate.needless).toBe(0)
+        before = after
+      }
+    }),
+    cases(150),
+  )
+})
+
+it('reports the owner changes and their lower bound in the plan', () => {
+  const before = shardTable({ members: ['a', 'b', 'c'] })
+  const changes = (change: MembershipChange) => diff(before, before.with(change)).ownerChanges
+  expect(changes({ add: ['d'] })).toEqual({ changed: 64, lowerBound: 64 })
+  expect(changes({ add: ['d'], keepOwners: false })).toEqual({ changed: 186, lowerBound: 64 })
+  expect(changes({})).toEqual({ changed: 0, lowerBound: 0 })
+  expect(changes({ remove: ['a', 'b', 'c'] })).toEqual({ changed: 256, lowerBound: 256 })
+})
+
+it('keeps the owners of a table with three zones', () => {
+  const before = shardTable({ members: ids(9).map((id, at) => ({ id, zone: `z${at % 3}` })) })
+  for (const change of [
+    { add: [{ id: 'n', zone: 'z0' }] },
+    { remove: ['m4'] },
+    { reweight: { m1: 2 } },
+  ]) {
+    const after = before.with(change)
+    expect(diff(before, after).leaders.length).toBeLessThanOrEqual(
+      1.2 * necessaryChanges(before, after),
+    )
+  }
+})
+
+it('keeps the owners of sorted ranges', () => {
+  const before = rangeTable({ members: ids(3), splits: ids(23) })
+  const after = before.with({ add: ['n'] })
+  const changed = ids(24).filter((_, shard) => before.owners(shard)[0] !== after.owners(shard)[0])
+  expect(changed).toHaveLength(6)
+})
+
+it('repeats the changes of release 0.3.0 with keepOwners: false', () => {
+  const table = shardTable({ members: ids(5) })
+    .with({ add: ['n'], keepOwners: false })
+    .with({ remove: ['m1'], reweight: { m2: 2 }, keepOwners: false })
+  expect(table.fingerprint).toBe('9e1a142f4bebd68a')
+})
