@@ -159,8 +159,14 @@ export { beginRecovery, finishRecovery, recoveryState } from './identity/offline
 export { withRecoveredSets } from './map/recovered-sets.ts'
 
 // Custom stores: what the server and the CLI need to host and call them.
+export { callBudgetOf } from './store/remote/call-budget.ts'
+export type { CallBudget } from './store/remote/call-budget.ts'
 export { connectByName, listStores } from './store/remote/connect-store.ts'
 export { gatewayOf } from './store/remote/gateway.ts'
 export { unknownStore } from './store/remote/protocol.ts'
 export type { StoreDescription } from './store/remote/protocol.ts'
 export { isStoreDefinition, specOf } from './store/spec.ts'
+
+// Schemas: views validate their values as custom stores validate their arguments.
+export { issuePath, validateSync } from './standard-schema.ts'
+export type { Validation } from './standard-schema.ts'

@@ -1,5 +1,8 @@
 // JSON values that a Standard Schema validates (ADR 90). A write stores the schema's output, and a read validates it again.
+import { issuePath, validateSync } from '@quorate/cluster/internal'
+import type { Validation } from '@quorate/cluster/internal'
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { isRestored, jsonOf } from './round-trip.ts'
 
 /** A validation error of a {@link KvSchema}. */
 export interface KvSchemaIssue {
@@ -18,10 +21,6 @@ export interface KvSchema<In = unknown, Out = In> {
   }
 }
 
-type Validated<Out> =
-  | { readonly value: Out; readonly issues?: undefined }
-  | { readonly issues: readonly KvSchemaIssue[] }
-
 const SHOWN_ISSUES_MAX = 3
 const ISSUE_LENGTH_MAX = 200
 
@@ -34,11 +33,13 @@ export function isSchema(given: unknown): given is KvSchema {
 export function encodeChecked(schema: KvSchema, value: unknown): Uint8Array {
   const output = valid(schema, value, 'INVALID_ARGUMENT')
   const text = jsonOf(output)
-  const reread = text === undefined ? undefined : validate(schema, JSON.parse(text))
-  if (text !== undefined && reread && !reread.issues && isSame(reread.value, output))
-    return encodeUtf8(text)
+  const read = (json: string): Validation => validate(schema, JSON.parse(json))
+  const reread = text === undefined ? undefined : read(text)
+  if (text !== undefined && reread && !reread.issues) {
+    if (isRestored({ input: value, output, text, read }, reread.value)) return encodeUtf8(text)
+  }
   const { issues } = reread ?? {}
-  const message = `the value would not be read back unchanged${issues ? ` (${shown(issues)})` : ''}; the schema must accept the JSON of its own output, so coerce dates from strings, and transform values before the write`
+  const message = `the value would not be read back unchanged${issues ? ` (${shown(issues)})` : ''}; the schema must accept the JSON of its own output, so coerce dates from strings, transform values before the write, and use no toJSON that omits or hides data`
   throw new QuorateError('INVALID_ARGUMENT', message, { details: { issues } })
 }
 
@@ -71,34 +72,24 @@ function valid<Out>(
 ): Out {
   const result = validate(schema, value)
   if (!result.issues) return result.value
-  const { issues } = result
+  const { issues, cause } = result
   const message = `the value does not match the schema: ${shown(issues)}`
-  throw new QuorateError(code, message, { details: { issues } })
+  throw new QuorateError(code, message, { cause, details: { issues } })
 }
 
-function validate<Out>(schema: KvSchema<unknown, Out>, value: unknown): Validated<Out> {
-  const result = schema['~standard'].validate(value)
-  if (!(result instanceof Promise)) return result as Validated<Out>
-  result.catch(() => {})
+function validate<Out>(schema: KvSchema<unknown, Out>, value: unknown): Validation<Out> {
+  const result = validateSync(schema, value)
+  if (result !== undefined) return result as Validation<Out>
   const message =
     'the schema of a view must be synchronous; run asynchronous checks before the write'
   throw new QuorateError('INVALID_ARGUMENT', message)
 }
 
-/** `undefined` for a value that JSON cannot write, such as a bigint or a cycle. */
-function jsonOf(value: unknown): string | undefined {
-  try {
-    return JSON.stringify(value)
-  } catch {
-    return undefined
-  }
-}
-
 function shown(issues: readonly KvSchemaIssue[]): string {
   // Not `map`, which would construct ArkType's subclasses of Array.
-  const texts = Array.from(issues, ({ message, path = [] }) => {
-    const keys = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part))
-    return printable(keys.length === 0 ? message : `${keys.join('.')}: ${message}`)
+  const texts = Array.from(issues, (issue) => {
+    const path = issuePath(issue)
+    return printable(path === '' ? issue.message : `${path}: ${issue.message}`)
   })
   const more = texts.length - SHOWN_ISSUES_MAX
   return texts.slice(0, SHOWN_ISSUES_MAX).join('; ') + (more > 0 ? `; and ${more} more` : '')
@@ -110,22 +101,4 @@ function printable(text: string): string {
   return short
     .toWellFormed()
     .replace(/\p{Cc}/gu, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`)
-}
-
-/** Deep equality, in which a property that is `undefined` counts as absent. */
-function isSame(a: unknown, b: unknown): boolean {
-  if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return a === b
-  if (kindOf(a) !== kindOf(b)) return false
-  if ('toJSON' in a && typeof a.toJSON === 'function') return jsonOf(a) === jsonOf(b)
-  if (!Array.isArray(a) && Symbol.iterator in a)
-    return isSame([...(a as Iterable<unknown>)], [...(b as Iterable<unknown>)])
-  const [left, right] = [a, b] as [Record<string, unknown>, Record<string, unknown>]
-  return [...new Set([...Object.keys(a), ...Object.keys(b)])].every((key) =>
-    isSame(left[key], right[key]),
-  )
-}
-
-/** The name of a class, which is the same in every realm. */
-function kindOf(value: object): string {
-  return (Object.getPrototypeOf(value) as object | null)?.constructor?.name ?? 'Object'
 }

@@ -1,17 +1,10 @@
 // Validates the arguments of commands and queries by Standard Schemas, on the host that runs the function.
 import { QuorateError } from '@quorate/core'
 import type { Functions } from '@quorate/runtime/internal'
+import { issuePath, validateSync } from '../standard-schema.ts'
 import type { ArgumentSchema } from './definition.ts'
 
 type Schemas = Readonly<Record<string, readonly ArgumentSchema[]>>
-
-interface Validation {
-  readonly value?: unknown
-  readonly issues?: readonly {
-    readonly message: string
-    readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[]
-  }[]
-}
 
 /** A misspelt name would leave its function unchecked. */
 export function checkSchemas(schemas: Schemas, functions: Functions): void {
@@ -33,18 +26,14 @@ export function validated(all: Schemas, name: string, args: unknown[]): unknown[
     throw new QuorateError('INVALID_ARGUMENT', message)
   }
   return schemas.map((schema, at) => {
-    const result = schema['~standard'].validate(args[at]) as Validation | Promise<unknown>
-    if ('then' in result) {
-      result.catch(() => {})
-      throw new TypeError(`the schemas of ${name} must be synchronous`)
-    }
+    const result = validateSync(schema, args[at])
+    if (result === undefined) throw new TypeError(`the schemas of ${name} must be synchronous`)
     if (result.issues === undefined) return result.value
-    const { message = '', path = [] } = result.issues[0] ?? {}
-    const keys = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part))
-    const where = keys.length > 0 ? ` at ${keys.join('.')}` : ''
+    const issue = result.issues[0] ?? { message: '' }
+    const path = issuePath(issue)
     throw new QuorateError(
       'INVALID_ARGUMENT',
-      `argument ${at + 1} of ${name} is invalid${where}: ${message}`,
+      `argument ${at + 1} of ${name} is invalid${path && ` at ${path}`}: ${issue.message}`,
     )
   })
 }

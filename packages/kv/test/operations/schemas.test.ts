@@ -3,6 +3,7 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
+import { z as z3 } from 'zod/v3'
 import type { KvSchema, KvView } from '../../src/index.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
@@ -106,4 +107,117 @@ test('an error quotes user input briefly, and without control characters', async
   await expect(numbers.put('a', input as never)).rejects.toMatchObject({
     message: expect.stringMatching(/^\P{Cc}{50,300}$/u),
   })
+})
+
+const isHttps = (text: string): boolean => new URL(text).protocol === 'https:'
+
+test.each<[number, KvSchema, KvSchema]>([
+  [3, z3.array(z3.string().refine(isHttps)), z3.any().refine(async () => true)],
+  [4, z.array(z.string().refine(isHttps)), z.any().refine(async () => true)],
+])(
+  'throwing checks of Zod %i report their error, and leak no rejection',
+  async (_, schema, asynchronous) => {
+    const kv = store()
+    const links = kv.at('l/', schema)
+    const message = expect.stringContaining('Invalid URL')
+    await expect(links.put('a', ['x', 'y'])).rejects.toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      message,
+      cause: { code: 'ERR_INVALID_URL' },
+    })
+    await kv.put('l/a', '["x","y"]')
+    await expect(links.get('a')).rejects.toMatchObject({ code: 'MALFORMED', message })
+    await links.put('a', ['https://a.example'])
+    await expect(links.put('a', [1])).rejects.toThrow(/0: .*string/)
+    await expect(kv.at('a', asynchronous).put('', 1)).rejects.toThrow('must be synchronous')
+  },
+)
+
+/** Reveals its content only through `toJSON`. */
+class Opaque {
+  readonly #json: () => unknown
+  constructor(json: () => unknown) {
+    this.#json = json
+  }
+  toJSON(): unknown {
+    return this.#json()
+  }
+}
+
+class Account {
+  readonly #hash: string | undefined
+  constructor(hash: string | undefined) {
+    this.#hash = hash
+  }
+  get hash(): string | undefined {
+    return this.#hash
+  }
+}
+
+const opaque = (show: (text: string) => string) =>
+  z.string().transform((text) => new Opaque(() => show(text)))
+const withFields = (json: unknown, fields: object): object =>
+  Object.assign(new Opaque(() => json), fields)
+const user = z.object({ hash: z.string().optional() })
+
+test.each<[string, KvSchema, unknown]>([
+  ['a redacted secret', z.object({ token: opaque(() => '<redacted>') }), { token: 'secret' }],
+  ['a masked number', opaque((text) => `****${text.slice(-4)}`), '12345678'],
+  ['an omitted field', user.transform((fields) => withFields({}, fields)), { hash: 'h' }],
+  [
+    'a field that equals ignores',
+    user.transform((fields) => withFields({}, { ...fields, equals: () => true })),
+    { hash: 'h' },
+  ],
+  ['a private field', user.transform(({ hash }) => new Account(hash)), { hash: 'h' }],
+  [
+    'a rounded amount',
+    z.coerce.number().transform((amount) => withFields(amount.toFixed(2), { amount })),
+    1.234,
+  ],
+  ['a plain object with toJSON', z.any(), { hash: 'h', toJSON: () => ({}) }],
+])('a write that would lose %s is refused', async (_, schema, value) => {
+  const kv = store()
+  await expect(kv.at('a', schema).put('', value)).rejects.toThrow('not be read back unchanged')
+  expect(await kv.count()).toBe(0)
+})
+
+function decimal(source: string): object {
+  const json = `${Number(source)}`
+  return withFields(json, { source, equals: (other: Opaque) => other.toJSON() === json })
+}
+
+function moment(source: string): object {
+  return withFields(new Date(source).toJSON(), { source, valueOf: () => Date.parse(source) })
+}
+
+function tree(name: string): object {
+  const root = withFields(name, { name })
+  return Object.assign(root, { child: { root } })
+}
+
+test.each<[string, KvSchema, unknown, unknown]>([
+  ['a URL', z.string().transform((text) => new URL(text)), 'HTTP://a.example', 'http://a.example/'],
+  [
+    'a Buffer',
+    z.any().transform((data: number[]) => Buffer.from(data)),
+    [1],
+    { type: 'Buffer', data: [1] },
+  ],
+  ['a private id', opaque((text) => text.toLowerCase()), 'AB-1', 'ab-1'],
+  ['a private decimal', opaque((text) => `${Number(text)}`), '1.50', '1.5'],
+  ['a fallback', opaque((text) => (text === 'tea' ? text : 'other')), 'other', 'other'],
+  [
+    'a derived instance',
+    z.object({}).transform(() => ({ kind: new Opaque(() => 'user') })),
+    {},
+    { kind: 'user' },
+  ],
+  ['a decimal with equals', z.string().transform(decimal), '1.50', '1.5'],
+  ["a library's date", z.string().transform(moment), '1970-01-01', new Date(0)],
+  ['an instance with a cycle', z.string().transform(tree), 'a', 'a'],
+])('%s is stored through its toJSON', async (_, schema, value, json) => {
+  const view = store().at('a', schema)
+  await view.put('', value)
+  expect(JSON.stringify((await view.get(''))?.value)).toBe(JSON.stringify(json))
 })
