@@ -49,6 +49,7 @@ export interface WebSocketListenerOptions extends ListenOptions {
    * Authenticates a client, for example by its certificate or headers.
    *
    * Return the `identity` of the connection, or `undefined` to refuse the client with status 401.
+   * A browser adds its cookies, cached password and certificate for every page of `origins`.
    *
    * @defaultValue Every client is accepted, without an identity.
    */

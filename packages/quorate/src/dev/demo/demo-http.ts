@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { extname } from 'node:path'
 import { QuorateError } from '@quorate/core'
+import { presentedAuthorization } from '../../server/auth/page-credentials.ts'
 import type { Session } from '../../server/console/view.ts'
 import { send, sendJson } from '../../server/http/answer.ts'
 import { Bodies } from '../../server/http/body.ts'
@@ -71,7 +72,8 @@ function adminCheck(
     string | undefined,
     { readonly user: Credentials; readonly atMs: number }
   >()
-  return async ({ method, headers: { authorization } }) => {
+  return async (request) => {
+    const [{ method }, authorization] = [request, presentedAuthorization(request)]
     const before = confirmed.get(authorization)
     if (before !== undefined && method !== 'POST' && performance.now() - before.atMs < CONFIRMED_MS)
       return before.user

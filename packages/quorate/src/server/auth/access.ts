@@ -8,6 +8,7 @@ import { QuorateError } from '@quorate/core'
 import { rangeNeed } from '@quorate/kv'
 import type { KvAccess, KvCaller } from '@quorate/kv'
 import type { Certificates } from '../../tls/credentials.ts'
+import { isCrossOrigin } from './page-credentials.ts'
 
 /** What clients have to show. */
 export type ClientAuth = 'certificate' | 'none'
@@ -22,8 +23,10 @@ export interface Access {
 export function accessRule(tls: Certificates | undefined, clients: ClientAuth): Access {
   if (tls === undefined || clients === 'none') return { callerOf: () => '' }
   return {
-    callerOf({ socket }) {
-      const secure = socket as Partial<TLSSocket>
+    callerOf(request) {
+      // The browser's certificate admits only pages of listed origins, which the WebSocket listener has checked.
+      if (isCrossOrigin(request) && request.headers.upgrade === undefined) return undefined
+      const secure = request.socket as Partial<TLSSocket>
       if (secure.authorized !== true) return undefined
       const { CN = '' } = secure.getPeerCertificate?.().subject ?? {}
       return String(CN)

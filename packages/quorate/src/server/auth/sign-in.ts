@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import type { TLSSocket } from 'node:tls'
 import { isQuorateError } from '@quorate/core'
 import type { KvAccess, KvCaller, KvSecret } from '@quorate/kv'
+import { isCrossOrigin, presentedAuthorization } from './page-credentials.ts'
 import { PasswordChecks } from './passwords.ts'
 import { isSame, isTokenSecret, tokenParts } from './tokens.ts'
 
@@ -70,7 +71,8 @@ export class SignIn {
     users: Users = this.#context.access,
   ): Promise<KvCaller | undefined> {
     const address = request.socket.remoteAddress ?? ''
-    const { authorization } = request.headers
+    const authorization = presentedAuthorization(request)
+    if (authorization === undefined && isCrossOrigin(request)) return undefined
     if (authorization === undefined) return this.#byCertificate(request, address, users)
     const [, scheme = '', value = ''] = /^(\w+) +(\S+) *$/.exec(authorization) ?? []
     if (scheme.toLowerCase() === 'bearer') return this.byToken(value, address, users)

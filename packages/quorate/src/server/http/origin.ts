@@ -2,6 +2,7 @@
 import type { IncomingMessage } from 'node:http'
 import { isIP } from 'node:net'
 import { QuorateError } from '@quorate/core'
+import { hasOwnOrigin } from '../auth/page-credentials.ts'
 
 /**
  * Refuses host names that are not configured, and cross-origin requests. With TLS, the certificate limits the names.
@@ -17,10 +18,8 @@ export function checkOrigin(request: IncomingMessage, names: readonly string[]):
       `the host name ${JSON.stringify(nameOf(host))} is not allowed: add it to http-names, or use an IP address or localhost`,
     )
   }
-  // A proxy may terminate TLS.
-  if (origin === undefined || origin === `https://${host}`) return
-  if (!secure && origin === `http://${host}`) return
-  // A proxy may also replace Host. Pages cannot set Sec-Fetch-Site, and the name rules out DNS rebinding.
+  if (origin === undefined || hasOwnOrigin(request)) return
+  // A proxy may replace Host. Pages cannot set Sec-Fetch-Site, and the name rules out DNS rebinding.
   if (site === 'same-origin' && isKnown(origin.replace(/^https?:\/\//, ''), names)) return
   throw new QuorateError(
     'UNAUTHORIZED',

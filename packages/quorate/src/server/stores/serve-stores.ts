@@ -6,7 +6,7 @@ import { QuorateError } from '@quorate/core'
 import type { Closeable } from '@quorate/core'
 import { webSocketListener } from '@quorate/transport-ws'
 import type { WebSocketListenerOptions } from '@quorate/transport-ws'
-import { AUTHORIZATION_PROTOCOL, STORES_PATH, storesAddress } from '../../client/addresses.ts'
+import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
 import { ConnectionAccess } from '../permissions/connection-access.ts'
 import type { AccessContext } from '../permissions/connection-access.ts'
 import { storeNeeds } from './store-needs.ts'
@@ -38,7 +38,6 @@ export async function serveCustomStores(
   })
   open.push(access)
   const authenticate = async (request: IncomingMessage): Promise<string | undefined> => {
-    readPageCredentials(request)
     const identity = await clients.authenticate?.(request)
     return identity ?? (request.headers.origin === undefined ? undefined : REFUSED)
   }
@@ -55,9 +54,4 @@ export async function serveCustomStores(
   )
   const advertise = context.advertise && storesAddress(context.advertise)
   open.push(await serveStores({ cluster, stores: [...stores], listener, advertise, authorize }))
-}
-
-function readPageCredentials({ headers }: IncomingMessage): void {
-  const hex = headers['sec-websocket-protocol']?.split(AUTHORIZATION_PROTOCOL)[1]
-  if (hex !== undefined) headers.authorization = Buffer.from(hex, 'hex').toString('latin1')
 }
