@@ -132,3 +132,14 @@ it('eviction begins once all topic hosts are upgraded, and survives a restore an
     expect(await send('newer')).toMatchObject([{ offset: 1 }])
   })
 })
+
+it('an invalid append does not fail the appends that are batched with it', () =>
+  simulated({ hosts: ['a'] }, async ({ log }) => {
+    await log.createTopic('t', { partitions: 1, compact: true })
+    const valid = { key: 'k', value: 'v' }
+    const records = [valid, valid, { value: 'v' }, { key: 'k', value: 'v'.repeat(2e6) }, valid]
+    const results = await Promise.allSettled(records.map((record) => log.append('t', [record])))
+    expect(results.map(({ status }) => status === 'fulfilled')).toEqual(
+      records.map((record) => record === valid),
+    )
+  }))

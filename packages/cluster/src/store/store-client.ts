@@ -12,7 +12,7 @@ import type {
 import type { Calls } from '@quorate/runtime'
 import { SessionClient, invocationOf, requestBatcher } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
-import { watchResults } from './queries/watch-results.ts'
+import { parsedValueOf, watchResults } from './queries/watch-results.ts'
 import type { Subscriber } from './queries/watch-results.ts'
 import type { StoreSpec } from './spec.ts'
 import { TAGS, tagged } from './tags.ts'
@@ -212,7 +212,9 @@ export class ShardCalls {
     options: CallOptions = {},
   ): Watches {
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a subscription')
-    const watched = { clock: this.#channel.clock, shards, isAll, closed: this.#closing.signal }
+    const read = (responses: readonly string[]): unknown =>
+      isAll ? responses.map(parsedValueOf) : parsedValueOf(responses[0] as string)
+    const watched = { clock: this.#channel.clock, shards, read, closed: this.#closing.signal }
     const watch = (name: string, ...args: unknown[]): AsyncIterableIterator<unknown> => {
       this.#active.check()
       const query = `{${invocationOf(name, args)}}`

@@ -10,10 +10,13 @@ interface State {
 }
 
 let runs = 0
-const commands = { add: (state: State) => ++state.count }
+const commands = { add: (state: State, _ignored?: unknown) => ++state.count }
 const queries = {
   count: (state: State, plus: number = 0) => (runs++, state.count + plus),
   text: (_: State, length: number) => 'x'.repeat(length),
+  unreadable() {
+    throw Object.defineProperty(new Error(), 'code', { get: () => JSON.parse('') as unknown })
+  },
   zero(state: State) {
     if (state.count > 0) throw new Error('not zero')
   },
@@ -215,4 +218,28 @@ test('connectStore names a missing store or another partitioning, and skips a ho
     releases.set('c', release({ name: 'new' }))
     sim.crash('c')
     await Promise.all([connect({ name: 'new' }), start('c')])
+  }))
+
+test('a refused call fails alone, and the other calls of its batch run in order', () =>
+  served(async ({ client }) => {
+    const shard = client.shard(0)
+    const deep = JSON.parse('['.repeat(101) + ']'.repeat(101)) as never
+    const refused = { reason: { code: 'LIMIT_EXCEEDED' } }
+    await shard.add()
+    expect(await Promise.allSettled([shard.add(), shard.add(deep), shard.add()])).toMatchObject([
+      { value: 2 },
+      refused,
+      { value: 3 },
+    ])
+    expect(await Promise.allSettled([shard.add(deep), shard.add(deep)])).toMatchObject([
+      refused,
+      refused,
+    ])
+    expect(
+      await Promise.allSettled([shard.count(deep), shard.unreadable(), shard.count()]),
+    ).toMatchObject([
+      refused,
+      { reason: { message: expect.stringContaining('cannot be read') } },
+      { value: 3 },
+    ])
   }))

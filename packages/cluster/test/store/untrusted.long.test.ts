@@ -17,7 +17,7 @@ const CALL = {
 }
 const OPEN = { type: 'open', nonce: 7, initial: {} }
 const checked = (request: unknown, user?: string): unknown =>
-  JSON.parse(checkedCommands(encodeUtf8(JSON.stringify(request)), user))
+  JSON.parse(checkedCommands(encodeUtf8(JSON.stringify(request)), user).join())
 
 test("a client's user, initial state and unknown fields are dropped", () => {
   const forged = { user: 'root', initial: { count: 9 }, base: 1 }

@@ -76,5 +76,7 @@ export function exitOfCode(code: number | null): Exit {
 /** The exit code for an error. */
 export function exitOf(error: unknown): Exit {
   if (error instanceof CommandEnd) return error.exit
-  return (isQuorateError(error) ? byCode[error.code] : undefined) ?? 'failed'
+  // The function of a custom store can throw any code, such as `constructor`.
+  const isKnown = isQuorateError(error) && Object.hasOwn(byCode, error.code)
+  return (isKnown ? byCode[error.code] : undefined) ?? 'failed'
 }

@@ -24,6 +24,7 @@ describe('exit codes', () => {
     [new QuorateError('STORAGE_ALGORITHM_MISMATCH', ''), 8],
     [new QuorateError('STORAGE_CORRUPT', ''), 9],
     [new Error('bug'), 1],
+    [new QuorateError('constructor' as never, 'of a store'), 1],
   ])('%s ends with %i', (error, code) => expect(exitCodes[exitOf(error)][0]).toBe(code))
   it.each([
     [8, 'config'],

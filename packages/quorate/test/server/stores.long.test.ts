@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { gatewayOf } from '@quorate/cluster/internal'
 import type { KvRight } from '@quorate/kv'
 import { memoryStorage } from '@quorate/storage-memory'
 import { webSocketDialer } from '@quorate/transport-ws'
@@ -242,4 +243,39 @@ it('the CLI lists, calls and watches a store without its definition', async () =
   await expect(promisify(execFile)(process.execPath, [bin, ...args])).rejects.toThrow(
     /APPLICATION_ERROR.*"cause":\{"name":"Error"/,
   )
+})
+
+it("a page runs as the user that it presents, never with the browser's cached password", async () => {
+  const token = await user('ada', 'read')
+  const me = (headers: Record<string, string>): Promise<unknown> =>
+    outcome(
+      connect({ dialer: webSocketDialer({ headers }) }).then((client) => client.shard(0).me()),
+    )
+  const authorization = `Basic ${Buffer.from('root:pässword:long').toString('base64')}`
+  expect(await me({ authorization })).toBe('root')
+  expect(await me({ authorization, origin: PAGE })).toBe('UNAUTHORIZED')
+  expect(await me({ ...bearer(token), origin: PAGE })).toBe('ada')
+})
+
+it('commands are to be resent alone if the name of their user takes their batch over the size limit', async () => {
+  const name = 'n'.repeat(64)
+  const gateway = gatewayOf(store.use(seats))
+  const call = JSON.stringify({
+    type: 'call',
+    session: '1-1',
+    seq: 1,
+    floor: 1,
+    name: 'hold',
+    args: { 0: 'x'.repeat(524_180), length: 1 },
+  })
+  const response = await gateway.commands(name, 0, Buffer.from(`${call}\n${call}`), {})
+  expect(Buffer.from(response).toString()).toBe('-\n-')
+})
+
+it('an HTTP subscription to all shards has null for undefined', async () => {
+  await store.use(seats).shard(1).hold('1A')
+  const { body } = await fetch(`${store.httpAddress}/v1/stores/seats/holder?all&args=["1A"]&watch`)
+  const reader = body!.pipeThrough(new TextDecoderStream()).getReader()
+  expect((await reader.read()).value).toBe('event: value\ndata: {"value":[null,"nobody"]}\n\n')
+  await reader.cancel()
 })

@@ -72,8 +72,16 @@ export function resultResponse(name: string, value: unknown): string {
   throw new QuorateError('LIMIT_EXCEEDED', message)
 }
 
-/** The response for what a function has thrown. */
+/** The response for what a function has thrown. It never throws itself, which would fail the other calls of a batch. */
 export function errorResponse(thrown: unknown): string {
+  try {
+    return encodeError(thrown)
+  } catch {
+    return encodeError('the function threw a value that cannot be read; throw an Error')
+  }
+}
+
+function encodeError(thrown: unknown): string {
   const { name, message, code } = isContainer(thrown)
     ? thrown
     : ({ message: String(thrown) } as Container)

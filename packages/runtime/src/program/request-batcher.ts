@@ -8,7 +8,7 @@ const REQUESTS_MAX = 256
 /** In characters, unless the first response is longer. */
 const RESPONSES_LENGTH_MAX = 262_144
 /** The line for a request without a response, which has not run or may have run. The client sends it again, alone. */
-const AGAIN = { notRun: '-', unknown: '?' }
+export const AGAIN: Readonly<Record<'notRun' | 'unknown', string>> = { notRun: '-', unknown: '?' }
 
 /** Sends `count` requests once. If one may have run, it must fail with `OUTCOME_UNKNOWN`. */
 export type SendRequests = (

@@ -1,7 +1,7 @@
 // Turns subscriptions to one or more shards into an async iterator. It keeps only the latest response of each shard.
 import { QuorateError, checkSignal, checkTimeout, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, ShardId, Unsubscribe } from '@quorate/core'
-import { valueOf } from '@quorate/runtime/internal'
+import { isErrorResponse, valueOf } from '@quorate/runtime/internal'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
 /** Gets the results of a query on one shard. No method may throw. */
@@ -14,21 +14,35 @@ export interface Subscriber {
   onStall?(): void
 }
 
-interface Watched {
+/** The subscriptions behind one iterator. */
+export interface Watched<Result> {
   readonly clock: Clock
   readonly shards: readonly ShardId[]
-  /** Whether each result is an array with a value for each shard. */
-  readonly isAll: boolean
   /** Aborted when the client closes. */
-  readonly closed: AbortSignal
+  readonly closed?: AbortSignal
+  /** The reader is still busy with a response that has been replaced, so the subscription's memory no longer covers it. */
+  readonly onOutdated?: ((response: string) => void) | undefined
+  /** Makes a result of the latest response of each shard. */
+  read(responses: readonly string[]): Result
   subscribe(shard: ShardId, subscriber: Subscriber): Unsubscribe
 }
 
+/** The value of a response. Throws its error. */
+export function parsedValueOf(response: string): unknown {
+  return valueOf(JSON.parse(response) as object)
+}
+
+/** The JSON of a response's value, without a copy; `undefined` if it has no value. Throws its error. */
+export function valueJsonOf(response: string): string | undefined {
+  if (isErrorResponse(response)) parsedValueOf(response)
+  return response.slice('{"value":'.length, -1) || undefined
+}
+
 /** Subscribes at the first `next`. `timeoutMs` limits the wait for the first result. */
-export function watchResults(
-  watched: Watched,
+export function watchResults<Result>(
+  watched: Watched<Result>,
   options: CallOptions,
-): AsyncIterableIterator<unknown> {
+): AsyncIterableIterator<Result> {
   checkTimeout(options.timeoutMs)
   checkSignal(options.signal)
   const watch = new Watch(watched)
@@ -46,20 +60,22 @@ export function watchResults(
   }
 }
 
-class Watch {
-  readonly #watched: Watched
+class Watch<Result> {
+  readonly #watched: Watched<Result>
   readonly #latest = new Map<ShardId, string>()
   readonly #cleanups: Unsubscribe[] = []
+  /** The shards whose latest response the reader is busy with. */
+  #inUse = new Set<ShardId>()
   #wake: (() => void) | undefined
   #error: Error | undefined
   #hasEnded = false
 
-  constructor(watched: Watched) {
+  constructor(watched: Watched<Result>) {
     this.#watched = watched
   }
 
-  async *results(options: CallOptions): AsyncGenerator<unknown, void> {
-    const { shards, isAll } = this.#watched
+  async *results(options: CallOptions): AsyncGenerator<Result, void> {
+    const { shards, read } = this.#watched
     let yielded: readonly string[] = []
     const isNew = (shard: ShardId, at: number): boolean => this.#latest.get(shard) !== yielded[at]
     try {
@@ -67,8 +83,9 @@ class Watch {
       while (!this.#hasEnded) {
         if (this.#latest.size === shards.length && shards.some(isNew)) {
           yielded = shards.map((shard) => this.#latest.get(shard) as string)
-          const values = yielded.map((response) => valueOf(JSON.parse(response) as object))
-          yield isAll ? values : values[0]
+          this.#inUse = new Set(shards)
+          yield read(yielded)
+          this.#inUse.clear()
         } else await new Promise<void>((resolve) => (this.#wake = resolve))
       }
       if (this.#error !== undefined) throw this.#error
@@ -83,15 +100,21 @@ class Watch {
     this.#wake?.()
   }
 
+  #outdate(shard: ShardId): void {
+    if (this.#inUse.delete(shard)) this.#watched.onOutdated?.(this.#latest.get(shard) as string)
+  }
+
   #start({ signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): void {
     const { clock, shards, closed, subscribe } = this.#watched
-    for (const each of signal === undefined ? [closed] : [closed, signal]) {
+    for (const each of [closed, signal]) {
+      if (each === undefined) continue
       if (each.aborted) return this.end()
       onAbort(each, this.end)
       this.#cleanups.push(() => offAbort(each, this.end))
     }
     const onError = (error: Error): void => {
       if (!this.#hasEnded) this.#error = error
+      for (const shard of shards) this.#outdate(shard)
       this.end()
     }
     const expire = (): void => {
@@ -102,6 +125,7 @@ class Watch {
     this.#cleanups.push(() => timer?.cancel())
     for (const shard of shards) {
       const onResponse = (response: string): void => {
+        if (response !== this.#latest.get(shard)) this.#outdate(shard)
         if (this.#latest.set(shard, response).size < shards.length) return
         timer?.cancel()
         this.#wake?.()

@@ -1,11 +1,13 @@
 // Passes the calls of remote users from this host to the shards of one store, and holds the host's subscriptions.
 import { QuorateError, checkInteger, decodeUtf8, encodeUtf8, fairPool } from '@quorate/core'
 import type { CallOptions, FairPool, ShardId, Unsubscribe } from '@quorate/core'
+import { AGAIN, invocationOf, linesOf } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import { QueryQueue } from '../queries/query-queue.ts'
 import { ShardSubscriptions } from '../queries/shard-subscriptions.ts'
-import type { Subscriber } from '../queries/watch-results.ts'
+import { valueJsonOf, watchResults } from '../queries/watch-results.ts'
+import type { Subscriber, Watched } from '../queries/watch-results.ts'
 import type { StoreSpec } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ShardChannel } from '../store-client.ts'
@@ -25,7 +27,7 @@ interface Readers {
   readonly subscriptions: ShardSubscriptions
 }
 
-/** It validates requests, and leaves permissions to its callers. */
+/** It validates requests, and leaves permissions and the call budget to its callers. */
 export class StoreGateway {
   readonly spec: StoreSpec
   readonly description: StoreDescription
@@ -52,7 +54,7 @@ export class StoreGateway {
     this.#memory = fairPool(SUBSCRIPTION_BYTES_MAX, channel.clock)
   }
 
-  /** Sends a message of `requestBatcher` once. */
+  /** Sends a message of `requestBatcher` once. The client resends a request that is left out, alone, and then gets its error. */
   async commands(
     user: User,
     shard: ShardId,
@@ -60,8 +62,19 @@ export class StoreGateway {
     options: CallOptions,
   ): Promise<Uint8Array> {
     this.#check(shard, message.length)
-    const request = tagged(TAGS.commands, encodeUtf8(checkedCommands(message, user)))
-    return this.#channel.send(shard, request, { ...options, once: true })
+    const requests = checkedCommands(message, user)
+    const valid = requests.filter((request) => request !== undefined)
+    const bytes = encodeUtf8(valid.join('\n'))
+    // The user's name can take a full message over the limit.
+    if (valid.length === 0 || (requests.length > 1 && bytes.length > this.#channel.commandBytesMax))
+      return encodeUtf8(requests.map(() => AGAIN.notRun).join('\n'))
+    const sent = this.#channel.send(shard, tagged(TAGS.commands, bytes), { ...options, once: true })
+    if (valid.length === requests.length) return sent
+    const responses = [...linesOf(await sent)]
+    const lines = requests.map((request) =>
+      request === undefined ? AGAIN.notRun : (responses.shift() ?? AGAIN.unknown),
+    )
+    return encodeUtf8(lines.join('\n'))
   }
 
   async query(
@@ -77,6 +90,26 @@ export class StoreGateway {
   subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
     const checked = this.#checkedQuery(user, shard, query)
     return this.#readersOf(shard).subscriptions.subscribe(checked, user, subscriber)
+  }
+
+  /** Yields the JSON of each shard's result. Subscribers share these strings, whereas each would need its own parsed value. */
+  watchJson(
+    user: User,
+    shards: readonly ShardId[],
+    { name, args }: { readonly name: string; readonly args: readonly unknown[] },
+    { onOutdated, ...options }: CallOptions & Pick<Watched<unknown>, 'onOutdated'>,
+  ): AsyncIterable<readonly (string | undefined)[]> {
+    const query = `{${invocationOf(name, args)}}`
+    return watchResults(
+      {
+        clock: this.#channel.clock,
+        shards,
+        onOutdated,
+        read: (responses) => responses.map(valueJsonOf),
+        subscribe: (shard, subscriber) => this.subscribe(user, shard, query, subscriber),
+      },
+      options,
+    )
   }
 
   /** A client for callers without sessions, such as HTTP requests. The calls of a user share one session per shard. */

@@ -14,6 +14,7 @@ import type { Reply } from '../../protocol/reply.ts'
 import { WELCOME_RECORD, eachRecord } from '../../rpc/frames.ts'
 import type { FrameBuilder } from '../../rpc/frames.ts'
 import type { StreamSender, StreamServer } from '../../streams/stream-server.ts'
+import { callBudgetOf } from './call-budget.ts'
 import type { StoreGateway } from './gateway.ts'
 import { readRequest } from './protocol.ts'
 import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
@@ -148,8 +149,16 @@ export class ServedConnection implements ConnectionHandlers {
     if (kind === 'locate')
       return encodeUtf8(`${gateway.spec.partitioner.shardOf(decodeUtf8(payload))}`)
     if (kind === 'stream') return this.#stream(gateway, payload)
-    // Responding before the client gives up tells it the cause, and whether a command may have run.
-    return gateway[kind](this.#user, shard, payload, { timeoutMs: Math.ceil(0.9 * timeoutMs) })
+    const call = {
+      user: this.#user,
+      json: payload,
+      // Responding before the client gives up tells it the cause, and whether a command may have run.
+      timeoutMs: Math.ceil(0.9 * timeoutMs),
+      isAbandoned: () => this.#state === 'closed',
+    }
+    return callBudgetOf(this.#server.host).run(call, (leftMs) =>
+      gateway[kind](this.#user, shard, payload, { timeoutMs: leftMs }),
+    )
   }
 
   #welcome(): StoreWelcome {

@@ -66,7 +66,7 @@ export class SubscriptionStream implements StreamHandler {
       const subscriber = { onResponse, onError, onStall }
       this.#active.set(id, this.#gateway.subscribe(this.#user, shard, query, subscriber))
     } catch (error) {
-      if (!isQuorateError(error, 'LIMIT_EXCEEDED')) throw error
+      if (!isQuorateError(error)) throw error
       onError(error)
     }
   }

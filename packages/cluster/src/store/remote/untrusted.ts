@@ -9,11 +9,24 @@ const DEPTH_MAX = 100
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** A message of `requestBatcher`. */
-export function checkedCommands(message: Uint8Array, user: string | undefined): string {
+/**
+ * The requests in a message of `requestBatcher`. An invalid request among several becomes `undefined`, so that it does not
+ * fail the others. A single invalid request throws.
+ */
+export function checkedCommands(
+  message: Uint8Array,
+  user: string | undefined,
+): readonly (string | undefined)[] {
   const lines = decodeUtf8(message).split('\n', REQUESTS_MAX + 1)
   if (lines.length > REQUESTS_MAX) throw malformed(`more than ${REQUESTS_MAX} commands`)
-  return lines.map((line) => JSON.stringify({ ...requestOf(parse(line)), user })).join('\n')
+  return lines.map((line) => {
+    try {
+      return JSON.stringify({ ...requestOf(parse(line)), user })
+    } catch (error) {
+      if (lines.length === 1) throw error
+      return undefined
+    }
+  })
 }
 
 /** A query. Equal queries of a user have the same text. */

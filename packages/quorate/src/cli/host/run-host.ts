@@ -64,6 +64,7 @@ export async function runHost(
   const serve = async (started: HostParts): Promise<Served> => {
     const { host, kv, open } = started
     warnOfRisks(started, flags, credentials)
+    if ((flags.stores ?? []).length > 0) open.push(logStrayRejections(host.logger))
     kv.on('leadership', ({ shard, leader, term }) => {
       const message = leader === undefined ? 'a shard has lost its leader' : 'a shard has a leader'
       logger.info({ shard, leader, term }, message)
@@ -119,6 +120,20 @@ function chosenParts(
     },
     reload: (next) => transport?.reload(next),
   }
+}
+
+/**
+ * A remote call can make a store's function or schema reject a promise that nothing awaits. Node would end the process, and
+ * the client's retry would end the next leader. The host's own failures do not depend on that: they reach its status.
+ */
+function logStrayRejections(logger: Logger): { close(): Promise<void> } {
+  const log = (error: unknown): void =>
+    logger.error(
+      { error },
+      'unhandled rejection: check that the functions and schemas of --stores are synchronous',
+    )
+  process.on('unhandledRejection', log)
+  return { close: async () => void process.off('unhandledRejection', log) }
 }
 
 function warnOfRisks(

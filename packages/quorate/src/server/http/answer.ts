@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http'
 import { isQuorateError } from '@quorate/core'
 import { isQuotaExceeded } from '@quorate/kv'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { isCrossOrigin } from '../auth/page-credentials.ts'
 
 /** The headers of every answer. */
 export const HEADERS: Readonly<Record<string, string>> = {
@@ -14,20 +15,23 @@ export const HEADERS: Readonly<Record<string, string>> = {
   'cache-control': 'no-store',
 }
 
-const STATUSES: Readonly<Partial<Record<string, number>>> = {
-  INVALID_ARGUMENT: 400,
-  CROSS_SHARD: 400,
-  UNAUTHORIZED: 403,
-  NOT_FOUND: 404,
-  CONFLICT: 409,
-  INVALID_OPTIONS: 409,
-  COMPACTED: 410,
-  PRECONDITION_FAILED: 412,
-  LIMIT_EXCEEDED: 413,
-  OUTCOME_UNKNOWN: 504,
-  SESSION_EXPIRED: 504,
-  FAILED: 500,
-}
+/** A map, because the function of a custom store can throw any code, such as `constructor`. */
+const STATUSES: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    INVALID_ARGUMENT: 400,
+    CROSS_SHARD: 400,
+    UNAUTHORIZED: 403,
+    NOT_FOUND: 404,
+    CONFLICT: 409,
+    INVALID_OPTIONS: 409,
+    COMPACTED: 410,
+    PRECONDITION_FAILED: 412,
+    LIMIT_EXCEEDED: 413,
+    OUTCOME_UNKNOWN: 504,
+    SESSION_EXPIRED: 504,
+    FAILED: 500,
+  }),
+)
 
 /** Sends a JSON document. */
 export function sendJson(
@@ -51,16 +55,26 @@ export function send(
   response.writeHead(status, { ...HEADERS, ...headers, ...own }).end(body)
 }
 
-/** Sends an error by its code; ends the connection where an answer has begun. */
+/** Sends an error by its code, or ends the connection if that is impossible. As the last handler of a request, it never throws. */
 export function sendError(response: ServerResponse, error: unknown): void {
-  if (response.headersSent || response.destroyed) {
+  try {
+    if (response.headersSent || response.destroyed) response.destroy()
+    else sendByCode(response, error)
+  } catch {
     response.destroy()
-    return
   }
+}
+
+function sendByCode(response: ServerResponse, error: unknown): void {
   const { code, message, retryable } = describe(error)
   if (isQuorateError(error, 'INVALID_ARGUMENT') && 'encoding' in error.details)
-    return sendJson(response, 415, { error: { code, message } }, { 'accept-encoding': 'identity' })
-  const status = retryable && code === 'LIMIT_EXCEEDED' ? 503 : (STATUSES[code] ?? 503)
+    return sendJson(
+      response,
+      415,
+      { error: { code, message } },
+      { 'accept-encoding': 'gzip, identity' },
+    )
+  const status = retryable && code === 'LIMIT_EXCEEDED' ? 503 : (STATUSES.get(code) ?? 503)
   sendJson(response, isQuotaExceeded(error) ? 507 : status, { error: { code, message } })
 }
 
@@ -69,14 +83,15 @@ export function sendSignIn(response: ServerResponse): void {
   const message = 'this cluster has users: sign in with a name and password, or a token'
   // After a Basic challenge, a browser holds the console's request for a password prompt until it times out.
   const isConsole = response.req.headers['quorate-console'] !== undefined
-  const challenge = isConsole ? 'Bearer realm="quorate"' : 'Basic realm="quorate", charset="UTF-8"'
+  const mayPrompt = !isConsole && !isCrossOrigin(response.req)
+  const challenge = mayPrompt ? 'Basic realm="quorate", charset="UTF-8"' : 'Bearer realm="quorate"'
   const headers = { 'www-authenticate': challenge }
   sendJson(response, 401, { error: { code: 'UNAUTHORIZED', message } }, headers)
 }
 
 /** An error as clients see it. */
 export function describe(error: unknown): { code: string; message: string; retryable: boolean } {
-  const { message } = error as Error
+  const { message = 'an unexpected error occurred' } = Object(error) as Partial<Error>
   if (isQuorateError(error)) return { code: error.code, message, retryable: error.retryable }
   // The words of a malformed transaction are those of the command.
   if (error instanceof CommandEnd) return { code: 'INVALID_ARGUMENT', message, retryable: false }

@@ -6,6 +6,7 @@ import { textOf } from '../../json/bytes-json.ts'
 import { HEADERS, sendJson } from './answer.ts'
 import { blobNeed, blobPrefixNeed, permit } from './blob-access.ts'
 import { TRANSFER_BYTES } from './body.ts'
+import { isGzip } from './body-headers.ts'
 import { byteRangeOf } from './byte-range.ts'
 import type { Call } from './call.ts'
 import { etagOf, passesConditions, preconditionsOf } from './conditions.ts'
@@ -97,7 +98,7 @@ export async function putBlob(call: Call): Promise<void> {
     (ifVersion) =>
       bodies.transfer(
         response,
-        length === undefined ? undefined : Number(length),
+        length === undefined || isGzip(request) ? undefined : Number(length),
         async (transfer) => {
           const body = guarded(bodies.stream(request, response, transfer))
           const info = await blobs.put(name, body, { ifVersion, type, signal })

@@ -1,4 +1,4 @@
-// Refuses requests whose headers say that the body is not the whole, plain content. Storing it would lose that meaning.
+// Refuses requests whose headers say that the body is partial, or has a coding other than gzip. Storing it would lose that meaning.
 import type { IncomingMessage } from 'node:http'
 import { QuorateError } from '@quorate/core'
 
@@ -7,6 +7,13 @@ const PLAIN_CODINGS = {
   'Content-Encoding': ['identity', 'utf-8', 'utf8'],
   'Transfer-Encoding': ['identity', 'chunked'],
   'Content-Transfer-Encoding': ['binary', '8bit', '7bit'],
+}
+
+const GZIP = /(?<![^\s,])(?:x-)?gzip(?![^\s,])/i
+
+/** Whether the body must be decompressed. */
+export function isGzip({ headers }: IncomingMessage): boolean {
+  return GZIP.test(headers['content-encoding'] ?? '')
 }
 
 /**
@@ -20,7 +27,11 @@ export function checkBodyHeaders({ headers, method }: IncomingMessage): void {
     throw new QuorateError('INVALID_ARGUMENT', message)
   }
   for (const [name, plain] of Object.entries(PLAIN_CODINGS)) {
-    const codings = String(headers[name.toLowerCase()] ?? '').match(/[^\s,]+/g)
+    const header = String(headers[name.toLowerCase()] ?? '')
+    // Only one layer is decoded, since each further layer would multiply the size.
+    const codings = (name === 'Content-Encoding' ? header.replace(GZIP, '') : header).match(
+      /[^\s,]+/g,
+    )
     const encoding = codings?.find((coding) => !plain.includes(coding.toLowerCase()))
     if (encoding === undefined) continue
     throw new QuorateError(

@@ -4,9 +4,10 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { PoolShare } from '@quorate/core'
 import { QuorateError, fairPool } from '@quorate/core'
 import { textOf } from '../../json/bytes-json.ts'
-import { checkBodyHeaders } from './body-headers.ts'
+import { checkBodyHeaders, isGzip } from './body-headers.ts'
+import { gunzipBody, gunzipChunks, gzipBytesMax } from './gzip.ts'
 
-/** All bodies that are being received together. */
+/** All bodies that are being received, or wait for their response. */
 const RECEIVED_BYTES_MAX = 134_217_728
 /** How long the rest of a refused body is dropped, so that its sender reads the answer. */
 const LINGER_MS = 2_000
@@ -38,7 +39,7 @@ export class Bodies {
     response.once('finish', () => linger(request))
   }
 
-  /** The chunks of a body of any size, charged to its transfer. Throws if the sender disconnects before the end. */
+  /** The decoded chunks of a body of any size, charged to its transfer. Throws if the sender disconnects before the end. */
   async *stream(
     request: IncomingMessage,
     response: ServerResponse,
@@ -49,7 +50,10 @@ export class Bodies {
     let bytes = 0
     try {
       // Destroying the request would close the connection before an error is sent.
-      for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+      const chunks = isGzip(request)
+        ? gunzipChunks(request)
+        : request.iterator({ destroyOnReturn: false })
+      for await (const chunk of chunks) {
         this.#deadlines.get(request)?.refresh()
         bytes = Math.min(TRANSFER_BYTES, bytes + (chunk as Uint8Array).length)
         // The block buffer doubles as it grows.
@@ -80,10 +84,10 @@ export class Bodies {
   }
 
   /**
-   * Resolves with the whole body.
+   * Resolves with the whole, decoded body.
    *
    * @throws QuorateError `LIMIT_EXCEEDED` where it has more than `bytesMax` bytes, or with all others more than
-   * the host keeps (`retryable`); `ABORTED` where its sender has gone; `INVALID_ARGUMENT` for an encoded or partial body
+   * the host keeps (`retryable`); `ABORTED` where its sender has gone; `INVALID_ARGUMENT` for a partial or undecodable body
    */
   async read(
     request: IncomingMessage,
@@ -91,9 +95,39 @@ export class Bodies {
     bytesMax: number,
   ): Promise<Uint8Array> {
     checkBodyHeaders(request)
+    const sent = await this.#receive(request, response, bytesMax)
+    const body = isGzip(request) ? gunzipBody(sent, bytesMax) : sent
+    if (body === undefined) throw tooLong(bytesMax)
+    const share = this.#received.open(this.#users.get(request))
+    if (!share.request(body.length)) throw busy()
+    if (response.destroyed) share.close()
+    else response.once('close', () => share.close())
+    return new Uint8Array(body)
+  }
+
+  /**
+   * Resolves with a body that has the content type of JSON: no page of another site can send this type without
+   * asking first. The bytes are outside the heap, so decode them only when they are needed.
+   *
+   * @throws QuorateError `INVALID_ARGUMENT` for another type, and as `read`
+   */
+  async readJson(
+    request: IncomingMessage,
+    response: ServerResponse,
+    bytesMax: number,
+  ): Promise<Uint8Array> {
+    if (!/^application\/json\s*(?:;|$)/i.test(request.headers['content-type'] ?? '')) {
+      throw invalid('the body must be JSON, with the content type application/json')
+    }
+    return this.read(request, response, bytesMax)
+  }
+
+  /** The body as it was sent. `limit` is that of its decoded content. */
+  #receive(request: IncomingMessage, response: ServerResponse, limit: number): Promise<Buffer> {
+    const bytesMax = isGzip(request) ? gzipBytesMax(limit) : limit
     if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
       drop(request, response)
-      throw tooLong(bytesMax)
+      throw tooLong(limit)
     }
     if (request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
     return new Promise((resolve, reject) => {
@@ -112,13 +146,13 @@ export class Bodies {
       const onData = (chunk: Buffer): void => {
         bytes += chunk.length
         share.touch()
-        if (bytes > bytesMax) refuse(tooLong(bytesMax))
+        if (bytes > bytesMax) refuse(tooLong(limit))
         else if (!share.request(chunk.length)) refuse(busy())
         else chunks.push(chunk)
       }
       const onEnd = (): void => {
         settle()
-        resolve(Uint8Array.from(Buffer.concat(chunks)))
+        resolve(Buffer.concat(chunks))
       }
       const onClose = (): void => {
         settle()
@@ -127,25 +161,13 @@ export class Bodies {
       request.on('data', onData).on('end', onEnd).on('close', onClose)
     })
   }
+}
 
-  /**
-   * Resolves with the text of a body that is JSON. It has to have that content type: no page of another site can
-   * send this type without asking first.
-   *
-   * @throws QuorateError `INVALID_ARGUMENT` for another type or encoding, and as `read`
-   */
-  async readJson(
-    request: IncomingMessage,
-    response: ServerResponse,
-    bytesMax: number,
-  ): Promise<string> {
-    if (!/^application\/json\s*(?:;|$)/i.test(request.headers['content-type'] ?? '')) {
-      throw invalid('the body must be JSON, with the content type application/json')
-    }
-    const text = textOf(await this.read(request, response, bytesMax))
-    if (text === undefined) throw invalid('the body is not UTF-8')
-    return text
-  }
+/** @throws QuorateError `INVALID_ARGUMENT` unless the body is UTF-8 */
+export function bodyText(body: Uint8Array): string {
+  const text = textOf(body)
+  if (text === undefined) throw invalid('the body is not UTF-8')
+  return text
 }
 
 function grow(transfer: PoolShare, bytes: number): void {

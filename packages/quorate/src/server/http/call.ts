@@ -1,6 +1,7 @@
 // One request to the HTTP API, as the functions behind its routes get it.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { HostedBlobs } from '@quorate/blobs'
+import type { CallBudget } from '@quorate/cluster/internal'
 import type { FairPool } from '@quorate/core'
 import type { KvAccess, KvCaller, KvView } from '@quorate/kv'
 import type { KnownUsers } from '../permissions/known-users.ts'
@@ -23,6 +24,7 @@ export interface CallScope {
   readonly access: KvAccess
   readonly caller: KvCaller | undefined
   readonly memory: ResponseMemory
+  readonly budget: CallBudget
   /** The watches of the server. */
   readonly watches: FairPool
 }
@@ -42,4 +44,14 @@ export interface Call extends CallScope {
 /** How long the store may take. */
 export function timeoutOf(query: Query): number {
   return query.integer('timeoutMs', 1, TIMEOUT_MS_MAX) ?? TIMEOUT_MS
+}
+
+/** Calls `start` once the host has the heap to parse `json` and to keep the result while the request runs. */
+export function withinBudget<T>(
+  { budget, caller, query, response }: Call,
+  json: Uint8Array,
+  start: (timeoutMs: number) => Promise<T>,
+): Promise<T> {
+  const isAbandoned = (): boolean => response.destroyed
+  return budget.run({ user: caller?.user, json, timeoutMs: timeoutOf(query), isAbandoned }, start)
 }

@@ -5,7 +5,7 @@ import { createServer } from 'node:http'
 import { checkId, QuorateError, isQuorateError } from '@quorate/core'
 import { HOSTS_PATH } from '../../membership/join.ts'
 import { sendError, sendJson, sendSignIn } from './answer.ts'
-import { Bodies } from './body.ts'
+import { Bodies, bodyText } from './body.ts'
 import { rawUrl } from './url-bytes.ts'
 import type { KvAccess, KvCaller } from '@quorate/kv'
 import type { SignIn } from '../auth/sign-in.ts'
@@ -102,7 +102,7 @@ export async function readObject(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<Readonly<Record<string, unknown>>> {
-  const text = await bodies.readJson(request, response, BODY_BYTES_MAX)
+  const text = bodyText(await bodies.readJson(request, response, BODY_BYTES_MAX))
   try {
     const value: unknown = JSON.parse(text)
     if (typeof value === 'object' && value !== null) return value as Record<string, unknown>

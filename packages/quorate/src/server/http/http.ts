@@ -10,7 +10,8 @@ import { dirname, join } from 'node:path'
 import type { TlsOptions } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import type { HostedBlobs } from '@quorate/blobs'
-import { QuorateError, defined, fairPool } from '@quorate/core'
+import { callBudgetOf } from '@quorate/cluster/internal'
+import { QuorateError, defined, fairPool, systemClock } from '@quorate/core'
 import type { Kv, KvUserStore, ServiceAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import { send, sendError, sendJson, sendSignIn } from './answer.ts'
@@ -97,6 +98,7 @@ class HttpSide {
   readonly #bodies = new Bodies()
   readonly #watches = fairPool(WATCHES_MAX, performance)
   readonly #custom: Pick<Call, 'stores' | 'users'>
+  readonly #budget: Call['budget']
   readonly #store: ServiceAccess
   /** Never reset: a later move or election can affect all hosts at once, and must not take them out of service. */
   #hasJoined = false
@@ -106,6 +108,7 @@ class HttpSide {
     this.#store = defined(serviceAccess(context.kv), 'the store runs on this host')
     const { kv, stores = new Map() } = context
     this.#custom = { stores, users: new KnownUsers({ kv, clock: performance }) }
+    this.#budget = callBudgetOf(kv.cluster?.host ?? { clock: systemClock() })
     this.#api = createApi(this.#bodies)
   }
 
@@ -133,6 +136,8 @@ class HttpSide {
     if (reads && path === '/livez') return sendJson(response, 200, { alive: true })
     if (reads && path === '/readyz') return this.#sendReadiness(response, query)
     if (access.callerOf(request) === undefined) throw refused()
+    // Without TLS, browsers do not mark the images and scripts of other pages. This makes them withhold the response.
+    if (signIn.isNeeded) response.setHeader('cross-origin-resource-policy', 'same-origin')
     if (reads && path === '/metrics') {
       const isAllowed = !signIn.isNeeded || (await signIn.monitorOf(request)) !== undefined
       return isAllowed ? sendMetrics(response, monitor.metrics()) : sendSignIn(response)
@@ -161,6 +166,7 @@ class HttpSide {
       access: kv.access,
       caller: user,
       memory,
+      budget: this.#budget,
       watches: this.#watches,
     }
     const answered = this.#api(scope, request, response, caller && signIn.ttlMs)

@@ -2,14 +2,14 @@
 import type { StoreAction } from '@quorate/cluster'
 import { gatewayOf, unknownStore } from '@quorate/cluster/internal'
 import { QuorateError, chargeResponse, isQuorateError } from '@quorate/core'
-import { callNamed, checkCall, selectShard, watchNamed } from '../../client/untyped-calls.ts'
+import { callNamed, checkCall, selectShard } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { textOf } from '../../json/bytes-json.ts'
 import { storeNeeds } from '../stores/store-needs.ts'
-import { sendJson } from './answer.ts'
-import { timeoutOf } from './call.ts'
+import { send, sendJson } from './answer.ts'
+import { timeoutOf, withinBudget } from './call.ts'
 import type { Call } from './call.ts'
-import { EVENT_HEADERS, SIGN_MS, drained, event, takeSlot } from './event-stream.ts'
+import { EVENT_HEADERS, SIGN_MS, event, sendInChunks, takeSlot } from './event-stream.ts'
 
 const BODY_BYTES_MAX = 1_048_576
 /** How often a subscription without changes has its permission checked. */
@@ -18,6 +18,7 @@ const CHECK_MS = 2_000
 const PARALLEL_SHARDS = 16
 
 type Gateway = ReturnType<typeof gatewayOf>
+type Results = ReturnType<Gateway['watchJson']>
 
 /** `GET /v1/stores`. */
 export async function listStores(call: Call): Promise<void> {
@@ -42,13 +43,22 @@ export async function callStore(call: Call): Promise<void> {
   const isCommand = gateway.description.commands.includes(name)
   const operation = isCommand ? 'command' : query.flag('watch') ? 'watch' : 'query'
   const check = await permit(call, { operation, store })
-  const named = { name, shard: shardOf(call, gateway), args: await argumentsOf(call) }
-  checkCall(gateway.description, named, isPost ? undefined : 'GET')
-  // The body may have taken a long time.
-  check()
+  const shard = shardOf(call, gateway)
+  const json = isPost
+    ? await call.bodies.readJson(request, response, BODY_BYTES_MAX)
+    : (query.bytes('args') ?? Buffer.from('[]'))
+  // Parsed arguments are large, so nothing that waits outside the call budget may hold them.
+  const parse = (): NamedCall => {
+    const named = { name, shard, args: argumentsOf(json) }
+    checkCall(gateway.description, named, isPost ? undefined : 'GET')
+    // The body and the budget may have taken a long time.
+    check()
+    return named
+  }
   try {
-    if (operation === 'watch' && request.method === 'GET') await watch(call, gateway, named, check)
-    else sendJson(response, 200, { value: await run(call, gateway, named) })
+    if (operation === 'watch' && request.method === 'GET')
+      await watch(call, (signal) => subscribe(call, gateway, parse(), signal), check)
+    else await withinBudget(call, json, (timeoutMs) => run(call, gateway, parse(), timeoutMs))
   } catch (error) {
     if (response.headersSent) response.end(event('failure', undefined, failureOf(error)))
     else if (isQuorateError(error)) throw error
@@ -76,13 +86,9 @@ function shardOf({ query }: Call, { description, spec }: Gateway): NamedCall['sh
   })
 }
 
-async function argumentsOf({ request, response, query, bodies }: Call): Promise<unknown[]> {
-  const text =
-    request.method === 'POST'
-      ? await bodies.readJson(request, response, BODY_BYTES_MAX)
-      : textOf(query.bytes('args') ?? Buffer.from('[]'))
+function argumentsOf(json: Uint8Array): unknown[] {
   try {
-    const args: unknown = JSON.parse(text ?? '')
+    const args: unknown = JSON.parse(textOf(json) ?? '')
     if (Array.isArray(args)) return args as unknown[]
   } catch {
     // Reported below.
@@ -90,39 +96,71 @@ async function argumentsOf({ request, response, query, bodies }: Call): Promise<
   throw new QuorateError('INVALID_ARGUMENT', 'the arguments must be a JSON array, such as ["12A"]')
 }
 
-/** The results of all shards are charged to the response budget as they arrive. */
+/** Responds with the result. Those of all shards are encoded and charged to the response budget as they arrive. */
 async function run(
-  { caller, query, memory }: Call,
+  { caller, memory, response }: Call,
   gateway: Gateway,
   named: NamedCall,
-): Promise<unknown> {
-  const [client, timeoutMs] = [gateway.clientOf(caller?.user), timeoutOf(query)]
-  if (named.shard !== 'all') return callNamed(client, named, { timeoutMs })
+  timeoutMs: number,
+): Promise<void> {
+  const client = gateway.clientOf(caller?.user)
+  if (named.shard !== 'all')
+    return sendJson(response, 200, { value: await callNamed(client, named, { timeoutMs }) })
   const untilMs = performance.now() + timeoutMs
-  const values: unknown[] = []
+  const values: Buffer[] = []
   let next = 0
   const read = async (): Promise<void> => {
     for (let shard = next++; shard < client.shards; shard = next++) {
       const left = { timeoutMs: Math.max(1, Math.ceil(untilMs - performance.now())) }
-      values[shard] = (await callNamed(client, { ...named, shard }, left)) ?? null
-      chargeResponse(memory.reads, JSON.stringify(values[shard]).length)
+      const encoded = await callNamed(client, { ...named, shard }, left).then((value) =>
+        Buffer.from((shard === 0 ? '' : ',') + JSON.stringify(value ?? null)),
+      )
+      chargeResponse(memory.reads, encoded.length)
+      values[shard] = encoded
     }
   }
   await Promise.all(Array.from({ length: PARALLEL_SHARDS }, read))
-  return values
+  const body = Buffer.concat([Buffer.from('{"value":['), ...values, Buffer.from(']}')])
+  send(response, 200, 'application/json', body)
+}
+
+function subscribe(
+  { caller, memory, query }: Call,
+  gateway: Gateway,
+  named: NamedCall,
+  signal: AbortSignal,
+): Results {
+  const { shard } = named
+  const shards =
+    shard === 'all' ? Array.from({ length: gateway.description.shards }, (_, at) => at) : [shard]
+  const onOutdated = (text: string): void => {
+    // A string takes two bytes per character unless all are Latin-1.
+    memory.reads.set(memory.reads.amount + text.length * (/[\u0100-\uffff]/.test(text) ? 2 : 1))
+  }
+  return gateway.watchJson(caller?.user, shards, named, {
+    signal,
+    timeoutMs: timeoutOf(query),
+    onOutdated,
+  })
+}
+
+/** The JSON of `{ value }`, in parts. */
+function dataOf(values: readonly (string | undefined)[], isAll: boolean): readonly string[] {
+  if (isAll)
+    return ['{"value":[', ...values.flatMap((value) => [',', value ?? 'null']).slice(1), ']}']
+  return values[0] === undefined ? ['{}'] : ['{"value":', values[0], '}']
 }
 
 /** Sends results until the client disconnects, its sign-in ends, or `check` throws. */
 async function watch(
   call: Call,
-  gateway: Gateway,
-  named: NamedCall,
+  start: (signal: AbortSignal) => Results,
   check: () => void,
 ): Promise<void> {
-  const { response, caller, query, signInTtlMs = Infinity } = call
+  const { response, memory, query, signInTtlMs = Infinity } = call
   if (response.destroyed) return
   const ended = new AbortController()
-  const options = { signal: ended.signal, timeoutMs: timeoutOf(query) }
+  const results = start(ended.signal)
   const slot = takeSlot(call)
   response.once('close', () => ended.abort())
   const untilMs = performance.now() + signInTtlMs
@@ -138,10 +176,11 @@ async function watch(
     if (response.headersSent && !response.writableNeedDrain) response.write(':\n\n')
   }, SIGN_MS)
   try {
-    for await (const value of watchNamed(gateway.clientOf(caller?.user), named, options)) {
+    for await (const values of results) {
       check()
       if (!response.headersSent) response.writeHead(200, EVENT_HEADERS)
-      if (!response.write(event('value', undefined, { value }))) await drained(call, ended.signal)
+      await sendInChunks(call, 'value', dataOf(values, query.flag('all')), ended.signal)
+      memory.reads.set(0)
     }
     if (isQuorateError(ended.signal.reason)) throw ended.signal.reason
     response.end()

@@ -9,8 +9,15 @@ test.each([
   ['OUTCOME_UNKNOWN', 504],
   ['SESSION_EXPIRED', 504],
   ['TIMEOUT', 503],
+  ['constructor' as never, 503],
 ] as const)('%s has the status %i', (code, status) => {
   const response = new ServerResponse(new IncomingMessage(new Socket()))
   sendError(response, new QuorateError(code, 'in a test'))
   expect(response.statusCode).toBe(status)
+})
+
+test('an error that cannot be sent ends only its connection', () => {
+  const response = new ServerResponse(new IncomingMessage(new Socket()))
+  sendError(response, { message: 1n })
+  expect(response.destroyed).toBe(true)
 })

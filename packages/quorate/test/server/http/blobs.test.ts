@@ -52,7 +52,8 @@ it.each([
   ['POST', '/api/key'],
 ])('%s %s refuses an encoded or partial body', async (method, path) => {
   for (const [name, value, status] of [
-    ['Content-Encoding', 'gzip', 415],
+    ['Content-Encoding', 'gzip', 400],
+    ['Content-Encoding', 'gzip, gzip', 415],
     ['Content-Encoding', 'identity, br', 415],
     ['Transfer-Encoding', 'gzip, chunked', 415],
     ['Content-Transfer-Encoding', 'base64', 415],

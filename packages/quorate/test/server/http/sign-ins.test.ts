@@ -1,6 +1,8 @@
 // What outlasts one request over HTTP ends with its sign-in: a watch, and the password in a browser.
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
+import { accessRule } from '../../../src/server/auth/access.ts'
 import { hashPassword } from '../../../src/server/auth/passwords.ts'
+import { SignIn } from '../../../src/server/auth/sign-in.ts'
 import type { Rig } from './rig.ts'
 import { httpRig } from './rig.ts'
 
@@ -55,4 +57,40 @@ it('refuses a request of the console without a password prompt', async () => {
     401,
     'Bearer realm="quorate"',
   ])
+})
+
+it.each(['/v1/kv', '/metrics'])(
+  "%s ignores the browser's password for other pages, except for their links",
+  async (path) => {
+    const from = (site: string, destination: string) =>
+      rig.ask('GET', path, {
+        headers: { authorization, 'sec-fetch-site': site, 'sec-fetch-dest': destination },
+      })
+    const refused = { status: 401, headers: { 'www-authenticate': 'Bearer realm="quorate"' } }
+    expect(await from('same-site', 'script')).toMatchObject(refused)
+    expect(await from('cross-site', 'iframe')).toMatchObject(refused)
+    const served = { status: 200, headers: { 'cross-origin-resource-policy': 'same-origin' } }
+    expect(await from('cross-site', 'document')).toMatchObject(served)
+    expect(await from('same-origin', 'empty')).toMatchObject(served)
+  },
+)
+
+it("the browser's certificate signs no other page in, and admits it only to a WebSocket", async () => {
+  const socket = {
+    authorized: true,
+    encrypted: true,
+    getPeerCertificate: () => ({ subject: { CN: 'root' } }),
+  }
+  const signIn = new SignIn({ access: rig.store.kv.access, cluster: 'c' })
+  const rule = accessRule({} as never, 'certificate')
+  const outcome = async (headers: object): Promise<unknown[]> => {
+    const request = { socket, headers: { host: 'db.example', ...headers } } as never
+    return [rule.callerOf(request) !== undefined, (await signIn.callerOf(request))?.user]
+  }
+  expect(await outcome({ origin: 'https://db.example' })).toEqual([true, 'root'])
+  expect(await outcome({ origin: 'https://shop.example', upgrade: 'websocket' })).toEqual([
+    true,
+    undefined,
+  ])
+  expect(await outcome({ 'sec-fetch-site': 'cross-site' })).toEqual([false, undefined])
 })
