@@ -2,6 +2,8 @@
 // `toJSON` that drops data drops it on both sides. Instances are therefore also compared by their fields and getters.
 import type { Validation } from '@quorate/cluster/internal'
 
+const ISO_TIME = /^"\d{4}-\d\d-\d\dT/
+
 type Members = Readonly<Record<string, unknown>>
 
 /** A write through a schema. */
@@ -55,7 +57,7 @@ class Comparison {
     if (ArrayBuffer.isView(a) || kindOf(a) === 'URL') return true
     const json: unknown = JSON.parse(text ?? 'null')
     // The dates of libraries also remember how they were parsed, which is no part of their value.
-    if (typeof json === 'string' && Date.parse(json) === attempt(() => Number(a))) return true
+    if (ISO_TIME.test(text ?? '') && attempt(() => Number(a) === Number(b)) === true) return true
     // Only for scalars: the `equals` of an entity often compares just its id.
     if (!isObject(json) && equals(a, a)) return equals(a, b)
     if (Symbol.iterator in a && 'size' in a && isObject(json)) return this.#hasSameItems(a, b)

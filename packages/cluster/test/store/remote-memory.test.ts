@@ -25,7 +25,7 @@ test('a call that exceeds the budget waits, and is refused before its deadline',
     timeoutMs: 10_000,
     isAbandoned: () => false,
   }
-  const start = vi.fn(async (timeoutMs: number) => timeoutMs)
+  const start = vi.fn<(timeoutMs: number) => Promise<number>>(async (timeoutMs) => timeoutMs)
   const { waiting, abandoned } = await budget.run(large, async () => {
     await expect(budget.run(large, start)).rejects.toMatchObject({
       code: 'LIMIT_EXCEEDED',
@@ -43,7 +43,7 @@ test('a call that exceeds the budget waits, and is refused before its deadline',
 })
 
 test('a response is reported as outdated once, and only while its reader is busy with it', async () => {
-  const onOutdated = vi.fn()
+  const onOutdated = vi.fn<(response: string) => void>()
   let source: Subscriber | undefined
   const subscribe = (_: number, subscriber: Subscriber) => ((source = subscriber), () => {})
   const results = watchResults(

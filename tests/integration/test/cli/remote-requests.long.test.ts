@@ -48,7 +48,7 @@ beforeAll(async () => {
     await closed
     await rm(cwd, { recursive: true })
   }
-  const started = vi.waitFor(() => expect(log).toContain('/client'), 50_000)
+  const started = vi.waitUntil(() => log.includes('/client'), 50_000)
   await started.catch((error: Error) => stop().then(() => Promise.reject(error)))
   url = `http://${/([\d.:]+)\/client/.exec(log)?.[1]}/v1`
   return stop
