@@ -233,6 +233,17 @@ module.exports = {
       },
     },
     {
+      name: 'example-app-uses-single-packages',
+      comment: 'The example app composes the parts itself, without a ready store.',
+      severity: 'error',
+      from: { path: '^apps/example/src/' },
+      to: {
+        path: '^packages/',
+        pathNot:
+          '^packages/(core|ring|raft|paxos|runtime|transport-ws|storage-[a-z]+)/src/index\\.ts$',
+      },
+    },
+    {
       name: 'examples-use-public-exports',
       severity: 'error',
       from: { path: '^examples/' },

@@ -383,6 +383,52 @@ importers:
         specifier: 'catalog:'
         version: 8.23.0
 
+  apps/example:
+    dependencies:
+      '@quorate/core':
+        specifier: workspace:^
+        version: link:../../packages/core
+      '@quorate/paxos':
+        specifier: workspace:^
+        version: link:../../packages/paxos
+      '@quorate/raft':
+        specifier: workspace:^
+        version: link:../../packages/raft
+      '@quorate/ring':
+        specifier: workspace:^
+        version: link:../../packages/ring
+      '@quorate/runtime':
+        specifier: workspace:^
+        version: link:../../packages/runtime
+      '@quorate/storage-fs':
+        specifier: workspace:^
+        version: link:../../packages/storage-fs
+      '@quorate/storage-memory':
+        specifier: workspace:^
+        version: link:../../packages/storage-memory
+      '@quorate/storage-sqlite':
+        specifier: workspace:^
+        version: link:../../packages/storage-sqlite
+      '@quorate/transport-ws':
+        specifier: workspace:^
+        version: link:../../packages/transport-ws
+      better-sqlite3:
+        specifier: 'catalog:'
+        version: 12.11.1
+      preact:
+        specifier: 'catalog:'
+        version: 11.3.0
+    devDependencies:
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      esbuild:
+        specifier: 'catalog:'
+        version: 0.27.7
+      playwright-core:
+        specifier: 'catalog:'
+        version: 1.66.1
+
   apps/lab:
     devDependencies:
       '@quorate/core':

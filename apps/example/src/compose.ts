@@ -1,0 +1,60 @@
+// All choices of the app. Each host process runs this file.
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
+import { createHost, replicate } from '@quorate/runtime'
+import { fsStorage } from '@quorate/storage-fs'
+import { memoryStorage } from '@quorate/storage-memory'
+import { sqliteStorage } from '@quorate/storage-sqlite'
+import { webSockets } from '@quorate/transport-ws'
+import { commands, initial } from './links.ts'
+
+const smallFiles = { segmentBytes: 2 ** 21 }
+
+export const parts = {
+  consensus: {
+    raft: (priority: number) => raft({ priority }),
+    paxos: (priority: number) => paxos({ priority }),
+  },
+  storage: {
+    fs: (path: string) => fsStorage(path, smallFiles),
+    memory: () => memoryStorage(),
+    sqlite: (path: string) => sqliteStorage(path),
+  },
+}
+
+export const members = ['a', 'b', 'c']
+export const ring = hashRing({ members, shards: 6, replicas: 3 })
+
+/** Starts a host, with one replicated group per shard. */
+export async function compose(choice: Choice, setup: Setup) {
+  const { id, path, secret, rejoin } = setup
+  const consensus = parts.consensus[choice.consensus]
+  const storage = parts.storage[choice.storage](path)
+  const transport = webSockets({ listen: 0, secret })
+  const host = await createHost({ id, storage, transport, rejoin })
+  const shards = Array.from({ length: ring.shards }, (_, shard) =>
+    replicate(host, {
+      group: `links-${shard}`,
+      // The shard's first owner is its preferred leader.
+      consensus: consensus(ring.owners(shard)[0] === id ? 2 : 1),
+      // A host that lost its data must not vote until readmitted.
+      voters: rejoin ? undefined : ring.owners(shard),
+      initial,
+      commands,
+    }),
+  )
+  return { host, transport, shards: await Promise.all(shards) }
+}
+
+export interface Choice {
+  consensus: keyof typeof parts.consensus
+  storage: keyof typeof parts.storage
+}
+
+export interface Setup {
+  id: string
+  path: string
+  secret: string
+  rejoin: boolean
+}

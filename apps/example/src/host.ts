@@ -1,0 +1,32 @@
+// One host process. The ring picks a link's shard, and the shard forwards commands to its leader.
+import type { ReadMode } from '@quorate/core'
+import { compose, ring, type Choice, type Setup } from './compose.ts'
+import type { Link } from './links.ts'
+import { serveParent } from './process.ts'
+
+let self: Awaited<ReturnType<typeof compose>>
+const shardOf = (name: string) => self.shards[ring.shardOf(name)]!
+
+const api = {
+  /** Starts the host, and returns its peer address. */
+  async open(choice: Choice, setup: Setup): Promise<string> {
+    self = await compose(choice, setup)
+    self.host.on('replicaFailed', ({ error }) => {
+      console.error(`Host ${setup.id} has failed: ${error.message}`)
+      process.exit(1)
+    })
+    return `ws://127.0.0.1:${self.transport.port}`
+  },
+  setPeer: (id: string, address: string) => self.host.setPeer(id, address),
+  status: () => self.shards.map(({ replica }) => replica.consensus()),
+
+  add: (link: Link) => shardOf(link.name).add(link),
+  click: (name: string) => shardOf(name).click(name),
+  async list(mode: ReadMode): Promise<Link[]> {
+    const lists = self.shards.map((shard) => shard.read((links) => Object.values(links), { mode }))
+    return (await Promise.all(lists)).flat()
+  },
+}
+serveParent(api)
+
+export type HostApi = typeof api
