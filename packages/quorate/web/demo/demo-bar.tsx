@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks'
 import type { Parts } from '../../src/dev/demo/demo-view.ts'
 import { PART_NAMES } from '../../src/dev/demo/part-names.ts'
 import { Segments } from '../ui/parts.tsx'
+import { ExampleLink } from './example-link.tsx'
 import { SwapDialog } from './swap-dialog.tsx'
 import type { Demo } from './use-demo.ts'
 
@@ -24,16 +25,23 @@ export function DemoBar({ demo, isEmpty }: { demo: Demo; isEmpty: boolean }): JS
   return (
     <section class="demo bar" aria-label="Demo controls">
       <div class="buttons">
-        <b>Demo</b>
+        <div class="demo-title">
+          <b>Demo</b>
+          <ExampleLink />
+        </div>
         {PARTS.map(([part, label]) => (
-          <Segments
-            key={part}
-            label={label}
-            options={PART_NAMES[part]}
-            value={view[part]}
-            disabled={isBusy}
-            set={(name) => propose({ [part]: name })}
-          />
+          <div key={part}>
+            <p class="soft" aria-hidden="true">
+              {label}
+            </p>
+            <Segments
+              label={label}
+              options={PART_NAMES[part]}
+              value={view[part]}
+              disabled={isBusy}
+              set={(name) => propose({ [part]: name })}
+            />
+          </div>
         ))}
       </div>
       <div class="buttons">

@@ -274,6 +274,15 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await page.locator('[data-host=a][data-state=drained]').waitFor()
   })
 
+  it('labels its switches, and links to the example app', async () => {
+    expect(await page.getByLabel('Demo controls').innerText()).toMatch(
+      /Consensus\s+Raft.*Storage\s+Disk.*Partitioner\s+Hash/s,
+    )
+    await click('Example app')
+    await page.getByRole('link', { name: 'open the example app' }).waitFor()
+    await click('Close')
+  })
+
   it('links to the lab, and has made no external request', async () => {
     await page.getByRole('link', { name: 'Lab and lessons' }).click()
     await page.locator('#lab main').waitFor()
