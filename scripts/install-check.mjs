@@ -75,8 +75,8 @@ async function checkPackage(subject, project, { packed, manager, tools }) {
     ({ name }) => !alone.some((one) => one.name === name),
   )
   if (others.length > 0) await install(others)
-  if (subject.folder === 'resp')
-    for (const entry of ['@quorate/resp', 'quorate/resp']) await checkLua(entry, project)
+  if (subject.folder === 'resp') await checkLua('@quorate/resp', project)
+  if (subject.folder === 'quorate') await checkLua('quorate/resp', project)
   if (subject.folder === 'kv-etcd') return runOnEtcd(code, project)
   // Node 20 has no `node:sqlite`, and the other driver takes minutes to compile.
   const nodes = subject.folder === 'storage-sqlite' ? [...otherNodes().values()].slice(-1) : []

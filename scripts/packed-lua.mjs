@@ -4,20 +4,27 @@ import { join } from 'node:path'
 import { run } from './newcomer-commands.mjs'
 
 /**
- * Rejects unless scripts work in a project that has `quorate`.
+ * Rejects unless scripts work in a project that has `quorate`, or the packages of the README of `resp`.
  * @param {string} entry `quorate/resp` or `@quorate/resp`
  * @param {string} project
  * @param {readonly string[]} tools directories that come first in PATH
  */
 export async function checkLua(entry, project, tools = []) {
+  const [scope] = entry.split('/')
   const program = `
     import { once } from 'node:events'
     import { connect } from 'node:net'
-    import { openStore } from 'quorate'
-    import { memoryStorage } from 'quorate/storage-memory'
-    import { serveRedis } from '${entry}'
-    const store = await openStore({ storage: memoryStorage() })
-    const { port } = await serveRedis(store.kv, { port: 0, timeoutMs: 60_000 })
+    import { createKv } from '${scope}/kv'
+    import { raft } from '${scope}/raft'
+    import { serveRedis } from '${scope}/resp'
+    import { hashRing } from '${scope}/ring'
+    import { createHost } from '${scope}/runtime'
+    import { memoryStorage } from '${scope}/storage-memory'
+    import { webSockets } from '${scope}/transport-ws'
+    const host = await createHost({ id: 'a', storage: memoryStorage(), transport: webSockets() })
+    const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
+    const kv = await createKv({ host, consensus: raft(), partitioner })
+    const { port } = await serveRedis(kv, { port: 0, timeoutMs: 60_000 })
     const socket = connect(port, '127.0.0.1')
     socket.write('EVAL "return 6 * 7" 0\\r\\n')
     console.log(String(await once(socket, 'data')))

@@ -34,11 +34,17 @@ const manual: DefaultTheme.SidebarItem[] = [
     text: 'Get started',
     items: pages('get-started', [
       'install',
+      'example-app',
       'embed-a-store',
       'build-a-service',
       'run-a-cluster',
       'try-failures',
     ]),
+    collapsed: false,
+  },
+  {
+    text: 'Use one package',
+    items: pages('use-one-package', ['shard-redis', 'leader-election', 'bare-core', 'web-workers']),
     collapsed: false,
   },
   {

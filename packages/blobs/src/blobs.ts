@@ -137,8 +137,8 @@ export interface ScrubReport {
  *
  * @example
  * ```ts
- * const store = await openStore({ data: './data', blobs: true })
- * await store.blobs.put('notes/greeting.txt', 'hello')
+ * const blobs = await createBlobs({ host, kv, directory: './blobs' })
+ * await blobs.put('notes/greeting.txt', 'hello')
  * ```
  */
 export interface Blobs extends Closeable {

@@ -124,14 +124,14 @@ export class QuorateError extends Error {
  *
  * @example
  * ```ts
- * import { isQuorateError, type Kv } from 'quorate'
+ * import { isQuorateError, type Replica } from '@quorate/core'
  *
- * declare const kv: Kv
+ * declare const replica: Replica, command: Uint8Array
  * try {
- *   await kv.put('greeting', 'hello')
+ *   await replica.propose(command)
  * } catch (error) {
  *   if (!isQuorateError(error, 'OUTCOME_UNKNOWN')) throw error
- *   console.warn('the write may have been applied')
+ *   console.warn('the command may have been applied')
  * }
  * ```
  */

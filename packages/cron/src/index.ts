@@ -34,9 +34,9 @@ export interface RunCoordinatorOptions {
  * ```ts
  * import { schedule } from 'node-cron'
  * import { runCoordinator } from '@quorate/cron'
- * import type { Kv } from 'quorate'
+ * import type { KvView } from '@quorate/kv'
  *
- * declare const kv: Kv
+ * declare const kv: KvView
  * const coordinator = runCoordinator(kv)
  * schedule('0 3 * * *', () => console.log('writing the report'), {
  *   name: 'report', // identical in all processes

@@ -52,9 +52,9 @@ const BATCH = { steps: 1_000, characters: 262_144 }
  * ```ts
  * import { Keyv } from 'keyv'
  * import { KeyvStore } from '@quorate/keyv'
- * import type { Kv } from 'quorate'
+ * import type { KvView } from '@quorate/kv'
  *
- * declare const kv: Kv
+ * declare const kv: KvView
  * const users = new Keyv({ store: new KeyvStore(kv), namespace: 'users' })
  * await users.set('ada', { name: 'Ada' }, 3_600_000)
  * ```

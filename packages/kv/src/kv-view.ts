@@ -681,9 +681,9 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    *
    * @example
    * ```ts
-   * import type { Kv } from 'quorate'
+   * import type { KvView } from '@quorate/kv'
    *
-   * declare const kv: Kv
+   * declare const kv: KvView
    * declare function work(fence: number, signal: AbortSignal): Promise<void>
    *
    * await kv.elect('scheduler', { id: 'worker-7' }, async ({ fence, signal }) => {

@@ -371,9 +371,8 @@ export interface Consumer extends Closeable {
  *
  * @example
  * ```ts
- * const store = await openStore({ data: './data', topics: true })
- * await store.topics.createTopic('orders')
- * await store.topics.append('orders', [{ key: 'ada', value: 'tea' }])
+ * await log.createTopic('orders')
+ * await log.append('orders', [{ key: 'ada', value: 'tea' }])
  * ```
  */
 export interface Log extends Closeable {

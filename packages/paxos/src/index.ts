@@ -68,11 +68,16 @@ export * from './synod.ts'
  * @example
  * ```ts
  * import { paxos } from '@quorate/paxos'
- * import { openStore } from 'quorate'
+ * import { replicate, type Host } from '@quorate/runtime'
  *
- * const store = await openStore({
- *   data: './data',
+ * declare const host: Host
+ *
+ * const counter = await replicate(host, {
+ *   group: 'counter',
  *   consensus: paxos({ electionTimeoutMs: 2_000 }),
+ *   voters: ['a', 'b', 'c'],
+ *   initial: { count: 0 },
+ *   commands: { add: (state, by: number) => (state.count += by) },
  * })
  * ```
  *

@@ -49,11 +49,16 @@ export type { RaftOptions } from './options.ts'
  * @example
  * ```ts
  * import { raft } from '@quorate/raft'
- * import { openStore } from 'quorate'
+ * import { replicate, type Host } from '@quorate/runtime'
  *
- * const store = await openStore({
- *   data: './data',
+ * declare const host: Host
+ *
+ * const counter = await replicate(host, {
+ *   group: 'counter',
  *   consensus: raft({ electionTimeoutMs: 2_000 }),
+ *   voters: ['a', 'b', 'c'],
+ *   initial: { count: 0 },
+ *   commands: { add: (state, by: number) => (state.count += by) },
  * })
  * ```
  *

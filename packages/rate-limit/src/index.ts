@@ -65,9 +65,9 @@ export interface RateLimitStore {
  * import express from 'express'
  * import { rateLimit } from 'express-rate-limit'
  * import { rateLimitStore } from '@quorate/rate-limit'
- * import type { Kv } from 'quorate'
+ * import type { KvView } from '@quorate/kv'
  *
- * declare const kv: Kv
+ * declare const kv: KvView
  * const store = rateLimitStore(kv, { prefix: 'login-limit/' })
  * const app = express()
  * app.use('/login', rateLimit({ windowMs: 60_000, limit: 5, store }))

@@ -197,9 +197,9 @@ const KEEP_ALIVE_MS = 300_000
  * @example
  * ```ts
  * import { serveRedis } from '@quorate/resp'
- * import type { Kv } from 'quorate'
+ * import type { KvView } from '@quorate/kv'
  *
- * declare const kv: Kv
+ * declare const kv: KvView
  * const server = await serveRedis(kv, { port: 6380 })
  * console.log(`connect with: redis-cli -p ${server.port}`)
  * ```

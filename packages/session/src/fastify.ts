@@ -30,9 +30,9 @@ interface FastifySession extends AnySession {
  * import session from '@fastify/session'
  * import fastify from 'fastify'
  * import { SessionStore } from '@quorate/session/fastify'
- * import type { Kv } from 'quorate'
+ * import type { KvView } from '@quorate/kv'
  *
- * declare const kv: Kv, secret: string
+ * declare const kv: KvView, secret: string
  * const app = fastify()
  * await app.register(cookie)
  * await app.register(session, { store: new SessionStore(kv), secret })

@@ -23,9 +23,9 @@ export type { SessionStoreOptions } from './sessions.ts'
  * import express from 'express'
  * import session from 'express-session'
  * import { SessionStore } from '@quorate/session'
- * import type { Kv } from 'quorate'
+ * import type { KvView } from '@quorate/kv'
  *
- * declare const kv: Kv, secret: string
+ * declare const kv: KvView, secret: string
  * const store = new SessionStore(kv)
  * const app = express()
  * app.use(session({ store, secret, resave: false, saveUninitialized: false }))

@@ -1,0 +1,99 @@
+// The documented programs that need several processes or a browser, run as their pages say.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { build } from 'esbuild'
+import { expect, it, onTestFinished } from 'vitest'
+import { freePorts } from '../../../../packages/quorate/test/free-port.ts'
+import { lacksBrowser, launchBrowser } from '../support/console-page.ts'
+
+const ROOT = join(import.meta.dirname, '../../../..')
+const PATIENT = { timeout: 60_000 }
+
+function blocksOf(page: string, language: string): string[] {
+  const blocks = readFileSync(join(ROOT, page), 'utf8').matchAll(/^```(\w+).*\n([^]*?)^```/gm)
+  return [...blocks].filter((block) => block[1] === language).map((block) => block[2]!)
+}
+
+async function bundle(contents: string, platform: 'node' | 'browser'): Promise<string> {
+  const { outputFiles } = await build({
+    stdin: { contents, loader: 'ts', resolveDir: import.meta.dirname },
+    platform,
+    bundle: true,
+    write: false,
+    format: 'esm',
+    target: 'es2022',
+    conditions: ['@quorate/source'],
+  })
+  return outputFiles[0]!.text
+}
+
+/** Runs a program once per ID, with free ports in place of 7001 to 7003. */
+async function startAll(code: string, ids: readonly string[]) {
+  const ports = await freePorts(3)
+  const local = (text: string) => text.replaceAll(/700([123])/g, (_, n) => String(ports[n - 1]))
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-guide-'))
+  const banner = "const require = process.getBuiltinModule('module').createRequire(import.meta.url)"
+  writeFileSync(join(cwd, 'main.mjs'), `${banner}\n${await bundle(local(code), 'node')}`)
+  const hosts = ids.map((id) => {
+    const child = spawn(process.execPath, ['main.mjs', local(id)], { cwd })
+    const host = { child, output: '', closed: once(child, 'close') }
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (text) => (host.output += text))
+    return host
+  })
+  onTestFinished(async () => {
+    for (const { child } of hosts) child.kill('SIGKILL')
+    await Promise.all(hosts.map(({ closed }) => closed))
+    rmSync(cwd, { recursive: true })
+  })
+  return hosts
+}
+
+/** Kills the first leader, and returns the other hosts once one of them has led. */
+async function expectFailover(hosts: Awaited<ReturnType<typeof startAll>>) {
+  await expect.poll(() => hosts.map(({ output }) => output).join(), PATIENT).toContain(' leads')
+  hosts.find(({ output }) => output.includes(' leads'))!.child.kill('SIGKILL')
+  const others = hosts.filter(({ child }) => !child.killed)
+  await expect.poll(() => others.map(({ output }) => output).join(), PATIENT).toContain(' leads')
+  return others
+}
+
+it("the README's election, swapped to Paxos, replaces a killed leader", async () => {
+  const code = blocksOf('README.md', 'ts').find((block) => block.includes('watchLeader'))!
+  await expectFailover(await startAll(code.replaceAll('raft', 'paxos'), ['7001', '7002', '7003']))
+})
+
+it('the election guide replaces a killed leader, and replicates the configuration', async () => {
+  const [code] = blocksOf('docs/use-one-package/leader-election.md', 'ts')
+  const hosts = await expectFailover(await startAll(code!, ['a', 'b', 'c']))
+  hosts[0]!.child.stdin.write('dark\n')
+  for (const host of hosts) await expect.poll(() => host.output, PATIENT).toContain('theme: dark')
+})
+
+// Needs the Debian package chromium.
+it.skipIf(lacksBrowser)('Web Workers keep counting after their leader is terminated', async () => {
+  const guide = 'docs/use-one-package/web-workers.md'
+  const worker = await bundle(blocksOf(guide, 'ts').join(''), 'browser')
+  const server = createServer(({ url }, response) => {
+    if (url === '/worker.js') response.setHeader('content-type', 'text/javascript').end(worker)
+    else response.setHeader('content-type', 'text/html').end(blocksOf(guide, 'html')[0])
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const browser = await launchBrowser()
+  onTestFinished(() => browser.close())
+  const page = await browser.newPage()
+  await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  expect(await page.getByText('total:').textContent(PATIENT)).toBe('total: 3')
+})
+
+it('the programs of these guides fit 80 columns', () => {
+  const pages = readdirSync(join(ROOT, 'docs/use-one-package'))
+  const blocks = pages.flatMap((page) => blocksOf(`docs/use-one-package/${page}`, 'ts'))
+  expect(blocks.join('').match(/^.{81,}/gm)).toBeNull()
+})
