@@ -14,7 +14,7 @@ const layers = {
     'replica json',
     'space',
     'lanes',
-    'snapshot health',
+    'snapshot health members',
     'rpc',
     'api metrics',
     'time',

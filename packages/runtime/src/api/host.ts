@@ -279,10 +279,15 @@ export interface HostHealth {
    * - `failed`: a replica has stopped permanently, or the host is not open.
    */
   readonly status: 'ok' | 'degraded' | 'failed'
-  /** Up to 100 reasons why the status is not `ok`, in addition to `progress`. */
+  /** Up to 100 reasons why the status is not `ok`, in addition to `progress` and `missingAddresses`. */
   readonly reasons: readonly HealthReason[]
   /** Set while the host is slow or stalled. Its status is then `degraded` or `failed`. */
   readonly progress?: HostProgress | undefined
+  /**
+   * Set while this host has no address of some voters of its groups. Its status is then `degraded` or
+   * `failed`. Call `addMember` for each voter, or list it among the transport's peers.
+   */
+  readonly missingAddresses?: readonly NodeId[] | undefined
 }
 
 /**

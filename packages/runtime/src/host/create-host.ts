@@ -49,7 +49,7 @@ import { ProgressMonitor } from '../health/progress-monitor.ts'
 import { slowRequestLog } from '../health/slow-requests.ts'
 import { HostRecords } from './record-storage.ts'
 import { Guards } from './guards.ts'
-import { healthOf } from './health.ts'
+import { healthOf, withMissingAddresses } from './health.ts'
 import type {
   CallHandler,
   Host,
@@ -59,6 +59,8 @@ import type {
   ReplicaOptions,
 } from '../api/host.ts'
 import type { HostedReplica, ReplicaContext } from '../replica/hosted-replica.ts'
+import { ADDRESSES, AddressBook } from '../members/address-book.ts'
+import { MemberChanges } from '../members/member-changes.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import { createMeters } from '../metrics/metrics.ts'
 import { ON_OPEN } from '../replica/companion.ts'
@@ -173,6 +175,7 @@ class RunningHost implements Host {
   readonly #outbox: Outbox
   readonly #calls: Calls
   readonly #guards: Guards
+  readonly #addresses: AddressBook
   readonly #monitor: ProgressMonitor
   readonly #ticker: Ticker
   readonly #snapshots: SnapshotServer
@@ -252,6 +255,9 @@ class RunningHost implements Host {
       groups: () => Array.from(this.#replicas.values(), ({ space }) => space),
       measured: () => peerSpace.announce(),
     })
+    const [calls, replicas, record] = [this.#calls, this.#replicas, this.record(ADDRESSES)]
+    const forMembers = { id, clock, logger, calls, transport, record, peers, replicas }
+    this.#addresses = new AddressBook(forMembers)
     this.#context = {
       id,
       clock,
@@ -273,6 +279,10 @@ class RunningHost implements Host {
       storage: options.storage,
       drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', 1_000),
       closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', 5_000),
+      memberChanges: new MemberChanges(forMembers, this.#addresses),
+      missingAddresses: (group, voters) =>
+        this.#guards.ownerOf(group) === undefined ? this.#addresses.unknownAmong(voters) : [],
+      onMembers: (replica) => this.#addresses.onMembers(replica),
       reachable: (peer) => this.reachable(peer),
       peers: () => this.#reachable,
       beforeEnd: (job) => turns.beforeEnd(job),
@@ -308,6 +318,7 @@ class RunningHost implements Host {
     const { clock, logger, metrics, limits, cluster } = this
     await storage.open({ cluster, host: this.id, clock, logger, metrics })
     guards.storageOpened()
+    await this.#addresses.load()
     this.#calls.serve(
       SNAPSHOT_SERVICE,
       (request, { from }) => this.#snapshots.answer(from, request),
@@ -354,6 +365,7 @@ class RunningHost implements Host {
         onUnknownPeer: (peer, stores) => this.clock.defer(() => guards.onUnknownPeer(peer, stores)),
       },
     )
+    this.#addresses.start()
     if (this.#status === 'opening') this.#status = 'open'
   }
 
@@ -478,7 +490,7 @@ class RunningHost implements Host {
   health(): HostHealth {
     const { spaceLow } = this.#options.storage
     const draining = this.#draining !== undefined
-    return healthOf(
+    const health = healthOf(
       this.#status,
       draining,
       spaceLow,
@@ -486,6 +498,8 @@ class RunningHost implements Host {
       this.#guards.obstacles(),
       this.#monitor.progress,
     )
+    const missing = [...this.#replicas.values()].flatMap((replica) => replica.missingAddresses)
+    return withMissingAddresses(health, missing)
   }
 
   drain({ signal }: AbortOptions = {}): Promise<void> {
@@ -517,6 +531,7 @@ class RunningHost implements Host {
     this.#monitor.close()
     if (wasOpen) await this.drain(options)
     this.#listening = false
+    this.#addresses.close()
     this.#calls.close()
     try {
       await this.#release(options)
@@ -591,6 +606,7 @@ class RunningHost implements Host {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
+    this.#addresses.onMembers(replica)
     const onOpen = Reflect.get(options.stateMachine, ON_OPEN) as OpenHook | undefined
     onOpen?.(this, replica)
     if (this.#draining !== undefined) replica.drain({ signal: this.#drainEnd.signal }).catch(ignore)
@@ -618,6 +634,7 @@ class RunningHost implements Host {
     // A new connection also ends the one that it replaces, and calls that were made without any.
     this.#calls.peerLost(peer)
     for (const replica of this.#replicas.values()) replica.peer(peer, state)
+    this.#addresses.onPeer(peer)
     this.#events.emit('peer', { peer, state })
   }
 

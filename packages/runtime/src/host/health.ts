@@ -1,5 +1,5 @@
 // The health of a host, for a probe: one word, and the reasons for operators.
-import type { Lifecycle } from '@quorate/core'
+import type { Lifecycle, NodeId } from '@quorate/core'
 import type { HealthReason, HostHealth, HostProgress } from '../api/host.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 
@@ -39,4 +39,11 @@ export function healthOf(
   if (progress !== undefined) return { status: failed ? 'failed' : 'degraded', reasons, progress }
   if (failed) return { status: 'failed', reasons }
   return { status: reasons.length === 0 ? 'ok' : 'degraded', reasons }
+}
+
+/** Adds the voters without an address. They are not among the reasons, because programs may handle every code of those. */
+export function withMissingAddresses(health: HostHealth, voters: readonly NodeId[]): HostHealth {
+  if (voters.length === 0) return health
+  const status = health.status === 'failed' ? 'failed' : 'degraded'
+  return { ...health, status, missingAddresses: [...new Set(voters)].sort() }
 }

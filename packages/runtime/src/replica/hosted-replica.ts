@@ -25,6 +25,7 @@ import type { Calls } from '../rpc/calls.ts'
 import type { InWindow } from '../snapshot/chunk-windows.ts'
 import type { Companion } from './companion.ts'
 import type { Readiness } from './successor.ts'
+import type { MemberChanges } from '../members/member-changes.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { ServedChunks } from '../snapshot/served-chunks.ts'
 import type { ChunkRequest } from '../snapshot/snapshot-exchange.ts'
@@ -78,6 +79,11 @@ export interface ReplicaContext {
   readonly drainTimeoutMs: number
   /** How long disk and state machine may take to finish after that, in milliseconds. */
   readonly closeTimeoutMs: number
+  readonly memberChanges: MemberChanges
+  /** Those of a group's voters that this host has no address of. Stores manage the addresses for their own groups. */
+  missingAddresses(group: GroupId, voters: readonly NodeId[]): readonly NodeId[]
+  /** The members of a replica have changed. */
+  onMembers(replica: HostedReplica): void
   /** Whether there is a connection to a host. */
   reachable(peer: NodeId): boolean
   /** The connected hosts. */
@@ -115,6 +121,9 @@ export interface ReplicaStart {
 export interface HostedReplica extends Replica, MonitoredReplica {
   readonly consensusFactory: ConsensusFactory
   companion: Companion | undefined
+  readonly memberChanges: MemberChanges
+  /** The voters that its host has no address of. */
+  readonly missingAddresses: readonly NodeId[]
   /** The algorithm's tag in frames. */
   readonly tag: number
   /** Its log, from which other hosts may fetch snapshots. */

@@ -26,6 +26,7 @@ import {
   QuorateError as Failure,
   createEmitter,
   isBytes,
+  isMember,
   membersOf,
   membershipOf,
   sameMembers,
@@ -127,6 +128,15 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   get log(): LogStorage {
     return this.#driver.log
+  }
+
+  get memberChanges(): ReplicaContext['memberChanges'] {
+    return this.#context.memberChanges
+  }
+
+  get missingAddresses(): readonly NodeId[] {
+    if (this.#status !== 'open' || !isMember(this.#membership, this.id)) return []
+    return this.#context.missingAddresses(this.group, this.#membership.voters)
   }
 
   get space(): GroupSpace {
@@ -335,6 +345,12 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   ): Promise<Membership> {
     this.#checkOpen()
     membershipOf(target)
+    const added = target.voters.filter((id) => !this.#membership.voters.includes(id))
+    const missing = this.leads ? this.#context.missingAddresses(this.group, added) : []
+    if (missing.length > 0) {
+      const message = `host ${this.id} has no address of ${missing.join(', ')}; use addMember(id, address) of replicate, or first call setPeer on every host`
+      throw new Failure('UNAVAILABLE', message)
+    }
     return this.#callsOf().changeMembership(target, options)
   }
 
@@ -609,6 +625,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       logger.debug({ group: this.group, role, leader, epoch }, 'leadership changed')
       this.#events?.emit('leadership', { role, leader, epoch })
     }
+    if (reshaped) this.#context.onMembers(this)
     if (reshaped) this.#events?.emit('membership', membership)
   }
 

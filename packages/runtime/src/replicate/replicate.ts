@@ -69,7 +69,7 @@ export interface StateReadOptions extends CallOptions {
  * `close` closes the replica, but not the host.
  */
 export interface ReplicatedState<State, Commands> extends Closeable {
-  /** The replica, for membership changes, snapshots and events. */
+  /** The replica, for its status, snapshots and events. */
   readonly replica: Replica
   /**
    * Resolves with a copy of the JSON value that `select` returns for the current state.
@@ -145,6 +145,45 @@ export interface GroupMethods<State> {
    * ```
    */
   watchLeader(options?: AbortOptions): AsyncIterableIterator<Leadership>
+  /**
+   * Makes a host a voter once it has caught up, and stores its address on every host.
+   *
+   * First start the new host with `voters: undefined`, and with the members as its peers. The call
+   * works on any member, and can be repeated. For a voter, it only changes the address.
+   *
+   * @throws `TIMEOUT` if the new host or a majority does not respond. The members are unchanged.
+   * @throws `INVALID_MEMBERSHIP` if the new host lacks a member's address, or leads a group of its own.
+   * @throws `NOT_SUPPORTED` if a connected member runs release 0.3.0 or earlier.
+   * @throws `OUTCOME_UNKNOWN` if the change may still take effect.
+   *
+   * @example
+   * ```ts
+   * import type { GroupMethods } from '@quorate/runtime'
+   *
+   * declare const group: GroupMethods<object>
+   *
+   * await group.addMember('d', 'ws://10.0.0.4:7001', { timeoutMs: 60_000 })
+   * ```
+   */
+  addMember(id: NodeId, address: string, options?: CallOptions): Promise<void>
+  /**
+   * Removes a member, which may be the leader, this host or a host that is down.
+   *
+   * The call works on any member, and can be repeated.
+   *
+   * @throws `INVALID_MEMBERSHIP` for the last voter.
+   * @throws `OUTCOME_UNKNOWN` if the change may still take effect.
+   *
+   * @example
+   * ```ts
+   * import type { GroupMethods } from '@quorate/runtime'
+   *
+   * declare const group: GroupMethods<object>
+   *
+   * await group.removeMember('a')
+   * ```
+   */
+  removeMember(id: NodeId, options?: CallOptions): Promise<void>
 }
 
 /** The result of {@link replicate}. A command hides the member of {@link GroupMethods} that has its name. */
@@ -284,6 +323,9 @@ function groupMethods<State>(
       }
       return subscribe(replica, closed, source, options)
     },
+    addMember: (id, address, options = {}) =>
+      replica.memberChanges.add(replica, id, address, options),
+    removeMember: (id, options = {}) => replica.memberChanges.remove(replica, id, options),
     watchLeader(options = {}) {
       rejectUnknownOptions(options, ['signal'], 'watchLeader')
       return subscribe(replica, closed, leadershipSource(replica), options)

@@ -102,6 +102,7 @@ export class ManualHosts {
     const [send, setPeer] = [transport.send.bind(transport), transport.setPeer.bind(transport)]
     const known = (this.peers[id] = new Set(peers))
     for (const peer of [...VOTERS, 'd', 'e']) if (!known.has(peer)) setPeer(peer, undefined)
+    transport.knowsPeer = (peer) => known.has(peer)
     transport.setPeer = (peer, address) => {
       if (address === undefined) known.delete(peer)
       else known.add(peer)

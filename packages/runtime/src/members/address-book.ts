@@ -1,0 +1,237 @@
+// The addresses that `addMember` was given. Each host stores them in a host record, and connected hosts exchange them.
+//
+// They are not in a group's log, because a host needs them to obtain that log. Suppose that c is down while d is added
+// and becomes the leader. When c returns it refuses d, which it does not know, and no other host sends it entries.
+// With the exchange, c learns d's address from the first host that it connects to.
+import { QuorateError, decodeUtf8, encodeUtf8, isId, isMember, membersOf } from '@quorate/core'
+import type {
+  CallOptions,
+  Clock,
+  GroupId,
+  Logger,
+  NodeId,
+  Replica,
+  Timer,
+  Transport,
+} from '@quorate/core'
+import type { GuardHandle } from '../api/guard.ts'
+import { lacksService } from '../rpc/calls.ts'
+import type { Calls } from '../rpc/calls.ts'
+
+/** The name of the service and of the host record. */
+export const ADDRESSES = 'quorate-addresses'
+const RETRY_MS = 1_000
+
+/** Of two entries for a host, the one with the higher version wins. */
+interface Entry {
+  readonly id: NodeId
+  readonly version: number
+  readonly address: string
+  /** Whether the host was removed. Its address is then used only while a local group still names it. */
+  readonly isRetired: boolean
+}
+
+/** What the address book needs of its host. */
+export interface AddressContext {
+  readonly id: NodeId
+  readonly clock: Clock
+  readonly logger: Logger
+  readonly calls: Pick<Calls, 'call' | 'serve'>
+  readonly transport: Pick<Transport, 'setPeer' | 'knowsPeer'>
+  readonly record: Pick<GuardHandle, 'read' | 'write'>
+  /** The connected hosts. */
+  readonly peers: ReadonlySet<NodeId>
+  readonly replicas: ReadonlyMap<GroupId, Replica>
+}
+
+export class AddressBook {
+  readonly #context: AddressContext
+  readonly #entries = new Map<NodeId, Entry>()
+  /** The peers whose address this book has passed to the transport. */
+  readonly #passed = new Set<NodeId>()
+  /** Those of them that the transport did not know before. */
+  readonly #introduced = new Set<NodeId>()
+  readonly #retries = new Map<NodeId, Timer>()
+  /** The write of the current entries; `undefined` if they have yet to be written. */
+  #saving: Promise<void> | undefined = Promise.resolve()
+  #isClosed = false
+
+  constructor(context: AddressContext) {
+    this.#context = context
+  }
+
+  /** Reads the stored addresses, and answers other hosts from now on. */
+  async load(): Promise<void> {
+    const { calls, record } = this.#context
+    const stored = await record.read()
+    for (const entry of stored === undefined ? [] : decodeEntries(stored))
+      this.#entries.set(entry.id, entry)
+    calls.serve(ADDRESSES, async (request) => {
+      await this.#merge(decodeEntries(request))
+      return this.#encode()
+    })
+  }
+
+  /** Passes the addresses to the started transport. An address in the transport's options takes precedence. */
+  start(): void {
+    for (const entry of this.#entries.values()) if (!entry.isRetired) this.#connectIfUnknown(entry)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const timer of this.#retries.values()) timer.cancel()
+  }
+
+  /** The address of a host that has not been removed. */
+  get(id: NodeId): string | undefined {
+    const entry = this.#entries.get(id)
+    return entry?.isRetired === false ? entry.address : undefined
+  }
+
+  /** Those of `ids` that the transport would neither dial nor accept. */
+  unknownAmong(ids: readonly NodeId[]): readonly NodeId[] {
+    const { id: self, transport } = this.#context
+    return ids.filter((id) => id !== self && transport.knowsPeer?.(id) === false)
+  }
+
+  /** Stores an address on this host. Throws if the transport refuses the address. */
+  async set(id: NodeId, address: string): Promise<void> {
+    if (this.get(id) === address && this.unknownAmong([id]).length === 0) return this.#save()
+    const version = (this.#entries.get(id)?.version ?? 0) + 1
+    const entry = { id, version, address, isRetired: false }
+    this.#connect(entry)
+    await this.#merge([entry])
+  }
+
+  /** Gives up the address of a host that is not in `group`, unless another local group has that host. */
+  async retire(id: NodeId, group: GroupId): Promise<void> {
+    const entry = this.#entries.get(id)
+    if (entry === undefined || entry.isRetired || this.#isNamed(id, group)) return
+    await this.#merge([{ ...entry, version: entry.version + 1, isRetired: true }])
+  }
+
+  /** Resolves once this host and `peer` have each other's entries. */
+  async exchange(peer: NodeId, options?: CallOptions): Promise<void> {
+    const response = await this.#context.calls.call(peer, ADDRESSES, this.#encode(), options)
+    await this.#merge(decodeEntries(response))
+  }
+
+  /** A connection was made or lost. */
+  onPeer(peer: NodeId): void {
+    this.#offer(peer)
+    this.#dropRetired()
+  }
+
+  /** A replica has opened, or its members have changed. */
+  onMembers(replica: Replica): void {
+    if (this.#entries.size === 0) return
+    for (const id of membersOf(replica.consensus().membership)) {
+      const entry = this.#entries.get(id)
+      if (entry?.isRetired === true) this.#connectIfUnknown(entry)
+    }
+    this.#dropRetired()
+    this.#save().catch((error: unknown) =>
+      this.#context.logger.warn({ error }, 'the addresses of members could not be stored'),
+    )
+  }
+
+  #merge(entries: readonly Entry[]): Promise<void> {
+    const news = entries.filter((entry) => supersedes(entry, this.#entries.get(entry.id)))
+    for (const entry of news) {
+      this.#entries.set(entry.id, entry)
+      if (!entry.isRetired) this.#tryConnect(entry)
+      else if (this.#isNamed(entry.id)) this.#connectIfUnknown(entry)
+    }
+    if (news.length > 0) {
+      this.#saving = undefined
+      this.#dropRetired()
+      for (const peer of this.#context.peers) this.#offer(peer)
+    }
+    return this.#save()
+  }
+
+  async #save(): Promise<void> {
+    // A store recognises a new disk by its empty storage, so nothing is written before the first replica.
+    if (this.#context.replicas.size === 0 || this.#isClosed) return
+    await (this.#saving ??= this.#context.record.write(this.#encode()).catch((error: unknown) => {
+      this.#saving = undefined
+      throw error
+    }))
+  }
+
+  /** Repeats a failed exchange, because a transport may lose a frame without losing its connection. */
+  #offer(peer: NodeId): void {
+    const { clock, logger, peers } = this.#context
+    if (this.#entries.size === 0 || !peers.has(peer)) return
+    this.exchange(peer).catch((error: unknown) => {
+      if (this.#isClosed || lacksService(error)) return
+      logger.debug({ peer, error }, 'the exchange of addresses will be retried')
+      this.#retries.get(peer)?.cancel()
+      this.#retries.set(
+        peer,
+        clock.setTimer(RETRY_MS, () => this.#offer(peer)),
+      )
+    })
+  }
+
+  #connect({ id, address }: Entry): void {
+    const isNew = this.unknownAmong([id]).length > 0
+    this.#context.transport.setPeer(id, address)
+    this.#passed.add(id)
+    if (isNew) this.#introduced.add(id)
+  }
+
+  /** A needless `setPeer` would make the transport forget the peer's disk, and accept the peer after a loss of data. */
+  #connectIfUnknown(entry: Entry): void {
+    const isKnown = this.#context.transport.knowsPeer?.(entry.id) ?? this.#passed.has(entry.id)
+    if (!isKnown) this.#tryConnect(entry)
+  }
+
+  #tryConnect(entry: Entry): void {
+    try {
+      if (entry.id !== this.#context.id) this.#connect(entry)
+    } catch (error) {
+      this.#context.logger.warn({ peer: entry.id, error }, 'the transport refuses a stored address')
+    }
+  }
+
+  /** An open connection stays, because the removed host learns of its removal through it. */
+  #dropRetired(): void {
+    const { peers, transport } = this.#context
+    for (const id of this.#introduced) {
+      if (this.get(id) !== undefined || peers.has(id) || this.#isNamed(id)) continue
+      this.#introduced.delete(id)
+      transport.setPeer(id, undefined)
+    }
+  }
+
+  #isNamed(id: NodeId, except?: GroupId): boolean {
+    for (const replica of this.#context.replicas.values())
+      if (replica.group !== except && isMember(replica.consensus().membership, id)) return true
+    return false
+  }
+
+  #encode(): Uint8Array {
+    return encodeUtf8(JSON.stringify({ format: 1, entries: [...this.#entries.values()] }))
+  }
+}
+
+/** Concurrent changes can have the same version. All hosts must then choose the same entry. */
+function supersedes(entry: Entry, known: Entry | undefined): boolean {
+  if (entry.version !== known?.version) return entry.version > (known?.version ?? 0)
+  return entry.isRetired === known.isRetired ? entry.address > known.address : known.isRetired
+}
+
+function decodeEntries(bytes: Uint8Array): readonly Entry[] {
+  const { format, entries } = JSON.parse(decodeUtf8(bytes)) as { format: number; entries: Entry[] }
+  const isValid = ({ id, version, address, isRetired }: Entry): boolean =>
+    isId(id) &&
+    Number.isSafeInteger(version) &&
+    typeof address === 'string' &&
+    typeof isRetired === 'boolean'
+  if (format === 1 && entries.every(isValid)) return entries
+  throw new QuorateError(
+    'MALFORMED',
+    'the addresses of members have an unknown format; upgrade this host',
+  )
+}

@@ -1,0 +1,214 @@
+// Adds a member with its address to a group, or removes one, from any member's host (ADR 95).
+import {
+  QuorateError,
+  checkId,
+  checkSignal,
+  checkTimeout,
+  decodeUtf8,
+  encodeUtf8,
+  isMember,
+  isQuorateError,
+  membersOf,
+  rejectUnknownOptions,
+} from '@quorate/core'
+import type { CallOptions, GroupId, NodeId, Replica } from '@quorate/core'
+import { lacksService } from '../rpc/calls.ts'
+import { retry } from '../time/retry.ts'
+import { ignore, timeoutOf } from '../time/waiting.ts'
+import type { AddressBook, AddressContext } from './address-book.ts'
+
+const SERVICE = 'quorate-members'
+const ADDRESS_LENGTH_MAX = 2_048
+/** The share of an attempt for which a frozen member can delay an exchange of addresses. */
+const EXCHANGE_SHARE = 0.5
+
+/** To the leader. */
+interface Change {
+  readonly type: 'add' | 'remove'
+  readonly group: GroupId
+  readonly id: NodeId
+  readonly timeoutMs: number
+}
+
+/** To a host that is about to be added. */
+interface Check {
+  readonly type: 'check'
+  readonly group: GroupId
+  readonly members: readonly NodeId[]
+}
+
+export class MemberChanges {
+  readonly #context: AddressContext
+  readonly #book: AddressBook
+
+  constructor(context: AddressContext, book: AddressBook) {
+    this.#context = context
+    this.#book = book
+    context.calls.serve(SERVICE, async (bytes) => {
+      await this.#answer(JSON.parse(decodeUtf8(bytes)) as Change | Check)
+      return new Uint8Array(0)
+    })
+  }
+
+  /** The members change only after a majority has stored the address and the new host has responded. */
+  async add(replica: Replica, id: NodeId, address: string, options: CallOptions): Promise<void> {
+    checkCall('addMember', id, options)
+    if (typeof address !== 'string' || address.length > ADDRESS_LENGTH_MAX) {
+      const message = `the address of host ${id} must be a string of at most ${ADDRESS_LENGTH_MAX} characters, such as "ws://10.0.0.4:7001"`
+      throw new QuorateError('INVALID_ARGUMENT', message)
+    }
+    const { clock } = this.#context
+    const deadline = clock.now() + timeoutOf(options)
+    const before = this.#book.get(id)
+    try {
+      await retry(clock, `adding host ${id}`, options, (left) =>
+        this.#introduce(replica, id, address, left),
+      )
+    } catch (error) {
+      if (before !== undefined) await this.#book.set(id, before).catch(ignore)
+      else if (!isMember(replica.consensus().membership, id))
+        await this.#book.retire(id, replica.group).catch(ignore)
+      throw error
+    }
+    const timeoutMs = Math.max(1, Math.ceil(deadline - clock.now()))
+    await this.#change(replica, 'add', id, { ...options, timeoutMs })
+  }
+
+  async remove(replica: Replica, id: NodeId, options: CallOptions): Promise<void> {
+    checkCall('removeMember', id, options)
+    await this.#change(replica, 'remove', id, options)
+    // The member is removed even if its address stays stored.
+    await this.#book.retire(id, replica.group).catch(ignore)
+  }
+
+  async #introduce(
+    replica: Replica,
+    id: NodeId,
+    address: string,
+    options: CallOptions,
+  ): Promise<void> {
+    const { clock, peers } = this.#context
+    const deadline = clock.now() + timeoutOf(options)
+    const left = (share: number = 1): CallOptions => ({
+      ...options,
+      timeoutMs: Math.max(1, Math.ceil(share * (deadline - clock.now()))),
+    })
+    await replica.readBarrier('quorum', options)
+    const { membership } = replica.consensus()
+    const members = membersOf(membership)
+    await this.#book.set(id, address)
+    const holders = await this.#exchangeWith(members, left(EXCHANGE_SHARE))
+    const stored = membership.voters.filter((voter) => holders.includes(voter))
+    // The exchange may have brought a later entry for the host. The next attempt supersedes it.
+    if (2 * stored.length <= membership.voters.length || this.#book.get(id) !== address)
+      throw new QuorateError('UNAVAILABLE', 'no majority of the voters has stored the address')
+    if (id === this.#context.id || membership.voters.includes(id)) return
+    if (!peers.has(id)) {
+      const message = `host ${id} is not reachable at its address; start it first, with ${members.join(', ')} among its peers`
+      throw new QuorateError('UNAVAILABLE', message)
+    }
+    await this.#book.exchange(id, left()).catch((error: unknown) => rethrow(id, error))
+    await this.#ask(id, { type: 'check', group: replica.group, members }, left())
+  }
+
+  /** Resolves with the hosts that now have this host's addresses. */
+  async #exchangeWith(hosts: readonly NodeId[], options: CallOptions): Promise<readonly NodeId[]> {
+    const { id: self, peers } = this.#context
+    const exchanges = hosts
+      .filter((host) => peers.has(host))
+      .map((host) =>
+        this.#book.exchange(host, options).then(
+          () => [host],
+          (error: unknown) => (lacksService(error) ? rethrow(host, error) : []),
+        ),
+      )
+    return [self, ...(await Promise.all(exchanges)).flat()]
+  }
+
+  async #change(
+    replica: Replica,
+    type: Change['type'],
+    id: NodeId,
+    options: CallOptions,
+  ): Promise<void> {
+    const what = `${type === 'add' ? 'adding' : 'removing'} host ${id}`
+    let [attempts, isUncertain] = [0, false]
+    const attempt = async (left: CallOptions): Promise<void> => {
+      // This throws the reason.
+      if (replica.status !== 'open') await replica.readBarrier('local')
+      const { leader, membership } = replica.consensus()
+      // A removed host no longer learns who leads, so every second attempt tries another voter.
+      const voter = membership.voters[(attempts >> 1) % membership.voters.length]
+      const to = (attempts++ % 2 === 0 ? leader : undefined) ?? voter ?? replica.id
+      try {
+        await this.#ask(to, { type, group: replica.group, id, timeoutMs: timeoutOf(left) }, left)
+      } catch (error) {
+        isUncertain ||= isQuorateError(error, 'OUTCOME_UNKNOWN')
+        if (to === leader || !isQuorateError(error, 'NOT_SUPPORTED')) throw error
+        throw new QuorateError('UNAVAILABLE', error.message)
+      }
+    }
+    await retry(this.#context.clock, what, options, attempt).catch((cause: Error) => {
+      if (!isUncertain) throw cause
+      const message = `${what} may still take effect, and the call can be repeated: ${cause.message}`
+      throw new QuorateError('OUTCOME_UNKNOWN', message, { cause })
+    })
+  }
+
+  async #ask(to: NodeId, request: Change | Check, options: CallOptions): Promise<void> {
+    const { id, peers, calls } = this.#context
+    if (to !== id && !peers.has(to))
+      throw new QuorateError('UNAVAILABLE', `host ${to} is unreachable`)
+    await calls
+      .call(to, SERVICE, encodeUtf8(JSON.stringify(request)), options)
+      .catch((error: unknown) => rethrow(to, error))
+  }
+
+  async #answer(request: Change | Check): Promise<void> {
+    const { id, replicas } = this.#context
+    const replica = replicas.get(request.group)
+    if (replica?.status !== 'open')
+      throw new QuorateError('UNAVAILABLE', `host ${id} does not run group "${request.group}"`)
+    if (request.type !== 'check') return changeAtLeader(replica, request)
+    const { role, membership } = replica.consensus()
+    if (role === 'leader' && !membership.voters.some((voter) => request.members.includes(voter))) {
+      const message = `host ${id} has started a group "${request.group}" of its own; drop that replica, and start it with voters: undefined`
+      throw new QuorateError('INVALID_MEMBERSHIP', message)
+    }
+    const unknown = this.#book.unknownAmong(request.members)
+    if (unknown.length === 0) return
+    const message = `host ${id} has no address of ${unknown.join(', ')}; list all members among its transport's peers`
+    throw new QuorateError('INVALID_MEMBERSHIP', message)
+  }
+}
+
+/** A change that is already in force only confirms the leadership, so a request can be repeated. */
+async function changeAtLeader(replica: Replica, { type, id, timeoutMs }: Change): Promise<void> {
+  const { role, membership } = replica.consensus()
+  if (role !== 'leader') throw new QuorateError('NOT_LEADER', `host ${replica.id} does not lead`)
+  const others = (ids: readonly NodeId[]): NodeId[] => ids.filter((each) => each !== id)
+  const { voters, learners, witnesses, version } = membership
+  const target =
+    type === 'add'
+      ? { voters: [...others(voters), id], learners: others(learners), witnesses }
+      : { voters: others(voters), learners: others(learners), witnesses: others(witnesses) }
+  try {
+    await replica.changeMembership(target, { timeoutMs, expectedVersion: version })
+  } catch (cause) {
+    if (!isQuorateError(cause, 'CONFLICT')) throw cause
+    throw new QuorateError('CONFLICT', cause.message, { retryable: true })
+  }
+}
+
+function checkCall(name: string, id: NodeId, options: CallOptions): void {
+  checkId(id, "a member's id")
+  rejectUnknownOptions(options, ['timeoutMs', 'signal'], name)
+  checkTimeout(options.timeoutMs)
+  checkSignal(options.signal)
+}
+
+function rethrow(host: NodeId, error: unknown): never {
+  if (!lacksService(error)) throw error
+  const message = `host ${host} runs release 0.3.0 or earlier; upgrade it, or use setPeer and changeMembership`
+  throw new QuorateError('NOT_SUPPORTED', message)
+}

@@ -1,0 +1,132 @@
+// `addMember` and `removeMember` of `replicate`, and the addresses that they store.
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { createHost, replicate } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import { webSockets } from '@quorate/transport-ws'
+import { describe, expect, test } from 'vitest'
+import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
+
+const FOUR = [...VOTERS, 'd']
+
+async function votersOf(world: ManualHosts): Promise<readonly string[]> {
+  return world.counters[await world.leader()]!.replica.consensus().membership.voters
+}
+
+describe.each([raft(), paxos()])('$name', (consensus) => {
+  async function started(ids: readonly string[]): Promise<ManualHosts> {
+    const world = new ManualHosts(consensus)
+    await world.start(ids)
+    await world.elect('a')
+    return world
+  }
+
+  test('a sole voter that has added a member reaches it after a snapshot and a restart', async () => {
+    const world = new ManualHosts(consensus)
+    await world.start(['a', 'b'], ['a'])
+    await world.run(world.counters['a']!.add(1))
+    await world.run(world.counters['a']!.addMember('b', 'at:b'))
+    await world.run(world.counters['a']!.replica.takeSnapshot())
+    await world.stop(['a', 'b'])
+    await world.start(['a', 'b'], ['a'])
+    expect(await world.run(world.counters['b']!.add(1))).toBe(2)
+    expect(await votersOf(world)).toEqual(['a', 'b'])
+  })
+
+  test('a member that was down follows a leader that was added meanwhile', async () => {
+    const world = await started(FOUR)
+    await world.stop(['c'])
+    await world.run(world.counters['b']!.addMember('d', 'at:d'))
+    await world.elect('d')
+    await world.start(['c'])
+    expect(await world.run(world.counters['c']!.add(1))).toBe(1)
+    expect(world.counters['c']!.replica.consensus().leader).toBe('d')
+  })
+
+  test('concurrent and repeated calls add two hosts that then reach each other', async () => {
+    const world = await started([...FOUR, 'e'])
+    const { a, b, c } = world.counters
+    await world.run(
+      Promise.all([
+        a!.addMember('d', 'at:d'),
+        b!.addMember('e', 'at:e'),
+        c!.addMember('d', 'at:d'),
+      ]),
+    )
+    expect(await votersOf(world)).toEqual([...FOUR, 'e'])
+    expect(world.hosts['d']!.reachable('e')).toBe(true)
+  })
+
+  test('a silent leader is replaced by a new host', async () => {
+    const world = await started(FOUR)
+    world.silent.add('a')
+    await world.run(world.counters['b']!.addMember('d', 'at:d'))
+    await world.run(world.counters['b']!.removeMember('a'))
+    expect(await votersOf(world)).toEqual(['b', 'c', 'd'])
+  })
+
+  test.each(['a', 'b'])('%s removes itself twice while a leads', async (id) => {
+    const world = await started(VOTERS)
+    for (const _ of [1, 2]) await world.run(world.counters[id]!.removeMember(id))
+    expect(await votersOf(world)).toEqual(VOTERS.filter((each) => each !== id))
+  })
+
+  test('a removed host is forgotten, also after a restart, and can be added again', async () => {
+    const world = await started(FOUR)
+    await world.run(world.counters['a']!.addMember('d', 'at:d'))
+    await world.run(world.counters['b']!.removeMember('d'))
+    await world.stop(['c', 'd'])
+    await world.start(['c', 'd'])
+    await world.clock.advance(500)
+    expect(VOTERS.filter((id) => world.peers[id]!.has('d'))).toEqual([])
+    await world.run(world.counters['c']!.addMember('d', 'at:d'))
+    expect(await world.run(world.counters['d']!.add(1))).toBe(1)
+  })
+
+  test('a voter without an address is refused, or reported until addMember supplies it', async () => {
+    const world = await started(FOUR)
+    const change = (): Promise<unknown> =>
+      world.run(world.counters['a']!.replica.changeMembership({ voters: FOUR }))
+    await expect(change()).rejects.toThrow('no address of d')
+    world.hosts['a']!.setPeer('d', 'at:d')
+    await change()
+    await world.clock.advance(500)
+    expect(world.hosts['b']!.health()).toMatchObject({
+      status: 'degraded',
+      missingAddresses: ['d'],
+    })
+    await world.run(world.counters['c']!.addMember('d', 'at:d'))
+    expect(world.hosts['b']!.health()).toEqual({ status: 'ok', reasons: [] })
+  })
+})
+
+test.each([
+  { code: 'TIMEOUT', problem: 'is not reachable', peers: [] },
+  { code: 'TIMEOUT', problem: 'does not run group', group: 'other' },
+  { code: 'INVALID_MEMBERSHIP', problem: 'has no address of b, c', peers: ['a'] },
+  { code: 'INVALID_MEMBERSHIP', problem: 'has started a group', voters: ['d'] },
+])('a host that $problem is not added', async ({ code, problem, peers, voters, group = 'g' }) => {
+  const world = new ManualHosts(raft())
+  await world.start(VOTERS)
+  await world.elect('a')
+  const host = await world.host('d', peers)
+  await world.run(replicate(host, { group, consensus: raft(), voters, ...counter }))
+  const adding = world.run(world.counters['a']!.addMember('d', 'at:d', { timeoutMs: 1_000 }))
+  await expect(adding).rejects.toThrow(`host d ${problem}`)
+  await expect(adding).rejects.toMatchObject({ code })
+  expect(world.counters['a']!.replica.consensus().membership.version).toBe(1)
+  await world.stop(['d'])
+  expect(VOTERS.filter((id) => world.peers[id]!.has('d'))).toEqual([])
+})
+
+test('over WebSockets, a missing or invalid address and the removal of the last voter are refused', async () => {
+  const transport = webSockets({ listen: { host: '127.0.0.1', port: 0 }, peers: {} })
+  await using host = await createHost({ id: 'a', storage: memoryStorage(), transport })
+  const group = await replicate(host, { group: 'g', consensus: raft(), voters: ['a'], ...counter })
+  await group.add(1)
+  await expect(group.replica.changeMembership({ voters: ['a', 'b'] })).rejects.toThrow('no address')
+  await expect(group.addMember('b', undefined as never)).rejects.toThrow('must be a string')
+  await expect(group.addMember('b', 'no URL')).rejects.toThrow('must be a ws:// URL')
+  await expect(group.removeMember('a')).rejects.toMatchObject({ code: 'INVALID_MEMBERSHIP' })
+  expect(host.stored?.()).toEqual(['g'])
+})
