@@ -101,6 +101,7 @@ function factory(options: ResolvedOptions): ConsensusFactory<PaxosMessage> {
     codec: paxosCodec,
     isCommitNotice: ({ type }) => type === 'decide',
     hasOrderedEpochs: true,
+    electionTimeoutMs: options.electionTimeoutMs,
     create: (init) => new PaxosCore(recover(init, options)),
     // Recovery leaves one voter, and judges by majorities what may be lost.
     recovery: options.quorums === undefined ? recovery : undefined,

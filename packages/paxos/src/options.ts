@@ -95,8 +95,8 @@ export interface PaxosOptions {
    * The idle time after which a group stops its heartbeats, in milliseconds; 0 disables
    * hibernation.
    *
-   * The driver must report `peerUnreachable`. That input, or a proposal or read at any follower,
-   * wakes a group whose leader is down. Must be the same on all members.
+   * The default applies only to a driver that sets `reportsLostPeers`, as a host does. A custom driver
+   * that sets this option must report `peerUnreachable`. Must be equal on all members.
    *
    * @defaultValue 10,000
    */
@@ -126,6 +126,8 @@ export interface ResolvedOptions {
   readonly quorums: PaxosQuorums | undefined
   readonly quorumReads: boolean
   readonly hibernateAfterMs: number
+  /** Set if `hibernateAfterMs` was given, which has always obliged a driver to report lost peers. */
+  readonly reportsLostPeers?: true | undefined
   readonly promoteLagEntries: number
   readonly readTimeoutMs: number
   /**
@@ -158,7 +160,8 @@ export function resolveOptions(given: PaxosOptions): ResolvedOptions {
   const options: ResolvedOptions = { ...DEFAULTS, ...Object.fromEntries(set), asks: true }
   checkNumbers(options)
   if (typeof options.quorumReads !== 'boolean') throw invalid('quorumReads must be true or false')
-  return { ...options, quorums: checkedQuorums(options.quorums) }
+  const reportsLostPeers = (given.hibernateAfterMs ?? 0) > 0 || undefined
+  return { ...options, reportsLostPeers, quorums: checkedQuorums(options.quorums) }
 }
 
 function checkNumbers(options: ResolvedOptions): void {

@@ -79,6 +79,7 @@ function factory(options: ResolvedOptions): ConsensusFactory<RaftMessage> {
     codec: raftCodec,
     isCommitNotice: ({ type }) => type === 'commit',
     hasOrderedEpochs: true,
+    electionTimeoutMs: options.electionTimeoutMs,
     create: (init) => new RaftCore(recover(init, options)),
     recovery,
   }

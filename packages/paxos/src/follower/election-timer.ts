@@ -22,6 +22,14 @@ export function resetElectionTimer(r: PaxosState): void {
   scheduleElectionTimer(r)
 }
 
+/** Lets the timer start `byMs` ago at the latest. */
+export function backdateElectionTimer(r: PaxosState, byMs: number): void {
+  const until = r.now + Math.max(0, r.options.electionTimeoutMs - byMs)
+  if (until >= r.leaderAliveUntil) return
+  r.leaderAliveUntil = until
+  scheduleElectionTimer(r)
+}
+
 /** Sets the time of the next `handleElectionTimeout`. */
 export function scheduleElectionTimer(r: PaxosState): void {
   if (r.relearn !== undefined) {

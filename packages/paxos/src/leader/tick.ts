@@ -28,7 +28,8 @@ export function tickLeader(r: PaxosState): void {
     abstain(r)
     return
   }
-  const idle = isIdle(r, r.applying) && r.peers.every((p) => mayHibernate(r, p))
+  const idle =
+    r.reportsLostPeers && isIdle(r, r.applying) && r.peers.every((p) => mayHibernate(r, p))
   if (!idle || !hibernate(r)) startRound(r, idle)
 }
 

@@ -280,6 +280,8 @@ export class PaxosState {
   busyAt: number
   /** Whether the replica has stopped sending or expecting heartbeats. */
   hibernating = false
+  /** Whether the driver reports lost peers. Otherwise the replica never hibernates. */
+  reportsLostPeers = false
 
   // --- Extension: stalled disks ---
 

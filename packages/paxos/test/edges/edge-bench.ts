@@ -64,6 +64,7 @@ export class Bench {
 
   constructor(tracer: Tracer, options: BenchOptions = {}) {
     this.core = paxos(options.paxos ?? {}).create({
+      reportsLostPeers: true,
       id: 'a',
       group: 'g',
       bootstrap: options.joins === true ? undefined : membershipOf(options.members ?? abc),

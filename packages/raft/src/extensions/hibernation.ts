@@ -9,7 +9,7 @@
 // The leader's side is shared with Paxos; see `tickLeader` and `wakeLeader`.
 import type { NodeId } from '@quorate/core'
 import { isMember, membersOf } from '@quorate/core'
-import { resetElectionDeadline } from '../follower/election-timer.ts'
+import { backdateElectionTimer, resetElectionDeadline } from '../follower/election-timer.ts'
 import { sendAppend } from '../leader/replication.ts'
 import { wakeLeader } from '../leader/rounds.ts'
 import type { RaftState } from '../state/state.ts'
@@ -17,6 +17,7 @@ import type { Heartbeat } from '../wire/messages.ts'
 
 /** Stops the election timer at the leader's request, if this follower has nothing to wait for. */
 export function maybeHibernate(r: RaftState, m: Heartbeat): void {
+  if (!r.reportsLostPeers) return
   // A pending read needs the election timer, to detect a failed leader. A state transfer needs
   // heartbeats: it is abandoned without them, and its end starts the timer.
   const sleeps = m.hibernate && r.reads.size === 0 && r.refill === undefined
@@ -84,4 +85,16 @@ export function seekLeader(r: RaftState): void {
 export function stopSeekingIfRepaired(r: RaftState): void {
   // A message from the leader is not enough, because it may predate the hibernation.
   if (r.contacts.length > 0 && !r.amnesiac && r.lostIndex === 0) r.contacts = []
+}
+
+/**
+ * Counts the silence that the driver has measured like missing heartbeats. A follower then campaigns,
+ * and a leader without a quorum steps down, when they would have in a busy group.
+ */
+export function countSilence(r: RaftState, peer: NodeId, silentMs: number): void {
+  const p = r.progress.get(peer)
+  if (r.role === 'leader' && p !== undefined) {
+    wakeLeader(r)
+    p.heardAt = Math.min(p.heardAt, r.now - silentMs)
+  } else if (r.role === 'follower' && peer === r.leader) backdateElectionTimer(r, silentMs)
 }

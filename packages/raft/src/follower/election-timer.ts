@@ -33,6 +33,13 @@ function nextDeadline(r: RaftState): number {
   return r.now + r.electionTimeout + (isLast ? 2 * r.options.electionTimeoutMs : 0)
 }
 
+/** Lets the timer start `byMs` ago at the latest. Its random part remains, to avoid split votes. */
+export function backdateElectionTimer(r: RaftState, byMs: number): void {
+  if (r.electionDeadline === Number.POSITIVE_INFINITY) return
+  const deadline = nextDeadline(r) - Math.min(byMs, r.options.electionTimeoutMs)
+  r.electionDeadline = Math.min(r.electionDeadline, deadline)
+}
+
 /** A message from this term's leader has arrived: resets the election timer. */
 export function noteLeaderContact(r: RaftState, from: NodeId): void {
   r.heardAt = r.now

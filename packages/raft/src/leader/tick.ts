@@ -29,7 +29,7 @@ export function tickLeader(r: RaftState): void {
     becomeFollower(r, r.term, undefined)
     return
   }
-  const idle = isIdle(r, r.applying) && !awaitsReadmission(r)
+  const idle = r.reportsLostPeers && isIdle(r, r.applying) && !awaitsReadmission(r)
   if (!idle || !hibernate(r)) startRound(r, idle)
 }
 

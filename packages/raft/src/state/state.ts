@@ -312,6 +312,8 @@ export class RaftState {
 
   /** Whether this replica has stopped sending or expecting heartbeats. */
   hibernating = false
+  /** Whether the driver reports lost peers. Otherwise the replica never hibernates. */
+  reportsLostPeers = false
   /** When the leader last had work. */
   busyAt: number
   /** Hosts to ask for a leader, while an empty or damaged log may not name the members. */

@@ -44,7 +44,7 @@ export class Bench {
         faulty: [],
       },
     }
-    this.core = raft(options).create(init)
+    this.core = raft(options).create({ ...init, reportsLostPeers: true })
   }
 
   step(input: Input<RaftMessage>): Effects<RaftMessage> {

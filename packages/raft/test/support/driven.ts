@@ -99,6 +99,7 @@ export class Driven {
 
   constructor(setup: Setup = {}) {
     this.core = (setup.factory ?? raft(setup.options)).create({
+      reportsLostPeers: true,
       id: 'a',
       group: 'g',
       bootstrap: setup.joins === true ? undefined : membershipOf(setup.members ?? abc),

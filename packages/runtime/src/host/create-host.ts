@@ -45,6 +45,7 @@ import type { Readiness } from '../replica/successor.ts'
 import { answerLeaderless, LEADERLESS_SERVICE } from '../snapshot/leaderless.ts'
 import { answerReadiness, SUCCESSOR_SERVICE } from '../replica/successor.ts'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
+import { Liveness } from '../health/liveness.ts'
 import { ProgressMonitor } from '../health/progress-monitor.ts'
 import { slowRequestLog } from '../health/slow-requests.ts'
 import { HostRecords } from './record-storage.ts'
@@ -275,6 +276,7 @@ class RunningHost implements Host {
       compactor,
       peerSpace,
       monitor: this.#monitor,
+      liveness: new Liveness({ clock, calls, peers, replicas }),
       reportSlowRequest: slowRequestLog(clock, logger),
       storage: options.storage,
       drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', 1_000),
@@ -532,6 +534,7 @@ class RunningHost implements Host {
     if (wasOpen) await this.drain(options)
     this.#listening = false
     this.#addresses.close()
+    this.#context.liveness.close()
     this.#calls.close()
     try {
       await this.#release(options)
@@ -641,6 +644,7 @@ class RunningHost implements Host {
   #onFrame(from: NodeId, frame: Uint8Array): void {
     if (!this.#listening) return
     this.#meters.received.add(frame.length)
+    this.#context.liveness.heard(from)
     try {
       const reader = new ByteReader(frame)
       const version = reader.uint8()

@@ -66,6 +66,8 @@ export interface CoreDriverOwner extends HostedReplica {
   onAnswers(answers: Pick<Effects, 'reads' | 'completed' | 'rejected'>): void
   /** Role, leader, epoch or membership changed. */
   onStatusChanged(): void
+  /** The core has stopped its last timer, as when it hibernates, or has a timer again. */
+  onDormant(isDormant: boolean): void
   /** The disk is full, or has room again. */
   onFull(full: boolean): void
   /** A snapshot was taken or installed. */
@@ -111,6 +113,7 @@ export class CoreDriver
   #chunkAtMs = 0
   #inputs: Input[] = []
   #driving = false
+  #isDormant = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
   #avoids = false
   /** How much later it is for the core than by the clock. */
@@ -218,6 +221,14 @@ export class CoreDriver
       this.#inputs.length = 0
     }
     if (this.running) this.#context.ticker.reschedule(this)
+    this.#noteDormancy()
+  }
+
+  #noteDormancy(): void {
+    const isDormant = this.running && this.#core.wakeAt === Infinity
+    if (isDormant === this.#isDormant) return
+    this.#isDormant = isDormant
+    this.#owner.onDormant(isDormant)
   }
 
   /**
@@ -320,6 +331,7 @@ export class CoreDriver
     this.checkpointer?.stop()
     this.#storage.close(cause)
     this.#gates.clear()
+    this.#noteDormancy()
   }
 
   /** Resolves once state machine and log are idle and the log is closed. */

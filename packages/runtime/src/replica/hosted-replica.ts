@@ -18,6 +18,7 @@ import type {
   SnapshotMeta,
   Tracer,
 } from '@quorate/core'
+import type { Liveness, WatchingReplica } from '../health/liveness.ts'
 import type { MonitoredReplica, ProgressMonitor } from '../health/progress-monitor.ts'
 import type { ReportSlowRequest } from '../health/slow-requests.ts'
 import type { CommitObserver } from '../api/guard.ts'
@@ -70,6 +71,8 @@ export interface ReplicaContext {
   readonly compactor: Compactor
   /** Whether this host makes progress. */
   readonly monitor: Pick<ProgressMonitor, 'disk' | 'ofDisk'>
+  /** Watches the peers of hibernating groups. */
+  readonly liveness: Liveness
   readonly reportSlowRequest: ReportSlowRequest
   /** Which hosts are low on disk space. */
   readonly peerSpace: PeerSpace
@@ -118,7 +121,7 @@ export interface ReplicaStart {
 }
 
 /** A replica as its host sees it. */
-export interface HostedReplica extends Replica, MonitoredReplica {
+export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplica {
   readonly consensusFactory: ConsensusFactory
   companion: Companion | undefined
   readonly memberChanges: MemberChanges

@@ -50,6 +50,7 @@ export async function openReplica(
     random: random.fork('core'),
     limits,
     tracer: context.tracer,
+    reportsLostPeers: true,
   })
   const replica = new RunningReplica(withLogFields(context, options), options, {
     log,

@@ -88,6 +88,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #leader: NodeId | undefined
   #epoch: number
   #membership: Membership
+  /** Set while the core has no timer: the hosts whose silence it would not notice. */
+  #watched: readonly NodeId[] | undefined
 
   constructor(context: ReplicaContext, options: ReplicaOptions, start: ReplicaStart) {
     this.group = options.group
@@ -195,6 +197,30 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const members = membersOf(this.#membership)
     if (members.length > 0 && !members.includes(peer)) return
     this.#driver.drive({ type: state === 'reachable' ? 'peerReachable' : 'peerUnreachable', peer })
+  }
+
+  onDormant(isDormant: boolean): void {
+    const { electionTimeoutMs } = this.consensusFactory
+    if (electionTimeoutMs === undefined) return
+    const { liveness } = this.#context
+    liveness.count(electionTimeoutMs, this.#watched ?? [], -1)
+    this.#watched = isDormant
+      ? this.#membership.voters.filter(
+          (id) => id !== this.id && (this.leads || id === this.#leader),
+        )
+      : undefined
+    liveness.count(electionTimeoutMs, this.#watched ?? [], 1)
+  }
+
+  peerSilent(peer: NodeId, silentMs: number, isSilent: (peer: NodeId) => boolean): void {
+    if (silentMs !== this.consensusFactory.electionTimeoutMs) return
+    if (peer === this.#leader) this.#driver.drive({ type: 'peerUnreachable', peer, silentMs })
+    if (!this.leads) return
+    const { voters } = this.#membership
+    const silent = voters.filter(isSilent)
+    // A leader with a majority keeps hibernating. Otherwise one failed host would keep all of its groups awake.
+    if (2 * silent.length < voters.length) return
+    for (const id of silent) this.#driver.drive({ type: 'peerUnreachable', peer: id, silentMs })
   }
 
   propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Uint8Array> {
@@ -619,6 +645,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#leader = leader
     this.#epoch = epoch
     this.#membership = membership
+    if (this.#watched !== undefined) this.onDormant(true)
     if (before === 'leader' && role !== 'leader') this.#onDeposed(leader)
     if (before !== 'leader') this.reconsiderLeading()
     if (moved) {
@@ -658,6 +685,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { meters } = this.#context
     meters.replicas.add(-1)
     if (this.#role === 'leader') meters.leading.add(-1)
+    if (this.#role === 'leader' && this.consensusFactory.electionTimeoutMs !== undefined)
+      this.#context.liveness.leaderStopped(this.group, membersOf(this.#membership))
     this.#leaving?.close()
     this.#proposals?.rejectAll(unknownOutcome(cause), cause)
     this.#barriers?.rejectAll(cause)

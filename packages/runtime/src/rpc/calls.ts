@@ -122,10 +122,17 @@ export class Calls {
     )
   }
 
+  /** Calls a service whose result is empty, and does not wait for it. Neither limits nor metrics count the call. */
+  notify(to: NodeId, service: string, request: Uint8Array): void {
+    this.#outbox.append(to, 'fast', (w) => writeCall(w, ++this.#lastId, service, request))
+  }
+
   /** Handles a record of a frame. */
   receive(from: NodeId, record: Exclude<FrameRecord, { type: 'message' }>): void {
     if (record.type === 'call') return this.#answer(from, record.id, record.service, record.body)
     const call = this.#pending.get(record.id)
+    // The answer to `notify`.
+    if (call === undefined && record.type === 'result' && record.body.length === 0) return
     // A late answer, or one from another host.
     if (call === undefined || call.to !== from) {
       return this.#host.logger.debug({ from, id: record.id }, 'an answer without a pending call')

@@ -403,6 +403,8 @@ export class ReplicaModel<M> {
     const recovered = recover(this.durable, this.faulty)
     const bootstrap = this.#hasLostDisk ? undefined : this.bootstrap
     return consensus.create({
+      // The scenario decides when it reports a lost peer.
+      reportsLostPeers: true,
       id,
       group,
       recovered,

@@ -27,12 +27,13 @@ export function watchedConsensus(
   consensus: ConsensusFactory,
   watcherOf: (init: ConsensusInit) => CoreWatcher,
 ): ConsensusFactory {
-  const { name, wireVersion, format, codec } = consensus
+  const { name, wireVersion, format, codec, electionTimeoutMs } = consensus
   return {
     name,
     wireVersion,
     format,
     codec,
+    electionTimeoutMs,
     create(init) {
       const watcher = watcherOf(init)
       const core = consensus.create(init)

@@ -25,7 +25,11 @@ const host = await createHost({
 })
 const kv = await createKv({
   host,
-  consensus: (algorithm === 'raft' ? raft : paxos)({ hibernateAfterMs }),
+  // Without liveness probes, hibernation shows as silence, and only the lost connection wakes a group.
+  consensus: {
+    ...(algorithm === 'raft' ? raft : paxos)({ hibernateAfterMs }),
+    electionTimeoutMs: undefined,
+  },
   partitioner: hashRing({ members, shards, replicas: 3 }),
 })
 const listener = webSocketListener({ port: ports[id].clients, host: '127.0.0.1' })

@@ -13,9 +13,11 @@ import { describe, expect, it } from 'vitest'
 const HOSTS = ['a', 'b', 'c']
 const GROUP = 'kv-0'
 const timing = { electionTimeoutMs: 300, heartbeatIntervalMs: 50, hibernateAfterMs: 500 }
+/** Hosts neither watch their peers nor announce a stopped leader, as in release 0.3.0. */
+const unwatched = { electionTimeoutMs: undefined }
 const algorithms: readonly [string, ConsensusFactory, Promises | undefined][] = [
-  ['raft', raft(timing), undefined],
-  ['paxos', paxos(timing), { leaderPerEpoch: false, epochsAgree: false }],
+  ['raft', { ...raft(timing), ...unwatched }, undefined],
+  ['paxos', { ...paxos(timing), ...unwatched }, { leaderPerEpoch: false, epochsAgree: false }],
 ]
 
 /** Asks the store of a host whose replica follows; what comes of the request itself does not matter. */

@@ -15,6 +15,8 @@ function hibernating(sleeping: Set<string>): ConsensusFactory {
   const sound = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25, hibernateAfterMs: 300 })
   return {
     ...sound,
+    // Its host does not watch the followers, as in release 0.3.0.
+    electionTimeoutMs: undefined,
     create(init) {
       if (init.group !== 'kv-0') return sound.create(init)
       const mark = (name: string): void => {
