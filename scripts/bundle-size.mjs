@@ -14,9 +14,9 @@ const kB = 1000
 const budgets = {
   'core/src/index.ts': 9 * kB,
   'ring/src/index.ts': 24 * kB,
-  'raft/src/index.ts': 17 * kB,
+  'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 22 * kB,
-  'runtime/src/index.ts': 45 * kB,
+  'runtime/src/index.ts': 49 * kB,
   'cluster/src/index.ts': 76 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }

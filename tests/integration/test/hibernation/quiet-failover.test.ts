@@ -98,7 +98,7 @@ describe.each([
       const consensus: ConsensusFactory = {
         ...algorithm(),
         create(init) {
-          const reportsLostPeers = reporting.includes(init.id) || undefined
+          const reportsLostPeers = reporting.some((id) => id === init.id) || undefined
           const priority = init.id === 'a' ? 1 : 0
           const core = algorithm({ hibernateAfterMs, priority }).create({
             ...init,
