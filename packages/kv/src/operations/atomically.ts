@@ -11,6 +11,7 @@ import { bypassingWritesOf, isBypassRefusal } from '../transactions/bypassing-wr
 import { commit } from '../transactions/commit.ts'
 import { checkPartSize, partsOf } from '../transactions/parts.ts'
 import { UnawaitedCalls } from '../transactions/unawaited-calls.ts'
+import type { Grace } from '../transactions/unawaited-calls.ts'
 import { BufferedTransaction } from './buffered-transaction.ts'
 import type { ValueFormat } from './entry.ts'
 import { ReadSet } from './read-set.ts'
@@ -27,6 +28,7 @@ export function runAtomically<In, Out, T>(
     throw new TypeError(`atomically must be given a function, got ${typeof run}`)
   const bypassing = bypassingWritesOf(context.router)
   const suspicion = { hasEnclosedWrite: false }
+  const grace: Grace = {}
   return untilCommitted<T>(context, options, async (attempt) => {
     const reads = new ReadSet(attempt, options.lifetimes === true)
     const calls = new UnawaitedCalls()
@@ -48,10 +50,10 @@ export function runAtomically<In, Out, T>(
       if (isBypassRefusal(error) || (await commits(attempt, reads, []))) throw error
       return { conflict: tx.footprint() }
     }
-    await calls.finish(attempt)
+    await calls.finish(attempt, grace)
     const [writes, conflict] = [tx.writes(), tx.footprint()]
     const counters = tx.counters()
-    // Each request up to the commit point asks for its options, so a late call can still prevent the commit.
+    // Each request up to the commit point asks for its options, so a late write can still prevent the commit.
     const left: Attempt['left'] = () => {
       calls.check()
       return attempt.left()

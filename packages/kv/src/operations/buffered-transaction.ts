@@ -57,6 +57,7 @@ export class BufferedTransaction {
   }
 
   async getEntry(...args: InView<[KvKey]>): Promise<KvEntry<unknown> | undefined> {
+    this.#calls.checkReadable()
     const [format, key] = this.#inView<[KvKey]>(args)
     const bytes = storedKey(format, key)
     const raw = rawKey(bytes)
@@ -72,6 +73,7 @@ export class BufferedTransaction {
   }
 
   async *scan(...args: InView<[TransactionScanOptions?]>): AsyncGenerator<KvEntry<unknown>> {
+    this.#calls.checkReadable()
     const [format, options = {}] = this.#inView<[TransactionScanOptions?]>(args)
     checkCallOptions('a scan in a transaction', options, SCAN)
     const range = rangeOf(format, options)
@@ -81,7 +83,7 @@ export class BufferedTransaction {
     const written = [...this.#writes].filter(([key]) => holds(scan.range, key))
     const entries = overlaid(scan.entries, written, range.reverse)
     for await (const [key, found] of this.#calls.iterate(entries)) {
-      this.#calls.checkOpen()
+      this.#calls.checkReadable()
       if (found === undefined) continue
       this.#reads.countKey()
       scan.seen = upTo(scan.range, key, range.reverse)
@@ -109,7 +111,6 @@ export class BufferedTransaction {
   }
 
   finishKey(step: WriteStep<unknown>): void {
-    this.#calls.checkOpen()
     this.#write(opOf(this.#format, step))
   }
 
@@ -151,7 +152,6 @@ export class BufferedTransaction {
   }
 
   #inView<Args extends unknown[]>(args: InView<Args>): [Format, ...Args] {
-    this.#calls.checkOpen()
     const [first, ...rest] = args
     const isView =
       typeof first === 'object' && first !== null && !isBytes(first) && 'withCodec' in first

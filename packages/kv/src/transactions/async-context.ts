@@ -8,15 +8,22 @@ interface LocalStorage<T> {
   disable(): void
 }
 
-type PromiseHook = (promise: Promise<unknown>) => void
+type PromiseHook = (promise: object, parent?: object) => void
+type RejectionListener = (error: unknown, promise: object) => void
 
 interface NodeModules {
   async_hooks: { AsyncLocalStorage: new <T>() => LocalStorage<T> }
-  process: Record<'on' | 'off', (event: string, listener: (error: unknown) => void) => void> & {
+  process: Record<'on' | 'off', (event: string, listener: RejectionListener) => void> & {
     readonly nextTick: (task: () => void) => void
+    listenerCount(event: string): number
+    emitWarning(message: string, options: { code: string }): void
   }
   timers: { setImmediate(task: () => void): object }
-  v8: { promiseHooks: { createHook(hooks: Record<'init' | 'settled', PromiseHook>): () => void } }
+  v8: {
+    promiseHooks: {
+      createHook(hooks: Record<'init' | 'before' | 'settled', PromiseHook>): () => void
+    }
+  }
 }
 
 function nodeModule<Name extends keyof NodeModules>(name: Name): NodeModules[Name] | undefined {
@@ -61,20 +68,40 @@ export class AsyncValue<T> {
   }
 }
 
-/** Observes what the code that waits for some promises does once they are settled. Sees nothing in a browser. */
+/** Reports a mistake that no call is left to reject with. */
+export function warn(code: string, message: string): void {
+  const node = nodeModule('process')
+  if (node !== undefined) node.emitWarning(message, { code })
+  else (Reflect.get(globalThis, 'console') as { warn(text: string): void }).warn(message)
+}
+
+/** What is known of the code that one {@link ResumedCode} follows. */
+interface Trace {
+  /** The promises of its `await` and `then` that have not settled. */
+  readonly waits: Set<object>
+  readonly errors: unknown[]
+}
+
+// All traces share one set of hooks, so that the cost of a promise does not grow with the number of transactions.
+const traces = new Set<Trace>()
+const owners = new WeakMap<object, Trace>()
+let running: Trace | undefined
+let stopHooks: (() => void) | undefined
+
+/** Follows the code that waits for some promises, from when they settle until {@link stop}. Sees nothing in a browser. */
 export class ResumedCode {
-  /** Its unhandled rejections, which do not end the process. */
+  /** Its unhandled rejections. Those during {@link observe} do not end the process. */
   readonly errors: unknown[] = []
-  readonly #pending = new Set<Promise<unknown>>()
+  readonly #trace: Trace = { waits: new Set(), errors: this.errors }
   readonly #clock: Clock
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Whether it has started work that did not end under observation. */
+  /** Whether it waits for a promise, and so may run again. */
   get isPending(): boolean {
-    return this.#pending.size > 0
+    return this.#trace.waits.size > 0
   }
 
   /**
@@ -87,27 +114,59 @@ export class ResumedCode {
       timers?.setImmediate(task) ?? this.#clock.setTimer(0, task)
     const onError = (error: unknown): void => void this.errors.push(error)
     return new Promise((resolve) => {
-      let stop: (() => void) | undefined
       inTask(() => {
+        if (traces.size === 0) stopHooks = startHooks()
+        traces.add((running = this.#trace))
         events?.on('unhandledRejection', onError)
-        stop = startHooks(
-          (promise) => void this.#pending.add(promise),
-          (promise) => void this.#pending.delete(promise),
-        )
         resume()
       })
       inTask(() => {
-        stop?.()
+        running = undefined
         events?.off('unhandledRejection', onError)
         resolve()
       })
     })
   }
+
+  stop(): void {
+    if (traces.delete(this.#trace) && traces.size === 0) stopHooks?.()
+  }
 }
 
-function startHooks(init: PromiseHook, settled: PromiseHook): (() => void) | undefined {
+/**
+ * When traced code continues, all promise callbacks up to the next tick count as its own. They include its callers, which
+ * began to wait before the hooks were enabled. They may include unrelated code, which then makes the trace last longer.
+ */
+function enter(promise: object): void {
+  const trace = owners.get(promise)
+  if (trace === undefined || !traces.has(trace)) return
+  if (running === undefined) nextTick?.(() => (running = undefined))
+  running = trace
+}
+
+function startHooks(): (() => void) | undefined {
+  const events = nodeModule('process')
+  const onError: RejectionListener = (error, promise) =>
+    void owners.get(promise)?.errors.push(error)
   try {
-    return nodeModule('v8')?.promiseHooks.createHook({ init, settled })
+    const stop = nodeModule('v8')?.promiseHooks.createHook({
+      init(promise, parent) {
+        if (running === undefined || parent === undefined) return
+        owners.set(promise, running)
+        running.waits.add(promise)
+      },
+      before: enter,
+      settled(promise) {
+        owners.get(promise)?.waits.delete(promise)
+        if (running !== undefined) owners.set(promise, running)
+      },
+    })
+    // As the only listener, this one would keep the rejections of unrelated code from ending the process.
+    if (events?.listenerCount('unhandledRejection')) events.on('unhandledRejection', onError)
+    return () => {
+      stop?.()
+      events?.off('unhandledRejection', onError)
+    }
   } catch {
     // Other runtimes have the module without the hooks.
     return undefined

@@ -1,6 +1,6 @@
 // Mistakes in the function of `atomically` are refused, and correct functions that resemble them still commit.
 import { sleep } from '@quorate/core'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { KvTransaction } from '../../src/index.ts'
 import { balances, collect, openBank, transfer } from '../support/bank.ts'
 import type { Accounts } from '../support/bank.ts'
@@ -14,6 +14,15 @@ async function add(tx: Tx, key: string, amount: number): Promise<void> {
 
 async function fail(tx: Tx, key: string): Promise<never> {
   throw new Error(`the balance is ${await tx.get(key)}`)
+}
+
+/** The codes of the process warnings during this test. */
+function warnings(): unknown[] {
+  const codes: unknown[] = []
+  const spy = vi.spyOn(process, 'emitWarning')
+  spy.mockImplementation((_, options) => void codes.push(options?.code))
+  onTestFinished(() => spy.mockRestore())
+  return codes
 }
 
 describe('a missing await', () => {
@@ -38,6 +47,14 @@ describe('a missing await', () => {
         await tx.get('z')
         await sleep(1_000)
         tx.put('z', 130)
+      },
+    ],
+    [
+      'awaits a slow reader, waits again and writes',
+      async (tx, sleep) => {
+        await tx.get('z').then(() => sleep(100))
+        await sleep(100)
+        await add(tx, 'm', 30)
       },
     ],
     ['reads and throws', (tx) => fail(tx, 'z')],
@@ -74,6 +91,7 @@ describe('a missing await', () => {
 
   test('aborts a prepared transaction if the late call comes before the commit point', async () => {
     const { fleet, accounts } = await openBank()
+    warnings()
     let leaked: Tx
     const onPhase = (phase: string): void => {
       if (phase !== 'decide') return
@@ -107,6 +125,65 @@ describe('a missing await', () => {
       }),
     )
     expect(await fleet.run(balances(accounts))).toEqual([70, 100])
+  })
+})
+
+describe('a helper that is still running', () => {
+  test.each<[string, (helper: Promise<unknown>) => Promise<unknown>]>([
+    ['Promise.any', (helper) => Promise.any([Promise.resolve(), helper])],
+    ['Promise.race', (helper) => Promise.race([Promise.resolve(), helper])],
+    [
+      'a caught Promise.all',
+      (helper) => Promise.all([Promise.reject(new Error('no')), helper]).catch(() => {}),
+    ],
+  ])('after %s lets the transaction commit if it only reads', async (_, awaited) => {
+    const { fleet, accounts } = await openBank()
+    const codes = warnings()
+    for (const workMs of [50, 60_000]) {
+      const helper = async (tx: Tx): Promise<void> => {
+        await tx.get('z')
+        await sleep(fleet.clock, workMs)
+        await tx.get('m')
+      }
+      const run = (tx: Tx): unknown => add(tx, 'a', -10).then(() => awaited(helper(tx)))
+      await fleet.run(accounts.atomically(run, { timeoutMs: 1_500 }))
+    }
+    expect([await fleet.run(balances(accounts)), codes]).toEqual([[80, 100], []])
+  })
+
+  test('and never ends does not make contending transactions time out', async () => {
+    const { fleet, accounts } = await openBank()
+    const run = async (tx: Tx): Promise<void> => {
+      await add(tx, 'a', 1)
+      void tx.get('z').then(() => new Promise(() => {}))
+    }
+    await fleet.run(Promise.all(Array.from({ length: 30 }, () => accounts.atomically(run))))
+    expect(await fleet.run(balances(accounts))).toEqual([130, 100])
+  })
+
+  test('and reads during the commit gets CLOSED, and the transaction commits', async () => {
+    const { fleet, accounts } = await openBank()
+    const codes = warnings()
+    let leaked: Tx
+    let late: unknown
+    const onPhase = (): void => void (late = leaked.get('m').catch((error: unknown) => error))
+    const run = (tx: Tx): unknown => Promise.all([add((leaked = tx), 'a', -1), add(tx, 'z', 1)])
+    await fleet.run(accounts.atomically(run, { onPhase }))
+    expect(await late).toMatchObject({ code: 'CLOSED' })
+    expect([await fleet.run(balances(accounts)), codes]).toEqual([[99, 101], ['QUORATE_LATE_READ']])
+  })
+
+  test('and writes after the commit causes a warning, although a race swallows its error', async () => {
+    const { fleet, accounts } = await openBank()
+    const codes = warnings()
+    const helper = async (tx: Tx): Promise<void> => {
+      await tx.get('z')
+      await sleep(fleet.clock, 3_000)
+      tx.put('z', 0)
+    }
+    await fleet.run(accounts.atomically((tx) => Promise.race([Promise.resolve(), helper(tx)])))
+    await fleet.pass(3_000)
+    expect(codes).toEqual(['QUORATE_LATE_WRITE'])
   })
 })
 
