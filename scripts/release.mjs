@@ -108,6 +108,8 @@ await main(() => {
   const { values } = parseArgs({
     options: {
       'dry-run': { type: 'boolean' },
+      // Internal: this is the copy that a dry run discards.
+      'in-copy': { type: 'boolean' },
       repository: { type: 'string' },
       help: { type: 'boolean' },
     },
@@ -119,12 +121,13 @@ await main(() => {
     if (changed.stdout !== '') throw new Error(`commit or remove these first:\n${changed.stdout}`)
     setup()
     prepare(address)
+    if (values['in-copy']) return
     return console.log('\nCommit what has changed, and tag it, before you publish.')
   }
   const copy = mkdtempSync(join(tmpdir(), 'quorate-release-'))
   try {
     run(root, 'git', 'clone', '--quiet', root, copy)
-    run(copy, 'npm', 'run', '--silent', 'release', '--', '--repository', address)
+    run(copy, 'npm', 'run', '--silent', 'release', '--', '--in-copy', '--repository', address)
     console.log('This was a dry run: nothing has changed here.')
   } finally {
     rmSync(copy, { recursive: true, force: true })

@@ -76,8 +76,9 @@ export class BackupJob {
 
   /** Refuses misspelt names in `skip`, and warns of each section that is skipped. */
   checkSkip(names: readonly string[], what: 'backup' | 'restore'): void {
+    const skipped = this.dryRun ? 'would skip' : 'skipped'
     for (const name of new Set(this.skip)) {
-      if (names.includes(name)) this.warnPartial(`the ${what} skipped ${name}, as requested`)
+      if (names.includes(name)) this.warnPartial(`the ${what} ${skipped} ${name}, as requested`)
       else if (!BUILT_IN.includes(name)) {
         const message = `cannot skip ${JSON.stringify(name)}: the sections are ${names.join(', ')}`
         throw invalid(message)

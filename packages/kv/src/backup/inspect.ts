@@ -31,7 +31,7 @@ export async function inspectBackup(
   options: Pick<RestoreOptions, 'prefix' | 'skip' | 'signal'> = {},
 ): Promise<BackupProgress> {
   checkOptionNames('inspectBackup', options, { prefix: true, skip: true, signal: true })
-  const job = new BackupJob(options)
+  const job = new BackupJob({ ...options, dryRun: true })
   const counts = new KeyCounts()
   const contents = await verifyBackup(source, job, {
     sections: [],

@@ -105,9 +105,10 @@ function summary(result: RecoveryResult): Lines {
       'transactions across shards may survive only in part: if you use them, check your invariants or restore a backup instead',
     )
   }
+  if (outcome === 'planned')
+    return [lines, usersLost ? 'all users would be lost' : [], 'dry run: nothing was changed']
   if (usersLost)
     lines.push('all users are lost: sign in with a recovery token and create them again')
-  if (outcome === 'planned') return [...lines, 'dry run: nothing was changed']
   if (elsewhere.length > 0) lines.push(`the same command must also run on ${elsewhere.join(', ')}`)
   return [
     ...lines,

@@ -18,6 +18,8 @@ const carriageReturn = 0x0d
 
 /** Reads a text in pieces and yields its rows, by RFC 4180 and with common deviations. */
 export class CsvRows {
+  /** How many unquoted cells have lost whitespace, and where the first is. */
+  trimmed: { cells: number; readonly line: number; readonly column: number } | undefined
   readonly #separator: string
   readonly #charactersMax: number
   readonly #hasQuotes: boolean
@@ -61,6 +63,8 @@ export class CsvRows {
       if (row.problem === undefined && row.hasEnded && !isLong) {
         this.#line += row.lines
         from = row.at
+        for (const column of row.trimmedColumns)
+          (this.trimmed ??= { cells: 0, line, column }).cells++
         yield { line, cells: row.cells }
         continue
       }
@@ -94,6 +98,7 @@ const UNCLOSED = `a quote begins on it that is never closed; ${HELP}`
 
 class RowReading {
   readonly cells: string[] = []
+  readonly trimmedColumns: number[] = []
   at: number
   lines = 1
   /** Whether its end has come. */
@@ -116,7 +121,7 @@ class RowReading {
       const isOpen =
         end >= text.length || (text.charCodeAt(end) === carriageReturn && end + 1 === text.length)
       if (isOpen && !isLast) return
-      this.cells.push(cell ?? text.slice(start, end).trim())
+      this.cells.push(cell ?? this.#unquoted(text.slice(this.at, end)))
       if (text.charCodeAt(end) !== separatorCode) {
         this.at = lineEnd(text, end).next
         this.hasEnded = true
@@ -124,6 +129,13 @@ class RowReading {
       }
       this.at = end + 1
     }
+  }
+
+  #unquoted(text: string): string {
+    const cell = text.trim()
+    // The byte order mark of a joined file is not data.
+    if (cell !== text && `\uFEFF${cell}` !== text) this.trimmedColumns.push(this.cells.length + 1)
+    return cell
   }
 
   /**

@@ -1,4 +1,5 @@
 // Tables as spreadsheets save them, read into records.
+import { counted } from '../../output/report.ts'
 import { CsvRows } from './csv-rows.ts'
 import type { CsvRow } from './csv-rows.ts'
 import { findSeparator } from './separator.ts'
@@ -59,6 +60,11 @@ export async function* readCsv(
   yield* itemsOf(rows.add(head.slice(skip)))
   for await (const text of rest) yield* itemsOf(rows.add(text))
   yield* itemsOf(rows.end())
+  const { trimmed } = rows
+  if (trimmed === undefined) return
+  onNote?.(
+    `whitespace is trimmed from ${counted(trimmed.cells, 'unquoted cell')}, first on line ${trimmed.line} in column ${trimmed.column}${quotes ? '; quote a cell to keep its whitespace' : ''}`,
+  )
 }
 
 function itemOf(record: TableRecord, number: number, form: RowForm): SourceItem {

@@ -26,7 +26,7 @@ export class LeftOut {
   #count = 0
 
   /**
-   * @param path - the file, to which records are added; `undefined` writes nothing
+   * @param path - the file, to which records are added; `undefined` in a dry run
    * @param say - shows a line to the user
    * @param headerLine - the line for the names of columns, 0 for none: the same options read both files
    */
@@ -42,9 +42,11 @@ export class LeftOut {
   }
 
   add({ line, problem, text }: BadRecord): void {
+    const [is, are] = this.#path === undefined ? ['would be', 'would be'] : ['is', 'are']
     // What is in no file is always named: it would be lost.
-    if (++this.#count <= SHOWN_MAX || text === '') this.#say(`line ${line} is left out: ${problem}`)
-    else if (this.#count === SHOWN_MAX + 1) this.#say('more lines are left out')
+    if (++this.#count <= SHOWN_MAX || text === '')
+      this.#say(`line ${line} ${is} left out: ${problem}`)
+    else if (this.#count === SHOWN_MAX + 1) this.#say(`more lines ${are} left out`)
     if (text === '' || this.#path === undefined) return
     try {
       this.#file ??= this.#open(this.#path)

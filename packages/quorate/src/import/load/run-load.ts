@@ -19,6 +19,8 @@ interface RunLoadOptions extends Omit<LoadOptions, 'onBad' | 'onLeftOut' | 'onPr
   readonly read: ReadOptions
   /** Receives invalid records. Default: the first one ends the load. */
   readonly leftOut?: LeftOut | undefined
+  /** Whether the store only previews the records. */
+  readonly isDryRun: boolean
   /** Shows how far it is. */
   readonly progress: Progress
 }
@@ -34,6 +36,8 @@ export async function runLoad(
   options: RunLoadOptions,
 ): Promise<LoadProgress> {
   const { read, leftOut, progress, signal } = options
+  const outcome = (reached: LoadProgress): string =>
+    options.isDryRun ? 'dry run: nothing was written' : howToGoOn(reached)
   const started = performance.now()
   const items = readRecords(source, { ...read, onLayout: (layout) => leftOut?.startWith(layout) })
   const stop = (): void => source.stop()
@@ -52,18 +56,19 @@ export async function runLoad(
         }),
     })
     if (signal?.aborted !== true) return done
-    throw interrupted(done)
+    throw interrupted(outcome(done))
   } catch (error) {
     if (!(error instanceof LoadFailure)) throw error
-    throw signal?.aborted === true ? interrupted(error.progress) : withProgress(error)
+    const goOn = outcome(error.progress)
+    throw signal?.aborted === true ? interrupted(goOn) : withProgress(error.cause, goOn)
   } finally {
     signal?.removeEventListener('abort', stop)
     progress.end()
   }
 }
 
-function interrupted(progress: LoadProgress): CommandEnd {
-  return new CommandEnd('interrupted', `interrupted; ${howToGoOn(progress)}`)
+function interrupted(goOn: string): CommandEnd {
+  return new CommandEnd('interrupted', `interrupted; ${goOn}`)
 }
 
 /** Ends the load at a bad record, unless those are skipped and others can be read after it. */
@@ -76,8 +81,7 @@ function badRecords(name: string, isSkipping: boolean): (record: BadRecord) => v
 }
 
 /** Why a load has ended, with how much had been written. */
-function withProgress({ cause, progress }: LoadFailure): unknown {
-  const goOn = howToGoOn(progress)
+function withProgress(cause: unknown, goOn: string): unknown {
   if (cause instanceof CommandEnd) return new CommandEnd(cause.exit, `${cause.message}; ${goOn}`)
   if (!isQuorateError(cause)) return cause
   const { code, message, retryable } = cause

@@ -51,19 +51,46 @@ export function fieldOf(record: SourceRecord, name: string): TextOrBytes {
   if (typeof value === 'number' || typeof value === 'boolean') return String(value)
   const bytes = bytesOfJson(value)
   if (bytes !== undefined) return bytes
-  const there = Object.keys(record.fields).slice(0, 20).join(', ')
+  if (value === undefined) {
+    const parent = name.slice(0, Math.max(0, name.lastIndexOf('.')))
+    const there = pathsIn(valueOf(record, parent), `${parent}.`) || pathsIn(record.fields, '')
+    throw new RecordProblem(`it has no field ${JSON.stringify(name)}; there is ${there}`)
+  }
+  const nested = pathsIn(value, `${name}.`)
   throw new RecordProblem(
-    value === undefined
-      ? `it has no field ${JSON.stringify(name)}; there is ${there}`
-      : `its field ${JSON.stringify(name)} holds ${value === null ? 'null' : 'no text, number or boolean'}`,
+    `its field ${JSON.stringify(name)} holds ${value === null ? 'null' : 'no text, number or boolean'}${nested && `; name a nested field: ${nested}`}`,
   )
 }
 
+/** The first fields of an object or array, for a message. */
+function pathsIn(value: unknown, prefix: string): string {
+  const names = hasFields(value) ? Object.keys(value).slice(0, 20) : []
+  return names.map((name) => prefix + name).join(', ')
+}
+
+/** The value of a field, or else of a path such as `_id.$oid` or `tags.0`. Names in a path may contain dots too. */
+export function valueOf({ fields }: Pick<SourceRecord, 'fields'>, path: string): unknown {
+  let value = memberOf(fields, path)
+  for (
+    let dot = path.indexOf('.');
+    value === undefined && dot >= 0;
+    dot = path.indexOf('.', dot + 1)
+  ) {
+    const parent = memberOf(fields, path.slice(0, dot))
+    if (hasFields(parent)) value = valueOf({ fields: parent }, path.slice(dot + 1))
+  }
+  return value
+}
+
+function hasFields(value: unknown): value is SourceRecord['fields'] {
+  return typeof value === 'object' && value !== null
+}
+
 /**
- * The value of a field. Letter case of its name does not matter, nor do differences that are not seen, such
- * as no-break spaces and accents that are characters of their own.
+ * Letter case of the name does not matter, nor do differences that are not seen, such as no-break spaces and accents
+ * that are characters of their own.
  */
-export function valueOf({ fields }: SourceRecord, name: string): unknown {
+function memberOf(fields: SourceRecord['fields'], name: string): unknown {
   if (Object.hasOwn(fields, name)) return fields[name]
   const plain = (text: string): string => text.normalize('NFKC').toLowerCase()
   const wanted = plain(name)
