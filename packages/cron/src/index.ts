@@ -4,8 +4,8 @@
  *
  * @packageDocumentation
  */
-import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { KvLocks, KvStore } from '@quorate/kv'
+import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
+import type { KeyPart, KvLocks, KvStore } from '@quorate/kv'
 import { Coordinator } from './coordinator.ts'
 import type { RunCoordinator } from './coordinator.ts'
 import { loadNodeCron } from './library.ts'
@@ -13,13 +13,13 @@ import { loadNodeCron } from './library.ts'
 export type { RunCoordinator } from './coordinator.ts'
 
 /** Options of {@link runCoordinator}. */
-export interface RunCoordinatorOptions {
+export interface RunCoordinatorOptions<Prefix = string> {
   /**
-   * Prefix of lock names and completion record keys.
+   * Prefix of lock names and completion record keys: a string or a tuple.
    *
    * @defaultValue `'cron/'`
    */
-  readonly prefix?: string | undefined
+  readonly prefix?: Prefix | undefined
 }
 
 /**
@@ -28,7 +28,7 @@ export interface RunCoordinatorOptions {
  * If that process dies during the run, another process repeats the run.
  *
  * @param kv A store from `openStore` or `createKv`, or a client from `connect`.
- * @throws `INVALID_OPTIONS` if an option is unknown or `prefix` is not a string.
+ * @throws `INVALID_OPTIONS` if an option is unknown or `prefix` is neither a string nor a tuple.
  * @throws `NOT_SUPPORTED` if the installed `node-cron` ignores coordinators.
  * @example
  * ```ts
@@ -47,11 +47,11 @@ export interface RunCoordinatorOptions {
  */
 export function runCoordinator(
   kv: KvStore & Pick<KvLocks, 'lock'>,
-  options: RunCoordinatorOptions = {},
+  options: RunCoordinatorOptions<string | readonly KeyPart[]> = {},
 ): RunCoordinator {
   requirePart('the store of runCoordinator', kv, ['lock', 'get'], '(await openStore()).kv')
   rejectUnknownOptions(options, ['prefix'], 'runCoordinator')
-  const prefix = options.prefix ?? 'cron/'
+  const prefix = flatPrefix(options.prefix ?? 'cron/')
   if (typeof prefix !== 'string') {
     const message = `the prefix of runCoordinator must be a string, such as 'cron/', not ${typeof prefix}`
     throw new QuorateError('INVALID_OPTIONS', message)

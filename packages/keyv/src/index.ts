@@ -5,17 +5,17 @@
  *
  * @packageDocumentation
  */
-import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { Consistency, KvStore, WriteStep } from '@quorate/kv'
+import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
+import type { Consistency, KeyPart, KvStore, WriteStep } from '@quorate/kv'
 
 /** Options of a {@link KeyvStore}. */
-export interface KeyvStoreOptions {
+export interface KeyvStoreOptions<Prefix = string> {
   /**
-   * Non-empty prefix of the adapter's keys.
+   * Non-empty prefix of the adapter's keys: a string or a tuple.
    *
    * @defaultValue `'keyv/'`
    */
-  readonly prefix?: string | undefined
+  readonly prefix?: Prefix | undefined
   /**
    * Read consistency, as in `@quorate/kv`.
    *
@@ -79,10 +79,11 @@ export class KeyvStore {
    * @param kv The `kv` of `openStore`, or a client from `connect`. The adapter never closes it.
    * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
    */
-  constructor(kv: KvStore, options: KeyvStoreOptions = {}) {
+  constructor(kv: KvStore, options: KeyvStoreOptions<string | readonly KeyPart[]> = {}) {
     requirePart('the store of KeyvStore', kv, ['batch', 'deleteRange'], 'store.kv of openStore')
     rejectUnknownOptions(options, OPTIONS, 'KeyvStore')
-    const { prefix = 'keyv/', consistency } = options
+    const { prefix: given = 'keyv/', consistency } = options
+    const prefix = flatPrefix(given)
     if (typeof prefix !== 'string' || prefix === '') {
       const message =
         'the prefix of KeyvStore must be a non-empty string: clear removes all below it'

@@ -1,6 +1,6 @@
 // Opens a store on etcd: checks the options, and makes sure that a member answers.
-import { QuorateError, encodeUtf8, isBytes, rejectUnknownOptions } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
+import { QuorateError, encodeUtf8, flatPrefix, isBytes, rejectUnknownOptions } from '@quorate/core'
+import type { CallOptions, Key, KeyPart } from '@quorate/core'
 import { engineStore } from '@quorate/kv/engine'
 import type { EngineStore } from '@quorate/kv/engine'
 import { Client } from './client.ts'
@@ -24,7 +24,7 @@ export interface EtcdTls {
 }
 
 /** Options of {@link connect}. */
-export interface EtcdOptions extends CallOptions {
+export interface EtcdOptions<Prefix = string | Uint8Array> extends CallOptions {
   /**
    * Client URLs of the etcd members, such as `https://10.0.0.1:2379`.
    *
@@ -36,7 +36,7 @@ export interface EtcdOptions extends CallOptions {
    *
    * @defaultValue No prefix.
    */
-  readonly prefix?: string | Uint8Array | undefined
+  readonly prefix?: Prefix | undefined
   /** TLS settings for `https:` addresses. */
   readonly tls?: EtcdTls | undefined
   /** User name, if etcd authentication is enabled. */
@@ -98,7 +98,7 @@ const TLS: Readonly<Record<keyof EtcdTls, true>> = {
  * await kv.close()
  * ```
  */
-export async function connect(options: EtcdOptions): Promise<EtcdStore> {
+export async function connect(options: EtcdOptions<Key | readonly KeyPart[]>): Promise<EtcdStore> {
   rejectUnknownOptions(options, Object.keys(OPTIONS), 'connect')
   const { prefix = '', tls = {}, user, password, callsMax, signal, timeoutMs } = options
   rejectUnknownOptions(tls, Object.keys(TLS), 'tls')
@@ -107,7 +107,7 @@ export async function connect(options: EtcdOptions): Promise<EtcdStore> {
   }
   const addresses = checkedAddresses(options.addresses)
   const client = new Client({ addresses, tls: givenOnly(tls), user, password })
-  const engine = new EtcdEngine(client, new Keys(checkedPrefix(prefix)))
+  const engine = new EtcdEngine(client, new Keys(checkedPrefix(flatPrefix(prefix))))
   const store = engineStore(engine, { name: 'etcd', backupBy: 'etcdctl snapshot save', callsMax })
   try {
     await engine.revision(new Uint8Array(0), { signal, timeoutMs, what: 'connecting to etcd' })

@@ -1,10 +1,11 @@
 // Keys are bytes, ordered as unsigned bytes. Inside a shard a key is a string with one character
 // for each byte: engines compare such strings natively, in exactly the order of the bytes.
-import { QuorateError, decodeUtf8, encodeUtf8, isBytes } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8, flatPrefix, isBytes } from '@quorate/core'
 import type { ByteWriter, Key } from '@quorate/core'
 import { kvLimits } from './limits.ts'
 import { transientBytes } from './transient-bytes.ts'
 import { tupleOf } from './tuple.ts'
+import type { KvKey } from './tuple.ts'
 
 /** A key with one character, U+0000 to U+00FF, for each byte. */
 export type RawKey = string
@@ -27,13 +28,18 @@ export function keyBytes(key: Key): Uint8Array {
  */
 export function boundBytes(key: Key, what: string): Uint8Array {
   if (typeof key !== 'string' && !isBytes(key)) {
-    throw new TypeError(`${what} must be a string or a Uint8Array, got ${typeof key}`)
+    throw new TypeError(`${what} must be a string, a Uint8Array or a tuple, got ${typeof key}`)
   }
   const bytes = typeof key === 'string' ? textBytes(key, what) : key
   // A view of a short array moves it out of the heap, which costs more than the copy.
   return new Uint8Array(
     bytes.length > kvLimits.keyBytesMax ? bytes.subarray(0, kvLimits.keyBytesMax + 1) : bytes,
   )
+}
+
+/** The bytes of a key of any length, without a copy. */
+export function bytesOfKey(key: Key): Uint8Array {
+  return typeof key === 'string' ? textBytes(key, 'a key') : key
 }
 
 function textBytes(text: string, what: string): Uint8Array {
@@ -128,11 +134,12 @@ export function writeRawKey(writer: ByteWriter, key: RawKey): void {
  * @returns The bound. It is empty, meaning unbounded, if the prefix is empty or has only `0xff`
  * bytes.
  */
-export function prefixEnd(prefix: Uint8Array): Uint8Array {
-  let length = prefix.length
-  while (length > 0 && prefix[length - 1] === 0xff) length--
+export function prefixEnd(prefix: KvKey): Uint8Array {
+  const bytes = bytesOfKey(flatPrefix(prefix))
+  let length = bytes.length
+  while (length > 0 && bytes[length - 1] === 0xff) length--
   // Not `slice`, which in Node's own kind of bytes is a view.
-  const end = new Uint8Array(length < prefix.length ? prefix.subarray(0, length) : prefix)
+  const end = new Uint8Array(length < bytes.length ? bytes.subarray(0, length) : bytes)
   if (length > 0) end[length - 1] = (end[length - 1] as number) + 1
   return end
 }

@@ -1,8 +1,11 @@
 // What programs see of locks and elections. The embedded store and the client over a network have
 // these calls alike.
-import type { AbortOptions, CallOptions } from '@quorate/core'
+import type { AbortOptions, CallOptions, KeyPart } from '@quorate/core'
 import type { KvValue, WriteResult } from './kv.ts'
 import type { KvKey } from './tuple.ts'
+
+/** The name of a lock, semaphore, election or job: a string or a tuple. */
+export type LockName = string | readonly KeyPart[]
 
 /** Options of `lock`. */
 export interface LockOptions {
@@ -34,7 +37,7 @@ export interface LockOptions {
  * ```
  */
 export interface Lock extends AsyncDisposable {
-  /** The name that was passed to `lock` or `semaphore`. */
+  /** The name that was passed to `lock` or `semaphore`. `keyParts` decodes the name of a tuple. */
   readonly name: string
   /**
    * Fencing token, greater than that of every earlier holder.

@@ -22,6 +22,7 @@ import type {
   Lease,
   LeaseOptions,
   Lock,
+  LockName,
   LockOptions,
   PeriodOptions,
   SemaphoreOptions,
@@ -603,7 +604,7 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    * @throws `INVALID_OPTIONS` if `ttlMs` or `waitMs` is out of range.
    * @throws The errors of `put`.
    */
-  lock(name: string, options?: LockOptions & UnlimitedWait): Promise<Lock>
+  lock(name: LockName, options?: LockOptions & UnlimitedWait): Promise<Lock>
   /**
    * Acquires a distributed lock, waiting for at most `waitMs`.
    *
@@ -616,7 +617,7 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    * @returns The lock, or `undefined` if it was not free within `waitMs`.
    * @throws `TIMEOUT` after `waitMs`, if writes take most of `ttlMs`.
    */
-  lock(name: string, options?: LockOptions): Promise<Lock | undefined>
+  lock(name: LockName, options?: LockOptions): Promise<Lock | undefined>
   /**
    * Acquires one of several permits, waiting until a permit is free.
    *
@@ -631,13 +632,13 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    *
    * @throws The errors of `lock`.
    */
-  semaphore(name: string, options: SemaphoreOptions & UnlimitedWait): Promise<Lock>
+  semaphore(name: LockName, options: SemaphoreOptions & UnlimitedWait): Promise<Lock>
   /**
    * Acquires one of several permits, waiting for at most `waitMs`.
    *
    * @returns The permit, or `undefined` if none was free within `waitMs`.
    */
-  semaphore(name: string, options: SemaphoreOptions): Promise<Lock | undefined>
+  semaphore(name: LockName, options: SemaphoreOptions): Promise<Lock | undefined>
   /**
    * Runs a job unless a caller has finished it in the current period.
    *
@@ -656,7 +657,7 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    * @throws The errors of `run` and of `lock`.
    */
   oncePerPeriod(
-    name: string,
+    name: LockName,
     options: PeriodOptions,
     run: (leadership: Leadership) => Promise<void> | void,
   ): Promise<boolean>
@@ -698,7 +699,7 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    * @throws Any error that `lead` throws before its signal aborts.
    */
   elect(
-    name: string,
+    name: LockName,
     options: ElectOptions,
     lead: (leadership: Leadership) => Promise<void> | void,
   ): Promise<void>
@@ -713,7 +714,7 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    *
    * @returns The leader's `id` and fencing token, or `undefined` if there is no leader.
    */
-  leader(name: string, options?: CallOptions): Promise<ElectedLeader | undefined>
+  leader(name: LockName, options?: CallOptions): Promise<ElectedLeader | undefined>
   /**
    * Reports the leader of an election, now and after each change.
    *
@@ -726,7 +727,7 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    * }
    * ```
    */
-  watchLeader(name: string, options?: AbortOptions): AsyncIterable<ElectedLeader | undefined>
+  watchLeader(name: LockName, options?: AbortOptions): AsyncIterable<ElectedLeader | undefined>
   /**
    * Reads the status of the whole store: hosts, shards and running jobs.
    *
@@ -748,5 +749,5 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    *
    * @internal
    */
-  storedExpiry?(key: Key, version: number, options: CallOptions): Promise<number | undefined>
+  storedExpiry?(key: KvKey, version: number, options: CallOptions): Promise<number | undefined>
 }

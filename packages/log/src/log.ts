@@ -1,5 +1,5 @@
 // The calls of a log, which are the same on a host and in a remote client.
-import type { CallOptions, Closeable, Key, MaybePromise, NodeId } from '@quorate/core'
+import type { CallOptions, Closeable, Key, KeyPart, MaybePromise, NodeId } from '@quorate/core'
 
 /**
  * Retention limits of a partition.
@@ -120,13 +120,13 @@ export interface Topic extends TopicSettings {
  *
  * Strings are stored as UTF-8.
  */
-export interface NewRecord {
+export interface NewRecord<K = Key> {
   /**
-   * Partitioning key: records with equal keys go to the same partition.
+   * Partitioning key: records with equal keys go to the same partition. `append` also takes a tuple.
    *
    * The keyless records of one call share a partition.
    */
-  readonly key?: Key | undefined
+  readonly key?: K | undefined
   /** The content; `null` is a tombstone, which deletes its key from a compacted topic. */
   readonly value: Uint8Array | string | null
 }
@@ -455,7 +455,7 @@ export interface Log extends Closeable {
    */
   append(
     topic: string,
-    records: readonly NewRecord[],
+    records: readonly NewRecord<Key | readonly KeyPart[]>[],
     options?: AppendOptions,
   ): Promise<readonly Position[]>
   /**

@@ -5,20 +5,20 @@
  *
  * @packageDocumentation
  */
-import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { KvEntry, KvStore } from '@quorate/kv'
+import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
+import type { KeyPart, KvEntry, KvStore } from '@quorate/kv'
 import { SharingCheck } from './sharing.ts'
 
 /** Options of {@link rateLimitStore}. */
-export interface RateLimitOptions {
+export interface RateLimitOptions<Prefix = string> {
   /**
-   * Non-empty prefix of counter keys.
+   * Non-empty prefix of counter keys: a string or a tuple.
    *
    * Use a different prefix for each limiter.
    *
    * @defaultValue `'rate-limit/'`
    */
-  readonly prefix?: string | undefined
+  readonly prefix?: Prefix | undefined
 }
 
 /** A client's request count in the current window. */
@@ -73,7 +73,10 @@ export interface RateLimitStore {
  * app.use('/login', rateLimit({ windowMs: 60_000, limit: 5, store }))
  * ```
  */
-export function rateLimitStore(kv: KvStore, options: RateLimitOptions = {}): RateLimitStore {
+export function rateLimitStore(
+  kv: KvStore,
+  options: RateLimitOptions<string | readonly KeyPart[]> = {},
+): RateLimitStore {
   requirePart(
     'the store of rateLimitStore',
     kv,
@@ -81,7 +84,8 @@ export function rateLimitStore(kv: KvStore, options: RateLimitOptions = {}): Rat
     '(await openStore()).kv',
   )
   rejectUnknownOptions(options, ['prefix'], 'rateLimitStore')
-  const { prefix = 'rate-limit/' } = options
+  const { prefix: given = 'rate-limit/' } = options
+  const prefix = flatPrefix(given)
   if (typeof prefix !== 'string' || prefix === '') {
     const message = `rateLimitStore: prefix must be a non-empty string, got ${JSON.stringify(prefix)}`
     throw new QuorateError('INVALID_OPTIONS', message)

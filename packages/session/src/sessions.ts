@@ -1,18 +1,18 @@
 // What the stores for Express and for Fastify have in common: sessions as JSON, each under a key of its own that
 // lives as long as its cookie.
-import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { KvStore } from '@quorate/kv'
+import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
+import type { KeyPart, KvStore } from '@quorate/kv'
 import { contentOf, decodeSession, encodeSession } from './record.ts'
 import type { AnySession } from './record.ts'
 
 /** Options of `SessionStore`. */
-export interface SessionStoreOptions {
+export interface SessionStoreOptions<Prefix = string> {
   /**
-   * Non-empty prefix of session keys.
+   * Non-empty prefix of session keys: a string or a tuple.
    *
    * @defaultValue `'session/'`
    */
-  readonly prefix?: string | undefined
+  readonly prefix?: Prefix | undefined
   /**
    * TTL in milliseconds, from the last request, of a session without `maxAge` or `expires`.
    *
@@ -38,10 +38,11 @@ export class Sessions {
   readonly #prefix: string
   readonly #ttlMs: number
 
-  constructor(kv: KvStore, options: SessionStoreOptions) {
+  constructor(kv: KvStore, options: SessionStoreOptions<string | readonly KeyPart[]>) {
     requirePart('the store of SessionStore', kv, ['transact', 'scan'], 'store.kv of openStore')
     rejectUnknownOptions(options, OPTIONS, 'SessionStore')
-    const { prefix = 'session/', ttlMs = DAY_MS } = options
+    const { prefix: given = 'session/', ttlMs = DAY_MS } = options
+    const prefix = flatPrefix(given)
     const problem =
       ((typeof prefix !== 'string' || prefix === '') &&
         'the prefix must be a non-empty string: clear removes all below it') ||

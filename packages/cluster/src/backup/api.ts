@@ -69,7 +69,7 @@ export interface BackupOptions extends CallOptions {
 }
 
 /** Options of a restore, including the handling of existing data. */
-export interface RestoreOptions extends Omit<BackupOptions, 'deferRecord'> {
+export interface RestoreOptions<K = Key> extends Omit<BackupOptions, 'deferRecord'> {
   /**
    * Restores into a cluster that has data.
    *
@@ -80,7 +80,7 @@ export interface RestoreOptions extends Omit<BackupOptions, 'deferRecord'> {
    */
   readonly overwrite?: boolean | undefined
   /** Restores only the keys with this prefix: no other section, and versions are not raised. Must not be empty. */
-  readonly prefix?: Key | undefined
+  readonly prefix?: K | undefined
   /**
    * Runs the checks and resolves with what would be restored and discarded, without writing.
    *

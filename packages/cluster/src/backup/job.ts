@@ -1,6 +1,6 @@
 // The validated options and the progress of one backup or restore.
-import { QuorateError, abortError, encodeUtf8 } from '@quorate/core'
-import type { CallOptions, OptionNames } from '@quorate/core'
+import { QuorateError, abortError, encodeUtf8, flatPrefix } from '@quorate/core'
+import type { CallOptions, Key, KeyPart, OptionNames } from '@quorate/core'
 import type { BackupOptions, BackupProgress, RestoreOptions, SectionContents } from './api.ts'
 
 const TIMEOUT_MS = 60_000
@@ -41,9 +41,10 @@ export class BackupJob {
     timeoutMs = TIMEOUT_MS,
     skip = [],
     ...options
-  }: BackupOptions & RestoreOptions) {
+  }: BackupOptions & RestoreOptions<Key | readonly KeyPart[]>) {
     const { dryRun = false, confirm, deferRecord } = options
-    const prefix = typeof options.prefix === 'string' ? encodeUtf8(options.prefix) : options.prefix
+    const flat = flatPrefix(options.prefix)
+    const prefix = typeof flat === 'string' ? encodeUtf8(flat) : flat
     if (!Array.isArray(skip))
       throw invalid(`skip must be an array such as ['blobs'], got a ${typeof skip}`)
     if (typeof dryRun !== 'boolean')
@@ -54,7 +55,7 @@ export class BackupJob {
     }
     if (prefix !== undefined && !(prefix instanceof Uint8Array && prefix.length > 0))
       throw invalid(
-        'prefix must be a non-empty string or Uint8Array; omit it to restore everything',
+        'prefix must be a non-empty string, Uint8Array or tuple; omit it to restore everything',
       )
     if (prefix !== undefined && skip.includes('keys'))
       throw invalid('prefix restores only keys, so skip must not include keys')

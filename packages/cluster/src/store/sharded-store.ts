@@ -1,6 +1,6 @@
 // A custom store in one call on a host, without versions, timers or remote clients.
 import { checkOptionNames, requirePart } from '@quorate/core'
-import type { CallOptions, Key, OptionNames, Partitioner, ShardId } from '@quorate/core'
+import type { CallOptions, Key, KeyPart, OptionNames, Partitioner, ShardId } from '@quorate/core'
 import type { Calls, SnapshotPolicy, StateDefinition, StateFunctions } from '@quorate/runtime'
 import { programOf } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
@@ -48,7 +48,7 @@ export interface ShardedStore<Functions> extends AsyncDisposable {
    * throws, with `OUTCOME_UNKNOWN` if a command may have run, and with `INVALID_OPTIONS` if the
    * store was created with another partitioner.
    */
-  key(key: Key, options?: CallOptions): Calls<Functions>
+  key(key: Key | readonly KeyPart[], options?: CallOptions): Calls<Functions>
   /** Returns the commands and queries of a shard, selected by number. */
   shard(shard: ShardId, options?: CallOptions): Calls<Functions>
   /** Closes this host's replicas. Idempotent. */

@@ -1,10 +1,11 @@
 // The typed calls of a custom store, over any way of reaching its shards.
-import { QuorateError, activeCalls, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError, activeCalls, flatKey, rejectUnknownOptions } from '@quorate/core'
 import type {
   AbortOptions,
   CallOptions,
   Clock,
   Key,
+  KeyPart,
   Random,
   ShardId,
   Unsubscribe,
@@ -58,7 +59,7 @@ export type WatchedQueries<Queries> = {
  */
 export interface StoreWatches<Queries> {
   /** The queries of the shard that holds `key`. */
-  key(key: Key, options?: CallOptions): WatchedQueries<Calls<Queries>>
+  key(key: Key | readonly KeyPart[], options?: CallOptions): WatchedQueries<Calls<Queries>>
   /** The queries of a shard, by its number. */
   shard(shard: ShardId, options?: CallOptions): WatchedQueries<Calls<Queries>>
   /** The queries of all shards. Each result is an array with the latest value of each shard. */
@@ -90,7 +91,7 @@ export interface StoreClient<Commands, Queries> {
    * await seats.key('12A', { timeoutMs: 2000 }).release('12A')
    * ```
    */
-  key(key: Key, options?: CallOptions): Calls<Commands & Queries>
+  key(key: Key | readonly KeyPart[], options?: CallOptions): Calls<Commands & Queries>
   /** Returns the commands and queries of a shard, selected by number. */
   shard(shard: ShardId, options?: CallOptions): Calls<Commands & Queries>
   /**
@@ -148,7 +149,7 @@ type UntypedQueries = Record<string, (state: never, ...args: unknown[]) => unkno
 export class ShardCalls {
   readonly shards: number
   readonly watch: StoreWatches<UntypedQueries> = {
-    key: (key, options) => this.watch.shard(this.#spec.partitioner.shardOf(key), options),
+    key: (key, options) => this.watch.shard(this.#spec.partitioner.shardOf(flatKey(key)), options),
     shard: (shard, options) => this.#watchesOf([this.#checked(shard)], false, options),
     all: (options) =>
       this.#watchesOf(
@@ -172,8 +173,8 @@ export class ShardCalls {
     this.#channel = channel
   }
 
-  key(key: Key, options?: CallOptions): UntypedCalls {
-    return this.shard(this.#spec.partitioner.shardOf(key), options)
+  key(key: Key | readonly KeyPart[], options?: CallOptions): UntypedCalls {
+    return this.shard(this.#spec.partitioner.shardOf(flatKey(key)), options)
   }
 
   shard(shard: ShardId, options?: CallOptions): UntypedCalls {

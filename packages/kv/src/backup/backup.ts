@@ -15,6 +15,7 @@ import { askHosts, clusterSections } from './cluster-sections.ts'
 import { ServiceKeys, marksBlobStore } from './service-keys.ts'
 import { shardStates } from './shard-states.ts'
 import { usersSection } from './users-section.ts'
+import type { KvKey } from '../tuple.ts'
 
 export type { BackupOptions, BackupProgress, BackupSource, RestoreOptions }
 
@@ -69,7 +70,7 @@ export interface KvBackups {
    * @throws `NOT_SUPPORTED` if the cluster lacks a service whose data is in the backup.
    * @throws The errors of `put`.
    */
-  restore(source: BackupSource, options?: RestoreOptions): Promise<BackupProgress>
+  restore(source: BackupSource, options?: RestoreOptions<KvKey>): Promise<BackupProgress>
 }
 
 export interface BackupOrigin {

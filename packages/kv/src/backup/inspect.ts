@@ -6,6 +6,7 @@ import { shownKey } from '../key.ts'
 import { added } from './backup.ts'
 import { readEntries } from './captures.ts'
 import type { BackupEntry } from './captures.ts'
+import type { KvKey } from '../tuple.ts'
 
 const NONE: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
 
@@ -28,7 +29,7 @@ const NONE: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
  */
 export async function inspectBackup(
   source: BackupSource,
-  options: Pick<RestoreOptions, 'prefix' | 'skip' | 'signal'> = {},
+  options: Pick<RestoreOptions<KvKey>, 'prefix' | 'skip' | 'signal'> = {},
 ): Promise<BackupProgress> {
   checkOptionNames('inspectBackup', options, { prefix: true, skip: true, signal: true })
   const job = new BackupJob({ ...options, dryRun: true })

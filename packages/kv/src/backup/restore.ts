@@ -15,6 +15,7 @@ import type { RestoreContext } from './preview-keys.ts'
 import { ServiceKeys } from './service-keys.ts'
 import { usersSection } from './users-section.ts'
 import { Writes } from './writes.ts'
+import type { KvKey } from '../tuple.ts'
 
 const BATCH_BYTES = 524_288
 const END_TIMEOUT_MS = 2_000
@@ -25,7 +26,7 @@ const CANNOT_RAISE =
 export async function restoreInto(
   context: RestoreContext,
   source: BackupSource,
-  options: RestoreOptions,
+  options: RestoreOptions<KvKey>,
 ): Promise<BackupProgress> {
   const { router, commandBytesMax } = context
   const job = new BackupJob(options)

@@ -1,6 +1,14 @@
 // Keys and values on their way in and out of a store: a view adds its prefix and encodes values, and entries
 // reverse both.
-import { QuorateError, decode, decodeUtf8, encode, isQuorateError } from '@quorate/core'
+import {
+  QuorateError,
+  decode,
+  decodeUtf8,
+  encode,
+  flatKey,
+  flatPrefix,
+  isQuorateError,
+} from '@quorate/core'
 import type { Codec, Key } from '@quorate/core'
 import { strictCodec } from '../codecs.ts'
 import { boundBytes, checkKeyLength, checkedValue, keyBytes, shownKey, valueBytes } from '../key.ts'
@@ -8,7 +16,7 @@ import type { KvEntry, KvValue } from '../kv.ts'
 import type { FoundValue } from '../machine/result.ts'
 import { checkIncrement, decodeChecked, encodeChecked } from '../schema.ts'
 import type { KvSchema } from '../schema.ts'
-import { checkSinglePart, flatKey, flatPrefix, isTuple } from '../tuple.ts'
+import { checkSinglePart, isTuple } from '../tuple.ts'
 import type { KvKey } from '../tuple.ts'
 import { Readable } from './readable.ts'
 

@@ -1,9 +1,8 @@
 // Deletes all keys of a range, in bounded steps on top of scans and batches: no command of a shard is
 // larger for it, and hosts of every release support it.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, flatKey } from '@quorate/core'
 import type { DeleteRangeOptions } from '../kv-store.ts'
 import type { KvView } from '../kv-view.ts'
-import { flatKey } from '../tuple.ts'
 import type { KvKey } from '../tuple.ts'
 
 /** Most keys that one step removes, and most bytes of them. */

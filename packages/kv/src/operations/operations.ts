@@ -6,6 +6,7 @@ import {
   QuorateError,
   abortError,
   checkOptionNames,
+  flatKey,
   offAbort,
   onAbort,
 } from '@quorate/core'
@@ -45,7 +46,6 @@ import type { FoundEntry } from '../machine/query.ts'
 import type { FoundValue, OpResult } from '../machine/result.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
 import type { SessionCallOptions } from '../routing/session.ts'
-import { flatKey } from '../tuple.ts'
 import type { KvKey } from '../tuple.ts'
 import { isUncertain } from '../uncertain.ts'
 import {
@@ -540,7 +540,10 @@ export class Operations<In, Out> implements KvBackups {
     )
   }
 
-  async restore(source: BackupSource, options: RestoreOptions = {}): Promise<BackupProgress> {
+  async restore(
+    source: BackupSource,
+    options: RestoreOptions<KvKey> = {},
+  ): Promise<BackupProgress> {
     checkCallOptions('restore', options, RESTORE)
     const { router, commandBytesMax } = this.#context
     const store = new Operations(

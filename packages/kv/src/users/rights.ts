@@ -1,9 +1,11 @@
 // Rights on keys: what users may do below which prefixes, and whether that is enough for ranges of keys.
 // A range needs the right for all of its keys, whether they exist or not.
-import { prefixEnd, rawKey, rawKeyBytes } from '../key.ts'
+import { flatKey, flatPrefix } from '@quorate/core'
+import { bytesOfKey, prefixEnd, rawKey, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import { keyOfHex } from '../machine/key-range.ts'
+import type { KvKey } from '../tuple.ts'
 
 /**
  * A permission on keys.
@@ -48,8 +50,8 @@ export interface KvNeed extends KeyRange {
  * if (refusal) throw refusal
  * ```
  */
-export function keyNeed(right: KvRight, key: Uint8Array): KvNeed {
-  const start = rawKey(key)
+export function keyNeed(right: KvRight, key: KvKey): KvNeed {
+  const start = rawKey(bytesOfKey(flatKey(key)))
   return { right, start, end: `${start}\0` }
 }
 
@@ -70,8 +72,9 @@ export function keyNeed(right: KvRight, key: Uint8Array): KvNeed {
  * @param start Inclusive lower bound.
  * @param end Exclusive upper bound; empty for no bound.
  */
-export function rangeNeed(right: KvRight, start: Uint8Array, end: Uint8Array): KvNeed {
-  return { right, start: rawKey(start), end: end.length === 0 ? undefined : rawKey(end) }
+export function rangeNeed(right: KvRight, start: KvKey, end: KvKey): KvNeed {
+  const raw = (key: KvKey): RawKey => rawKey(bytesOfKey(flatKey(key)))
+  return { right, start: raw(start), end: raw(end) || undefined }
 }
 
 /**
@@ -88,8 +91,8 @@ export function rangeNeed(right: KvRight, start: Uint8Array, end: Uint8Array): K
  * if (refusal) throw refusal
  * ```
  */
-export function prefixNeed(right: KvRight, prefix: Uint8Array): KvNeed {
-  return rangeNeed(right, prefix, prefixEnd(prefix))
+export function prefixNeed(right: KvRight, prefix: KvKey): KvNeed {
+  return rangeNeed(right, flatPrefix(prefix), prefixEnd(prefix))
 }
 
 /**

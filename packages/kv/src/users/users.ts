@@ -39,7 +39,7 @@ export type UserRecords = readonly (readonly [name: string, record: UserRecord |
 export type NamedUser = readonly [name: string, record: UserRecord]
 
 /** A change of users and their permissions. */
-export type KvUserChange =
+export type KvUserChange<Prefix = string> =
   /** Adds a user. The first user enables authentication, and must be an admin with a password. */
   | {
       readonly type: 'add'
@@ -53,8 +53,8 @@ export type KvUserChange =
   | {
       readonly type: 'grant' | 'revoke'
       readonly name: string
-      /** Key prefix in hexadecimal; empty for all keys. */
-      readonly prefix: string
+      /** Key prefix in hexadecimal; empty for all keys. `changeUsers` also takes a tuple. */
+      readonly prefix: Prefix
       readonly rights: readonly KvRight[]
     }
   | { readonly type: 'add-token'; readonly name: string; readonly token: KvToken }

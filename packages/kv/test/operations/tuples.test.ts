@@ -1,10 +1,9 @@
 // Tuple keys: their order, their stored format, and their use in every call.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { compareBytes, encodeUtf8 } from '@quorate/core'
+import { compareBytes, encodeUtf8, flatKey } from '@quorate/core'
 import { jsonCodec, keyParts } from '../../src/index.ts'
 import type { KeyPart, KvEntry } from '../../src/index.ts'
-import { flatKey } from '../../src/tuple.ts'
 import { collect } from '../contract/context.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
@@ -17,7 +16,7 @@ const tuple = fc.array(
   fc.oneof(text, fc.double({ noNaN: true }), fc.integer({ min: -2, max: 11 })),
   { minLength: 1, maxLength: 3 },
 )
-const bytesOf = (parts: readonly KeyPart[]): Uint8Array => encodeUtf8(flatKey(parts) as string)
+const bytesOf = (parts: readonly KeyPart[]): Uint8Array => encodeUtf8(flatKey(parts))
 const partsOf = async (entries: AsyncIterable<KvEntry<unknown>>): Promise<KeyPart[][]> =>
   (await collect(entries)).map(({ key }) => keyParts(key))
 

@@ -1,5 +1,5 @@
 // The calls of a log, on the broker of the same process or on remote hosts.
-import type { AbortOptions, CallOptions } from '@quorate/core'
+import type { AbortOptions, CallOptions, Key, KeyPart } from '@quorate/core'
 import {
   QuorateError,
   activeCalls,
@@ -95,7 +95,7 @@ export class LogClient extends Resource implements Log {
 
   async append(
     topic: string,
-    records: readonly NewRecord[],
+    records: readonly NewRecord<Key | readonly KeyPart[]>[],
     options: AppendOptions = {},
   ): Promise<readonly Position[]> {
     checkTopicName(topic)

@@ -1,14 +1,16 @@
 // Encodes the records of an append, splits them by partition, and limits the bytes that wait for an acknowledgement.
 import {
   ByteWriter,
+  QuorateError,
   checkId,
   checkInteger,
   encodeUtf8,
+  flatKey,
   isBytes,
   isQuorateError,
-  QuorateError,
 } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
+import type { Key, KeyPart } from '@quorate/core'
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, isMissingTopic } from '../checks.ts'
 import type { AppendOptions, NewRecord, Position } from '../log.ts'
 import { until } from '../tasks.ts'
@@ -57,7 +59,7 @@ export class Producer {
 
   async append(
     name: string,
-    records: readonly NewRecord[],
+    records: readonly NewRecord<Key | readonly KeyPart[]>[],
     options: AppendOptions,
     signal: AbortSignal,
   ): Promise<readonly Position[]> {
@@ -164,12 +166,12 @@ function split(
   return places
 }
 
-function encodeAll(records: readonly NewRecord[]): readonly Encoded[] {
+function encodeAll(records: readonly NewRecord<Key | readonly KeyPart[]>[]): readonly Encoded[] {
   if (!Array.isArray(records)) throw new TypeError('records are a list such as [{ key, value }]')
   if (records.length > BATCH_RECORDS_MAX) throw tooLarge()
   const writer = new ByteWriter()
-  const spans = Array.from(records, (record: NewRecord) => {
-    const key = record.key === undefined ? undefined : bytesOf(record.key, 'key')
+  const spans = Array.from(records, (record: NewRecord<Key | readonly KeyPart[]>) => {
+    const key = record.key === undefined ? undefined : bytesOf(flatKey(record.key), 'key')
     const start = writer.length
     writeRecord(writer, {
       key,

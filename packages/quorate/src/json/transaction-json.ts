@@ -1,5 +1,6 @@
 // Transactions in a file: the store's own form in JSON, with binary data as {"base64": …}. Errors
 // name the place in the file.
+import { flatKey } from '@quorate/core'
 import type {
   KvCondition,
   KvValue,
@@ -10,6 +11,7 @@ import type {
 import { jsonProblem } from '@quorate/linearizability'
 import { bytesAsJson, bytesOfJson } from './bytes-json.ts'
 import { CommandEnd } from '../process/exit-codes.ts'
+import { isTupleJson } from './tuple-json.ts'
 
 const RELATIONS = ['=', '!=', '<', '>'] as const
 const INTEGER_RELATIONS = [...RELATIONS, '<=', '>='] as const
@@ -29,6 +31,7 @@ export const TRANSACTION_HELP = `
 
 If all conditions hold, the steps of "do" are applied atomically; otherwise those of "else", and the exit code
 is 4. All parts are optional. Keys may be in any shards. Keys and values are strings, or {"base64": "…"}.
+A key can also be a tuple, such as ["accounts", 7].
 
 A condition has one of these; the default "relation" is =.
   "integer"  compares the value as a number (=, !=, <, <=, >, >=); a missing key counts as 0
@@ -85,7 +88,7 @@ function condition(value: unknown, where: string): KvCondition {
   if (operand === undefined || second !== undefined) {
     throw wrong(where, 'must have exactly one of "version", "value", "integer" and "absent"')
   }
-  const key = bytesOf(fields['key'], `${where}.key`)
+  const key = keyOf(fields['key'], `${where}.key`)
   const [given, place] = [fields[operand], `${where}.${operand}`]
   const relationOf = <T extends string>(relations: readonly T[]): T => {
     const known = relations.find((each) => each === (fields['relation'] ?? '='))
@@ -119,20 +122,20 @@ function step(value: unknown, where: string): TransactionOp {
       const { key, value: put, ttlMs } = objectOf(value, where, ['type', 'key', 'value', 'ttlMs'])
       return {
         type,
-        key: bytesOf(key, `${where}.key`),
+        key: keyOf(key, `${where}.key`),
         value: bytesOf(put, `${where}.value`),
         ttlMs: ttlMs === undefined ? undefined : wholeOf(ttlMs, `${where}.ttlMs`, 1),
       }
     }
     case 'get':
     case 'delete':
-      return { type, key: bytesOf(objectOf(value, where, ['type', 'key'])['key'], `${where}.key`) }
+      return { type, key: keyOf(objectOf(value, where, ['type', 'key'])['key'], `${where}.key`) }
     case 'increment': {
       const { key, by } = objectOf(value, where, ['type', 'key', 'by'])
       const least = Number.MIN_SAFE_INTEGER
       return {
         type,
-        key: bytesOf(key, `${where}.key`),
+        key: keyOf(key, `${where}.key`),
         by: by === undefined ? undefined : wholeOf(by, `${where}.by`, least),
       }
     }
@@ -164,6 +167,12 @@ function objectOf(
     throw wrong(where, `has ${JSON.stringify(extra)}; possible names are ${names?.join(', ')}`)
   }
   return value as Readonly<Record<string, unknown>>
+}
+
+function keyOf(value: unknown, where: string): string | Uint8Array {
+  if (!Array.isArray(value)) return bytesOf(value, where)
+  if (isTupleJson(value)) return flatKey(value)
+  throw wrong(where, 'is not a tuple: it must have one or more strings or numbers')
 }
 
 function bytesOf(value: unknown, where: string): string | Uint8Array {

@@ -1,11 +1,13 @@
 // Creates, edits and deletes one key. Every write is conditional on the version that the user has seen.
 import type { JSX } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { flatKey } from '@quorate/core'
+import { tupleIn } from '../../src/json/tuple-json.ts'
 import type { Bytes, ClusterView, KeyDetail } from '../../src/server/console/view.ts'
 import { inUrl, rawBytes, request } from '../data/api.ts'
 import { usePoll } from '../data/use-poll.ts'
-import { printable } from '../ui/format.ts'
 import { Alert, Dialog } from '../ui/parts.tsx'
+import { KeyType, shownKey } from '../ui/tuples.tsx'
 
 interface EditorProps {
   /** `undefined` for a new key. */
@@ -46,7 +48,9 @@ async function putOf(key: Bytes, { text, isBase64, ttl, version }: Draft): Promi
 
 export function KeyEditor({ name, view, onChange, close }: EditorProps): JSX.Element {
   const [typedKey, setTypedKey] = useState('')
-  const key = name ?? typedKey
+  const [keyType, setKeyType] = useState('string')
+  const typed = keyType === 'tuple' ? tupleIn(typedKey) : typedKey
+  const key = name ?? flatKey(typed ?? '')
   const { data, error, refresh } = usePoll(name === undefined ? undefined : inUrl(name), () =>
     readKey(key),
   )
@@ -97,7 +101,11 @@ export function KeyEditor({ name, view, onChange, close }: EditorProps): JSX.Ele
         class="stack"
         onSubmit={(event) => {
           event.preventDefault()
-          write(putOf(key, draft))
+          if (typed === undefined)
+            setProblem(
+              'A tuple must be a JSON array of strings and numbers, such as ["users", 42].',
+            )
+          else write(putOf(key, draft))
         }}
       >
         <label>
@@ -107,10 +115,16 @@ export function KeyEditor({ name, view, onChange, close }: EditorProps): JSX.Ele
             required
             readOnly={name !== undefined}
             spellcheck={false}
-            value={name === undefined ? typedKey : printable(name)}
+            value={name === undefined ? typedKey : shownKey(name)}
+            placeholder={keyType === 'tuple' ? '["users", 42]' : undefined}
             onInput={(event) => setTypedKey(event.currentTarget.value)}
           />
         </label>
+        {name === undefined && (
+          <div class="buttons">
+            <KeyType value={keyType} set={setKeyType} />
+          </div>
+        )}
         <label>
           {draft.isBase64 ? 'Value (base64)' : 'Value'}
           <textarea

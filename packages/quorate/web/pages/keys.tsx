@@ -5,6 +5,7 @@ import type { Bytes, KeyRow } from '../../src/server/console/view.ts'
 import { duration, printable, size } from '../ui/format.ts'
 import { List } from '../ui/list.tsx'
 import { Empty } from '../ui/parts.tsx'
+import { shownKey } from '../ui/tuples.tsx'
 import { KeyEditor } from './key-editor.tsx'
 import type { PageProps } from './page.ts'
 
@@ -14,6 +15,7 @@ export function Keys({ cluster, demo, revision, onChange }: PageProps): JSX.Elem
     <>
       <List<KeyRow>
         name="keys"
+        hasTuples
         revision={revision}
         idOf={({ key }) => JSON.stringify(key)}
         tools={
@@ -32,7 +34,7 @@ export function Keys({ cluster, demo, revision, onChange }: PageProps): JSX.Elem
             'Key',
             ({ key }) => (
               <button class="link mono key" onClick={() => setOpen({ key })}>
-                {printable(key) || '(empty)'}
+                {shownKey(key) || '(empty)'}
               </button>
             ),
           ],

@@ -5,6 +5,7 @@ import { useParameter } from '../data/use-route.ts'
 import { duration, printable } from '../ui/format.ts'
 import { List } from '../ui/list.tsx'
 import { Empty, Segments } from '../ui/parts.tsx'
+import { shownKey } from '../ui/tuples.tsx'
 import type { PageProps } from './page.ts'
 
 const KINDS = { lock: 'Locks', election: 'Elections', semaphore: 'Semaphores', job: 'Jobs' }
@@ -26,6 +27,7 @@ export function Locks({ demo, revision }: PageProps): JSX.Element {
   return (
     <List<LockRow>
       name="locks"
+      hasTuples
       kind={kind}
       revision={revision}
       idOf={({ name }) => name}
@@ -41,7 +43,7 @@ export function Locks({ demo, revision }: PageProps): JSX.Element {
         />
       }
       columns={[
-        ['Name', ({ name }) => <span class="mono key">{printable(name)}</span>],
+        ['Name', ({ name }) => <span class="mono key">{shownKey(name)}</span>],
         ['Holder', perHolder(({ owner }) => printable(owner)), 'grow'],
         ['Fencing token', perHolder(({ fence }) => fence), 'number minor'],
         ['TTL', perHolder(({ ttlMs }) => (ttlMs === undefined ? '–' : duration(ttlMs))), 'number'],

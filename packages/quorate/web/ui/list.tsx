@@ -1,6 +1,8 @@
 // A list from the host with prefix search, paging and live updates: keys, topics, blobs or locks.
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { flatPrefix } from '@quorate/core'
+import { tupleIn } from '../../src/json/tuple-json.ts'
 import type { Bytes, Listing } from '../../src/server/console/view.ts'
 import { ApiError, inUrl, request, SignInRequired } from '../data/api.ts'
 import { usePoll } from '../data/use-poll.ts'
@@ -8,6 +10,7 @@ import { useParameter } from '../data/use-route.ts'
 import { duration } from './format.ts'
 import type { TableProps } from './parts.tsx'
 import { Alert, Empty, Pager, Table } from './parts.tsx'
+import { KeyType } from './tuples.tsx'
 
 const TYPING_MS = 200
 const REFRESH_MS_MIN = 2_000
@@ -15,6 +18,8 @@ const REFRESH_MS_MIN = 2_000
 interface ListProps<Row> extends Omit<TableProps<Row>, 'rows'> {
   readonly name: 'keys' | 'topics' | 'blobs' | 'locks'
   readonly kind?: string
+  /** Whether the prefix can be a tuple. */
+  readonly hasTuples?: boolean
   /** A change reads the list again. */
   readonly revision: number
   /** Shown if the list is empty. */
@@ -31,6 +36,7 @@ function delayOf(listing: Listing<unknown> | undefined): number {
 export function List<Row>({
   name,
   kind = '',
+  hasTuples = false,
   revision,
   empty,
   off,
@@ -43,7 +49,13 @@ export function List<Row>({
     const timer = setTimeout(() => typed !== prefix && setPrefix(typed), TYPING_MS)
     return () => clearTimeout(timer)
   }, [typed])
-  const search = `/api/console/${name}?prefix=${inUrl(prefix)}${kind && `&kind=${kind}`}`
+  const [type, setType] = useParameter('type', hasTuples ? ['string', 'tuple'] : ['string'])
+  // The closing bracket may be missing while the user types.
+  const wanted =
+    type === 'tuple' && prefix !== ''
+      ? (tupleIn(prefix) ?? tupleIn(prefix.replace(/,?\s*$/, ']')))
+      : prefix
+  const search = `/api/console/${name}?prefix=${inUrl(flatPrefix(wanted ?? ''))}${kind && `&kind=${kind}`}`
   const [paging, setPaging] = useState({ search, starts: [] as readonly Bytes[] })
   const starts = paging.search === search ? paging.starts : []
   const start = starts.at(-1)
@@ -66,14 +78,20 @@ export function List<Row>({
         <input
           type="search"
           aria-label="Prefix"
-          placeholder="Search by prefix"
+          placeholder={type === 'tuple' ? 'First parts, such as ["users"]' : 'Search by prefix'}
           spellcheck={false}
           autocapitalize="off"
           value={typed}
           onInput={(event) => setTyped(event.currentTarget.value)}
         />
+        {hasTuples && <KeyType value={type} set={setType} />}
         {tools}
       </div>
+      {wanted === undefined && (
+        <Alert>
+          Not filtered: a tuple must be a JSON array of strings and numbers, such as ["users", 42].
+        </Alert>
+      )}
       {error && (
         <Alert>
           {error.message}.
@@ -94,7 +112,11 @@ export function List<Row>({
                 ? `No ${name.slice(0, -1)} starts with “${prefix}”`
                 : `No more ${name}`
             }
-            hint="Prefixes are case-sensitive."
+            hint={
+              type === 'tuple'
+                ? 'A tuple finds longer tuples that begin with its whole parts.'
+                : 'Prefixes are case-sensitive.'
+            }
           />
         ))}
       {rows !== undefined && rows.length > 0 && <Table rows={rows} {...table} />}

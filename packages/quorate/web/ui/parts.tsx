@@ -93,6 +93,7 @@ export function Segments({
       {Object.entries(options).map(([name, text]) => (
         <button
           key={name}
+          type="button"
           aria-pressed={name === value}
           disabled={disabled}
           onClick={() => name !== value && set(name)}

@@ -11,7 +11,7 @@ import { someOf, unavailableSets, underReplicatedSets } from '../../membership/s
 import { stateVersions, storeLimitShare, storeProblems, storesOf } from '../../membership/stores.ts'
 import { zoneLines } from '../../membership/zones.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { shownRange } from '../../output/key-range.ts'
+import { shownRange } from '../../output/keys.ts'
 import { counted, printResult, table } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withClient, withConnection } from '../options/options.ts'

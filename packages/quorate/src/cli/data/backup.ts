@@ -9,6 +9,7 @@ import type { ClientOptions } from '../options/options.ts'
 import { withClient, withConnection } from '../options/options.ts'
 import { amount, listing, printWarnings } from './backup-listing.ts'
 import { restoreFrom } from './restore.ts'
+import { withTuples } from '../options/tuples.ts'
 
 const TIMEOUT_MS = 120_000
 
@@ -34,7 +35,9 @@ and gets its name once it is complete, so a failed backup leaves an older file i
     )
     .action(backUpTo)
   withClient(
-    program.command('restore').description('restore a cluster from a backup file'),
+    withTuples(program.command('restore'), '--prefix').description(
+      'restore a cluster from a backup file',
+    ),
     TIMEOUT_MS,
   )
     .argument('<file>', 'the file; "-" is standard input')

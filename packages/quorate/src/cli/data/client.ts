@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { kvLimits } from '@quorate/kv'
 import { entryAsJson, found, scanned } from '../../json/scanned.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { shownKey } from '../../output/keys.ts'
 import {
   bytesAsJson,
   jsonLine,
@@ -13,6 +14,7 @@ import {
 } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, withClient, withConnection } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
 
 interface PutOptions extends ClientOptions {
   readonly ifVersion?: number
@@ -28,7 +30,7 @@ export function addClientCommands(program: Command): void {
 }
 
 function addPut(program: Command): void {
-  withClient(program.command('put').description('set a value'))
+  withClient(withTuples(program.command('put'), 'key').description('set a value'))
     .argument('<key>')
     .argument('<value>', 'the value; "-" reads it from standard input')
     .option(
@@ -54,7 +56,7 @@ function addPut(program: Command): void {
           const current = result.current?.version ?? 0
           throw new CommandEnd(
             'conflict',
-            `${key} has version ${current}, not ${options.ifVersion}`,
+            `${shownKey(key)} has version ${current}, not ${options.ifVersion}`,
           )
         }
         printResult(options, { key, version: result.version }, () => `version ${result.version}`)
@@ -63,7 +65,11 @@ function addPut(program: Command): void {
 }
 
 function addGet(program: Command): void {
-  withClient(program.command('get').description('print a value; exit code 3 if there is none'))
+  withClient(
+    withTuples(program.command('get'), 'key').description(
+      'print a value; exit code 3 if there is none',
+    ),
+  )
     .argument('<key>')
     .option('--stale', 'read from the nearest replica, without a quorum')
     .action(async (key: string, options: ClientOptions & { stale?: true }) => {
@@ -87,7 +93,11 @@ function addGet(program: Command): void {
 }
 
 function addDelete(program: Command): void {
-  withClient(program.command('del').description('delete a key; exit code 3 if there was none'))
+  withClient(
+    withTuples(program.command('del'), 'key').description(
+      'delete a key; exit code 3 if there was none',
+    ),
+  )
     .argument('<key>')
     .action(async (key: string, options: ClientOptions) => {
       const existed = await withConnection(options, (client) =>
@@ -99,7 +109,11 @@ function addDelete(program: Command): void {
 }
 
 function addScan(program: Command): void {
-  withClient(program.command('scan').description('print keys and values in key order'))
+  withClient(
+    withTuples(program.command('scan'), 'prefix', '--after').description(
+      'print keys and values in key order',
+    ),
+  )
     .argument('[prefix]', 'only keys with this prefix', '')
     .option('--after <key>', 'continue after this key')
     .option('--limit <count>', 'print at most this many', integer(1, Number.MAX_SAFE_INTEGER))
@@ -127,8 +141,8 @@ function addScan(program: Command): void {
                     options.keys === true ? { key: bytesAsJson(entry.key) } : entryAsJson(entry),
                   )
                 : options.keys === true
-                  ? shown(entry.key)
-                  : { columns: [shown(entry.key), shown(entry.value)] }
+                  ? shownKey(entry.key)
+                  : { columns: [shownKey(entry.key), shown(entry.value)] }
             await writeLine(line)
           }
         })
@@ -137,7 +151,7 @@ function addScan(program: Command): void {
 }
 
 function addCount(program: Command): void {
-  withClient(program.command('count').description('print the number of keys'))
+  withClient(withTuples(program.command('count'), 'prefix').description('print the number of keys'))
     .argument('[prefix]', 'only keys with this prefix', '')
     .action(async (prefix: string, options: ClientOptions) => {
       const count = await withConnection(options, (client) =>

@@ -7,10 +7,13 @@ import { counted, jsonLine, printResult } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withClient, withConnection } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
 
 export function addExport(program: Command): void {
   withClient(
-    program.command('export').description('write keys and values to an NDJSON file'),
+    withTuples(program.command('export'), '--prefix').description(
+      'write keys and values to an NDJSON file',
+    ),
     60_000,
   )
     .argument('<file>', 'the file; "-" is standard output')

@@ -11,6 +11,7 @@ import { runLoad } from '../../import/load/run-load.ts'
 import type { LoadProgress } from '../../import/load/load.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { createProgress } from '../../output/progress.ts'
+import { shownKey } from '../../output/keys.ts'
 import { bytesAsJson, counted, printNote, printResult, shown } from '../../output/report.ts'
 import type { Lines } from '../../output/report.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
@@ -51,6 +52,10 @@ export function addLoad(program: Command): void {
       '--key <template>',
       "the key: {field} or {field.nested} stands for a field, {#} for the record's number",
       KEY,
+    )
+    .option(
+      '--tuple',
+      `read --key as a tuple, such as '["users","{name}",{id}]'; an unquoted field is a number`,
     )
     .option('--value <field>', 'a field to store as the value (default: the record as JSON)')
     .option('--ttl <field>', 'a field with the TTL of the key in milliseconds')
@@ -156,7 +161,7 @@ function described(outcome: Outcome): Lines {
     return `${size} in ${seconds.toFixed(1)} s (${rate} a second)${left}`
   }
   const lines = preview.entries.map(({ key, value }) => ({
-    columns: [shown(key), shortened(shown(value))],
+    columns: [shownKey(key), shortened(shown(value))],
   }))
   return [...lines, `${size} would be written${left}`]
 }

@@ -1,11 +1,13 @@
 // lock: runs a program while this process has a lock, and ends the program where the lock is lost.
 import type { Command } from 'commander'
 import type { Lock } from '@quorate/kv'
+import { shownKey } from '../../output/keys.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { Job } from '../../process/job.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, withClient, withConnection } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
 
 interface LockCommandOptions extends ClientOptions {
   readonly ttl: number
@@ -19,7 +21,9 @@ const KILL_AFTER_MS = 200
 const GRACE_MS = 5_000
 
 export function addLock(program: Command): void {
-  withClient(program.command('lock').description('run a program while holding a lock'))
+  withClient(
+    withTuples(program.command('lock'), 'name').description('run a program while holding a lock'),
+  )
     .usage('[options] <name> -- <program> [arguments...]')
     .argument('<name>', 'the name of the lock')
     .argument('<program...>', 'what to run, after "--"')
@@ -56,7 +60,8 @@ SIGTERM, and SIGKILL a moment later.`,
             .catch((error: unknown) => {
               throw signal.aborted ? new CommandEnd('interrupted') : error
             })
-          if (lock === undefined) throw new CommandEnd('conflict', `others have the lock ${name}`)
+          if (lock === undefined)
+            throw new CommandEnd('conflict', `others have the lock ${shownKey(name)}`)
           return await runWith(lock, words, signal, options.foreground === true)
         } finally {
           interrupted.forget()

@@ -2,19 +2,20 @@
 import type { Command } from 'commander'
 import type { KvClient, KvEvent } from '@quorate/kv'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { shownKey, shownPrefix } from '../../output/keys.ts'
 import {
   bytesAsJson,
   jsonLine,
   printLines,
   printNote,
   shown,
-  shownText,
   writeLine,
 } from '../../output/report.ts'
 import type { Lines } from '../../output/report.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, withClient, withConnection } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
 
 interface WatchCommandOptions extends ClientOptions {
   readonly from?: string
@@ -23,7 +24,11 @@ interface WatchCommandOptions extends ClientOptions {
 }
 
 export function addWatch(program: Command): void {
-  withClient(program.command('watch').description('print changes as they happen, until ctrl-C'))
+  withClient(
+    withTuples(program.command('watch'), 'prefix').description(
+      'print changes as they happen, until ctrl-C',
+    ),
+  )
     .argument('[prefix]', 'only keys with this prefix', '')
     .option(
       '--from <revision>',
@@ -64,7 +69,7 @@ async function watch(
         last = revision
         if (json) printLines(jsonLine({ revision }))
         else
-          printNote(`watching ${prefix === '' ? 'every key' : shownText(prefix)}; ctrl-C ends it`)
+          printNote(`watching ${prefix === '' ? 'every key' : shownPrefix(prefix)}; ctrl-C ends it`)
       },
     })
     for await (const event of events) {
@@ -84,7 +89,7 @@ function asJson({ type, key, value, version, shard, token }: KvEvent): object {
 }
 
 function asText({ type, key, value }: KvEvent): Lines {
-  return { columns: [type, shown(key), ...(value === undefined ? [] : [shown(value)])] }
+  return { columns: [type, shownKey(key), ...(value === undefined ? [] : [shown(value)])] }
 }
 
 function parseRevision(text: string): string {

@@ -10,6 +10,7 @@ import { ApplicationError } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import { connected, integer, refuseUnknown, withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
 
 interface CallFlags extends ClientOptions {
   readonly key?: string
@@ -47,7 +48,7 @@ export function addStores(program: Command): void {
 }
 
 function withCall(command: Command): Command {
-  return withClient(command)
+  return withTuples(withClient(command), '--key')
     .argument('<store>')
     .argument('<function>')
     .argument('[arguments...]', 'JSON values; any other text is a string')

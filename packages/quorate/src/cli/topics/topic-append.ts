@@ -10,6 +10,7 @@ import type { InputFormat } from './input-records.ts'
 import { inputBatches } from './input-records.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
 
 interface AppendOptions extends ClientOptions {
   readonly key?: string
@@ -20,7 +21,7 @@ interface AppendOptions extends ClientOptions {
 
 /** Gives the subcommand its options and action. */
 export function addAppend(command: Command): void {
-  command
+  withTuples(command, '--key')
     .argument('[values...]', 'one record each (default: the lines of standard input)')
     .option('--key <key>', 'the key of the records; equal keys share a partition')
     .option('--partition <number>', 'their partition (default: by key)', integer(0, 255))

@@ -5,6 +5,7 @@ import { InvalidArgumentError, Option } from 'commander'
 import { isQuorateError } from '@quorate/core'
 import type { Log, ReadOptions, StoredRecord } from '@quorate/log'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { shownKey } from '../../output/keys.ts'
 import {
   bytesAsJson,
   counted,
@@ -190,7 +191,7 @@ function lineOf(record: StoredRecord, { json, values }: TopicReadOptions): Lines
     return jsonLine({ partition, offset, timeMs, ...content })
   }
   if (values === true) return value === null ? '' : shown(value)
-  const start = [String(partition), String(offset), key === undefined ? '' : shown(key)]
+  const start = [String(partition), String(offset), key === undefined ? '' : shownKey(key)]
   return { columns: value === null ? start : [...start, shown(value)] }
 }
 

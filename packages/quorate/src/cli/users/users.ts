@@ -10,6 +10,7 @@ import type {
   UserChangeResult,
 } from '@quorate/kv'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { shownPrefix } from '../../output/keys.ts'
 import { printNote, printResult, shown, table } from '../../output/report.ts'
 import type { Lines } from '../../output/report.ts'
 import { readPassword } from '../options/ask-password.ts'
@@ -17,6 +18,7 @@ import { hashPassword } from '../../server/auth/passwords.ts'
 import { newToken } from '../../server/auth/tokens.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, refuseUnknown, withClient, withConnection } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
 
 const DAY_MS = 86_400_000
 const RIGHTS: readonly string[] = ['read', 'write', 'admin'] satisfies readonly KvRight[]
@@ -49,7 +51,7 @@ export function addUsers(program: Command): void {
     .action(changePassword)
   for (const type of ['grant', 'revoke'] as const) {
     const text = type === 'grant' ? 'grant permissions to a user' : 'revoke permissions from a user'
-    withClient(user.command(type).description(text))
+    withClient(withTuples(user.command(type), 'prefix').description(text))
       .argument('<name>')
       .argument(
         '<permissions>',
@@ -172,7 +174,10 @@ function revocation(
 }
 
 function grantText(grant: KvGrant): string {
-  const keys = grant.prefix === '' ? 'all keys' : `keys that begin with ${prefixOf(grant)}`
+  const keys =
+    grant.prefix === ''
+      ? 'all keys'
+      : `keys that begin with ${shownPrefix(Buffer.from(grant.prefix, 'hex'))}`
   return `${grant.rights.join(' and ')} for ${keys}`
 }
 
@@ -201,7 +206,7 @@ async function change(
   }
   const remainingGrants = changed.remainingGrants?.map((grant) => ({
     ...grant,
-    prefix: prefixOf(grant),
+    prefix: prefixOf(grant, options),
   }))
   printResult(options, { ...result, behind, remainingGrants, remainingTokens }, () =>
     typeof text === 'string' ? text : text(changed),
@@ -232,7 +237,7 @@ async function listUsers(options: ClientOptions): Promise<void> {
     name,
     password: hasPassword,
     tokens: tokens.length,
-    rights: grants.map((grant) => ({ prefix: prefixOf(grant), rights: grant.rights })),
+    rights: grants.map((grant) => ({ prefix: prefixOf(grant, options), rights: grant.rights })),
   }))
   printResult(options, users, () => {
     if (users.length === 0) return 'there are no users: any client may do everything'
@@ -248,8 +253,8 @@ async function listUsers(options: ClientOptions): Promise<void> {
   })
 }
 
-function prefixOf({ prefix }: KvGrant): string {
-  return prefix === '' ? '' : shown(Buffer.from(prefix, 'hex'))
+function prefixOf({ prefix }: KvGrant, { json }: ClientOptions): string {
+  return (json === true ? shown : shownPrefix)(Buffer.from(prefix, 'hex'))
 }
 
 async function listTokens(options: ClientOptions): Promise<void> {

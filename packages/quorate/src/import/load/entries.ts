@@ -2,7 +2,14 @@
 // are sent, and reported with their line.
 import { kvLimits } from '@quorate/kv'
 import type { SourceRecord } from '../files/source-record.ts'
-import { RecordProblem, compileTemplate, fieldOf, fieldsOfTemplate, valueOf } from './template.ts'
+import {
+  RecordProblem,
+  compileTemplate,
+  compileTupleTemplate,
+  fieldOf,
+  fieldsOfTemplate,
+  valueOf,
+} from './template.ts'
 import type { TextOrBytes } from './template.ts'
 
 /** A key with its value, ready to be written. */
@@ -17,6 +24,8 @@ export interface Entry {
 export interface EntryOptions {
   /** The template of the key. */
   readonly key: string
+  /** Whether the template is a tuple. */
+  readonly tuple?: boolean | undefined
   /** The field that is the value. Default: the record as JSON. */
   readonly value?: string | undefined
   /** The field with the lifetime of a key in milliseconds. */
@@ -25,7 +34,7 @@ export interface EntryOptions {
 
 /** Makes the function that turns records into entries; it throws {@link RecordProblem}. */
 export function compileEntry(options: EntryOptions): (record: SourceRecord) => Entry {
-  const keyOf = compileTemplate(options.key)
+  const keyOf = (options.tuple === true ? compileTupleTemplate : compileTemplate)(options.key)
   const { value: valueField, ttl } = options
   return (record) => {
     const name = keyOf(record)

@@ -1,8 +1,13 @@
 // Keys from records: `{field}` stands for a field's text, `{#}` for the record's number, so that
 // any data has a unique key.
+import { flatKey } from '@quorate/core'
+import type { KeyPart } from '@quorate/core'
 import type { SourceRecord } from '../files/source-record.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { bytesOfJson } from '../../json/bytes-json.ts'
+import { tupleIn } from '../../json/tuple-json.ts'
+
+const DECIMAL = /^[-+]?\d+(?:\.\d+)?(?:e[-+]?\d+)?$/i
 
 /** Why a record cannot be loaded with the given options. */
 export class RecordProblem extends Error {}
@@ -18,19 +23,70 @@ export type TextOrBytes = string | Uint8Array
  * in it that is not a text, number or boolean, or has all of the fields empty
  */
 export function compileTemplate(template: string): (record: SourceRecord) => TextOrBytes {
-  const parts = template.split(/(\{[^{}]*\})/)
-  if (parts.some((part, at) => at % 2 === 0 && /[{}]/.test(part))) {
+  return unlessEmpty(fieldsOfTemplate(template), compileText(template))
+}
+
+/**
+ * As {@link compileTemplate}, for a tuple such as `["city","{country}",{id}]`. Its strings are templates, and a field
+ * outside quotes is a number.
+ */
+export function compileTupleTemplate(template: string): (record: SourceRecord) => TextOrBytes {
+  // Each string and unquoted field becomes a JSON string, whose first letter tells which of the two it was.
+  const parts = tupleIn(
+    template.replace(/"(?:[^"\\]|\\.)*"|\{[^{}]*\}/g, (token) =>
+      token.startsWith('"') ? `"s${token.slice(1)}` : JSON.stringify(`n${token}`),
+    ),
+  )
+  if (parts === undefined) {
+    const message = `with --tuple, --key must be a JSON array such as ["users","{name}",{id}], got ${template}`
+    throw new CommandEnd('usage', message)
+  }
+  const makers = parts.map((part) =>
+    typeof part === 'number' ? () => part : compilePart(part.slice(1), part.startsWith('n')),
+  )
+  return unlessEmpty(fieldsOfTemplate(parts.join()), (record) =>
+    flatKey(makers.map((make) => make(record))),
+  )
+}
+
+function compilePart(template: string, isNumber: boolean): (record: SourceRecord) => KeyPart {
+  const textOf = compileText(template)
+  return (record) => {
+    const text = textOf(record)
+    if (typeof text !== 'string')
+      throw new RecordProblem(`its ${template} holds bytes, which a tuple cannot contain`)
+    if (!isNumber) return text
+    // Larger integers would be rounded, and so share keys.
+    if (DECIMAL.test(text) && Math.abs(Number(text)) <= Number.MAX_SAFE_INTEGER) return Number(text)
+    throw new RecordProblem(
+      `its ${template} must be a number below 2^53, got ${JSON.stringify(text.slice(0, 40))}; write "${template}" in --key for a string`,
+    )
+  }
+}
+
+function compileText(template: string): (record: SourceRecord) => TextOrBytes {
+  const parts = template.split(/\{([^{}]*)\}/)
+  if (parts.some((part) => /[{}]/.test(part))) {
     throw new CommandEnd('usage', `the template ${JSON.stringify(template)} has an unmatched brace`)
   }
-  const names = fieldsOfTemplate(template)
+  return (record) => joined(parts.map((part, at) => (at % 2 === 0 ? part : filled(record, part))))
+}
+
+function unlessEmpty(
+  names: readonly string[],
+  keyOf: (record: SourceRecord) => TextOrBytes,
+): (record: SourceRecord) => TextOrBytes {
   return (record) => {
-    const values = names.map((name) => (name === '#' ? `${record.number}` : fieldOf(record, name)))
-    if (names.length > 0 && values.every((value) => value.length === 0)) {
+    if (names.length > 0 && names.every((name) => filled(record, name).length === 0)) {
       const empty = names.map((name) => JSON.stringify(name)).join(', ')
       throw new RecordProblem(`it has nothing in ${empty}, of which its key is made`)
     }
-    return joined(parts.map((part, at) => (at % 2 === 0 ? part : (values[at >> 1] as TextOrBytes))))
+    return keyOf(record)
   }
+}
+
+function filled(record: SourceRecord, name: string): TextOrBytes {
+  return name === '#' ? `${record.number}` : fieldOf(record, name)
 }
 
 /** The fields that a template refers to, and `#`. */
