@@ -31,17 +31,21 @@ const bits = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(8))
  *
  * @throws `TypeError` if a part is neither a string nor a number.
  */
-export function flatKey<K extends Key | undefined = string>(
-  key: K | readonly KeyPart[],
-): K | string {
-  return Array.isArray(key) ? Array.from(key, encodePart).join(SEPARATOR) : (key as K)
+export function flatKey<K extends Key | readonly KeyPart[] | undefined>(
+  key: K,
+): Exclude<K, readonly KeyPart[]> | string {
+  return Array.isArray(key)
+    ? Array.from(key, encodePart).join(SEPARATOR)
+    : (key as Exclude<K, readonly KeyPart[]>)
 }
 
 /** As {@link flatKey}, for a prefix. A tuple selects the longer tuples that begin with its whole parts. */
-export function flatPrefix<K extends Key | undefined = string>(
-  prefix: K | readonly KeyPart[],
-): K | string {
-  return Array.isArray(prefix) ? flatKey([...prefix, '']) : (prefix as K)
+export function flatPrefix<K extends Key | readonly KeyPart[] | undefined>(
+  prefix: K,
+): Exclude<K, readonly KeyPart[]> | string {
+  return Array.isArray(prefix)
+    ? flatKey([...(prefix as KeyPart[]), ''])
+    : (prefix as Exclude<K, readonly KeyPart[]>)
 }
 
 /** The inverse of {@link flatKey}; `undefined` if no tuple is stored as this string. */

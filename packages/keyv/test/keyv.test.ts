@@ -199,3 +199,8 @@ describe('cache-manager', () => {
     await cache.disconnect()
   })
 })
+
+it('a tuple prefix puts the keys below that tuple', async () => {
+  await new KeyvStore(kv, { prefix: ['tenant', 7] }).set('a', '1')
+  expect(await kv.count({ prefix: ['tenant', 7] })).toBe(1)
+})

@@ -168,3 +168,7 @@ it('warns of a second limiter with the default prefix, but not of explicit prefi
   expect(warn.mock.calls).toEqual([[expect.any(String), { code: 'QUORATE_RATE_LIMIT_SHARED' }]])
   expect(store.prefix).toBe('rate-limit/')
 })
+
+it('a tuple prefix ends with a whole part', () => {
+  expect(rateLimitStore(kv, { prefix: ['limits'] }).prefix).toBe('limits\x01')
+})

@@ -214,6 +214,11 @@ describe('compareAndSet for Fastify', () => {
 })
 
 describe('all sessions', () => {
+  it('can be below a tuple', async () => {
+    await open({ prefix: ['tenant', 7] }).set('id', sessionOf({}))
+    expect(await kv.get(['tenant', 7, 'id'])).toBeDefined()
+  })
+
   it('are listed, counted and removed, and no other keys', async () => {
     await kv.put('sessions', 'of another program')
     const [store, other] = [open(), open({ prefix: 'admin/' })]

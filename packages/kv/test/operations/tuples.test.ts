@@ -2,9 +2,18 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { compareBytes, encodeUtf8, flatKey } from '@quorate/core'
-import { jsonCodec, keyParts } from '../../src/index.ts'
+import { rangeTable } from '@quorate/ring'
+import {
+  inspectBackup,
+  jsonCodec,
+  keyNeed,
+  keyParts,
+  prefixNeed,
+  rangeNeed,
+} from '../../src/index.ts'
 import type { KeyPart, KvEntry } from '../../src/index.ts'
 import { collect } from '../contract/context.ts'
+import { openBank } from '../support/bank.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
@@ -95,4 +104,62 @@ describe.each([false, true])('with sorted ranges: %s', (ranged) => {
       await expect(kv.deleteRange(bounds)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
     },
   )
+})
+
+describe('outside reads and writes', () => {
+  const hex = (key: string): string => Buffer.from(key).toString('hex')
+
+  test('ranges start, split and merge at tuples', async () => {
+    const partitioner = rangeTable({ members: ['a'], replicas: 1, splits: [['u', 5]] })
+    const { fleet, kv } = await openBank('a', { partitioner })
+    const shards = (): number => new Set([4, 5, 10].map((id) => kv.shardOf(['u', id]))).size
+    expect(shards()).toBe(2)
+    await fleet.run(kv.admin.split(['u', 10]))
+    await fleet.pass(5_000)
+    expect(shards()).toBe(3)
+    await fleet.run(kv.admin.merge(['u', 9]))
+    await fleet.pass(5_000)
+    expect(kv.shardOf(['u', 10])).toBe(kv.shardOf(['u', 5]))
+  })
+
+  test('a tuple names the same lock as its last part does in a view', async () => {
+    const { fleet, kv } = await openBank()
+    const lock = await fleet.run(kv.lock(['u', 7, 'mail']))
+    expect(keyParts(lock.name)).toEqual(['u', 7, 'mail'])
+    expect(await fleet.run(kv.at(['u', 7]).lock('mail', { waitMs: 0 }))).toBeUndefined()
+    await fleet.run(lock.release())
+  })
+
+  test('a restore selects whole parts', async () => {
+    const { fleet, kv } = await openBank()
+    for (const name of ['u', 'u2']) await fleet.run(kv.put([name, 1], ''))
+    const chunks = await fleet.run(collect(kv.backup({ compress: false })))
+    async function* source(): AsyncGenerator<Uint8Array> {
+      yield* chunks
+    }
+    await fleet.run(kv.deleteRange({ prefix: 'u' }))
+    expect((await inspectBackup(source, { prefix: ['u'] })).entries).toBe(1)
+    await fleet.run(kv.restore(source, { prefix: ['u'] }))
+    expect(await fleet.run(partsOf(kv.scan({ prefix: 'u' })))).toEqual([['u', 1]])
+  })
+
+  test('a permission covers whole parts, and an empty tuple grants nothing', async () => {
+    const { fleet, kv } = await openBank()
+    const password = { id: 'p', hash: 'h' }
+    await fleet.run(kv.admin.changeUsers({ type: 'add', name: 'root', admin: true, password }))
+    const grant = (prefix: KeyPart[]): Promise<unknown> =>
+      fleet.run(kv.admin.changeUsers({ type: 'grant', name: 'root', prefix, rights: ['read'] }))
+    await expect(grant([])).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+    await grant(['u'])
+    expect((await fleet.run(kv.admin.users()))[0]?.grants[1]?.prefix).toBe(hex('u\x01'))
+    expect([
+      prefixNeed('read', ['u']),
+      keyNeed('read', ['u', 'a']),
+      rangeNeed('read', ['u'], ['u', 'a']),
+    ]).toMatchObject([
+      { start: 'u\x01', end: 'u\x02' },
+      { start: 'u\x01a' },
+      { start: 'u', end: 'u\x01a' },
+    ])
+  })
 })

@@ -37,10 +37,10 @@ export function usePoll<T>(
       setResult({ key, data, error })
       // Every refusal is a line in the audit log.
       const isRefused = error instanceof ApiError && error.code === 'UNAUTHORIZED'
-      timer = setTimeout(poll, isRefused ? 30 * EVERY_MS : latest.current.delayMs(data))
+      timer = window.setTimeout(poll, isRefused ? 30 * EVERY_MS : latest.current.delayMs(data))
     }
     const poll = (isAsked = false): void => {
-      if (document.hidden) timer = setTimeout(poll, 500)
+      if (document.hidden) timer = window.setTimeout(poll, 500)
       else latest.current.read(data, isAsked).then(settle, (error: Error) => settle(data, error))
     }
     poll(true)

@@ -30,7 +30,7 @@ export function useSubscription<T>(path: string): Subscribed<T> {
       source.addEventListener('error', () => {
         close()
         setState((last) => ({ ...last, isLive: false }))
-        timer = setTimeout(open, RETRY_MS)
+        timer = window.setTimeout(open, RETRY_MS)
       })
     }
     open()

@@ -1,7 +1,7 @@
 // Keys in order: every shard is a range of keys, which can be split where it grows too large and
 // merged where it has become small. Ranges are assigned to members like the shards of any table.
-import { QuorateError, checkInteger, rejectStringForList } from '@quorate/core'
-import type { Key, NodeId, Partitioner, ShardId } from '@quorate/core'
+import { QuorateError, checkInteger, flatKey, rejectStringForList } from '@quorate/core'
+import type { Key, KeyPart, NodeId, Partitioner, ShardId } from '@quorate/core'
 import { NONE } from './assignment.ts'
 import { checkKey } from '../key.ts'
 import { changeMembers, readMembers } from '../members.ts'
@@ -18,7 +18,7 @@ import { checkPlacementOptions } from '../options.ts'
 import type { StrictOption } from '../options.ts'
 
 /** Options of {@link rangeTable}. */
-export interface RangeTableOptions extends StrictOption {
+export interface RangeTableOptions<K = Key> extends StrictOption {
   /**
    * Members to place keys on.
    *
@@ -33,7 +33,7 @@ export interface RangeTableOptions extends StrictOption {
    *
    * @defaultValue `[]`
    */
-  readonly splits?: readonly Key[] | undefined
+  readonly splits?: readonly K[] | undefined
   /**
    * Maximum number of ranges, from 1 to 65,536.
    *
@@ -212,11 +212,13 @@ interface Parts {
  * console.log(table.shardOf('apple'), table.shardOf('kiwi')) // → 0 1
  * ```
  */
-export function rangeTable(options: RangeTableOptions): RangeTable {
+export function rangeTable(options: RangeTableOptions<Key | readonly KeyPart[]>): RangeTable {
   checkPlacementOptions('rangeTable', options, ['splits', 'shards', 'replicas'])
   const shards = checkInteger('shards', options.shards ?? 1024, 1, SHARDS_MAX)
   rejectStringForList('splits', options.splits)
-  const starts = [new Uint8Array(0), ...(options.splits ?? []).map(copyOfKey)].sort(compareBytes)
+  const starts = [new Uint8Array(0), ...(options.splits ?? []).map(flatKey).map(copyOfKey)].sort(
+    compareBytes,
+  )
   starts.forEach((start, i) => {
     if (i === 0 || compareBytes(starts[i - 1]!, start) !== 0) return
     throw new QuorateError('INVALID_OPTIONS', `Two ranges begin at ${keyText(start)}`)

@@ -91,6 +91,25 @@ describe.skipIf(lacksBrowser)('the page', () => {
     expect((await ask('/v1/kv/%3Cb%3E%0A..')).status).toBe(404)
   })
 
+  it('creates, shows and finds a tuple key, apart from a string that looks like it', async () => {
+    for (const type of ['Tuple', 'String']) {
+      await click('New key')
+      await field('Key').fill('["k",2]')
+      await page.getByRole('dialog').getByRole('button', { name: type }).click()
+      await click('Save')
+      await closed()
+    }
+    const quoted = page.getByText(JSON.stringify('["k",2]'))
+    await quoted.waitFor()
+    await click('Tuple')
+    await page.getByLabel('Prefix').fill('["k"]')
+    await quoted.waitFor({ state: 'detached' })
+    await see('["k",2]')
+    expect((await ask('/v1/kv/k%01%02c000000000000000')).status).toBe(200)
+    await page.getByLabel('Prefix').fill('')
+    await click('String')
+  })
+
   it('lists a new key without a reload, and never overwrites an unseen change', async () => {
     const put = (body: string) => ask('/v1/kv/shared?ttlMs=3600000', { method: 'PUT', body })
     await put('first')

@@ -1,8 +1,10 @@
 // Records from a stream of bytes, in batches that fit one append. A batch leaves as soon as its bytes have arrived, so a
 // slow pipe is not held back.
 import type { NewRecord } from '@quorate/log'
+import { flatKey } from '@quorate/core'
 import { bytesOfJson, textOf } from '../../json/bytes-json.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { isTupleJson } from '../../json/tuple-json.ts'
 
 /** What a stream has: a value on each line, a record in JSON on each line, or one value. */
 export type InputFormat = 'lines' | 'jsonl' | 'whole'
@@ -109,7 +111,7 @@ function recordOfJson(line: Buffer, key: Uint8Array | undefined): InputRecord | 
   const value = parsed.value === null ? null : bytesOf(parsed.value)
   if (value === undefined) return form
   if (!('key' in parsed) || parsed.key === null) return { key, value }
-  const own = bytesOf(parsed.key)
+  const own = bytesOf(isTupleJson(parsed.key) ? flatKey(parsed.key) : parsed.key)
   return own === undefined ? form : { key: own, value }
 }
 

@@ -3,7 +3,7 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createRandom } from '@quorate/core'
+import { createRandom, flatKey } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import type { SourceItem, SourceRecord } from '../../../src/import/files/source-record.ts'
 import { compileEntry } from '../../../src/import/load/entries.ts'
@@ -11,7 +11,8 @@ import type { EntryOptions } from '../../../src/import/load/entries.ts'
 import { LeftOut, leftOutPath } from '../../../src/import/load/left-out.ts'
 import { loadRecords } from '../../../src/import/load/load.ts'
 import type { LoadOptions } from '../../../src/import/load/load.ts'
-import { compileTemplate } from '../../../src/import/load/template.ts'
+import { RepeatedKeys } from '../../../src/import/load/repeated-keys.ts'
+import { compileTemplate, compileTupleTemplate } from '../../../src/import/load/template.ts'
 
 function recordOf(fields: Record<string, unknown>, number = 7): SourceRecord {
   const text = JSON.stringify(fields)
@@ -47,10 +48,39 @@ describe('compileTemplate', () => {
   ])('refuses %s', (template, message) => {
     expect(() => compileTemplate(template)(record)).toThrow(message)
   })
+  it('follows a path unless a field has that name, and suggests nested fields', () => {
+    const nested = recordOf({ _id: { $oid: 'x' }, a: { b: 1, 'c.d': [5] }, 'a.b': 2 })
+    expect(compileTemplate('{_id.$oid}/{a.b}/{A.c.d.0}')(nested)).toBe('x/2/5')
+    for (const template of ['{_id}', '{_id.oid}', '{_id.constructor}'])
+      expect(() => compileTemplate(template)(nested)).toThrow(' _id.$oid')
+  })
   it('refuses an open brace', () => {
     expect(() => compileTemplate('a{b')).toThrow('brace')
     expect(() => compileTemplate('a}b')).toThrow('brace')
   })
+})
+
+describe('compileTupleTemplate', () => {
+  it('makes strings of quoted fields and numbers of the others', () => {
+    const keyOf = compileTupleTemplate('["n", 1, "{text}", "{empty}", "{id}", {id}, {#}]')
+    expect(keyOf(recordOf({ text: '","\x01', empty: '', id: '12' }))).toBe(
+      flatKey(['n', 1, '","\x01', '', '12', 12, 7]),
+    )
+  })
+  it.each(['', '1,5', '0x10', '9007199254740993'])('refuses the number %j', (id) => {
+    expect(() => compileTupleTemplate('[{#},{id}]')(recordOf({ id }))).toThrow('must be a number')
+  })
+  it.each(['a/{id}', '[]', '[[{id}]]'])('refuses the template %s', (template) => {
+    expect(() => compileTupleTemplate(template)).toThrow('must be a JSON array')
+  })
+})
+
+it('RepeatedKeys counts exactly until it is full, and then a lower bound', () => {
+  const repeated = new RepeatedKeys(100)
+  for (let at = 0; at < 250; at++) repeated.add(Uint8Array.of(at % 100))
+  expect(repeated).toMatchObject({ count: 150, isExact: true })
+  for (const key of [200, 200, 1]) repeated.add(Uint8Array.of(key))
+  expect(repeated).toMatchObject({ count: 151, isExact: false })
 })
 
 describe('compileEntry', () => {
