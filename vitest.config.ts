@@ -18,6 +18,13 @@ const defaults = [
   ...(seed === undefined ? [] : seedVariables.map((name) => [name, seed] as const)),
 ]
 
+/** Simulations allocate quickly, and the collector's helper threads only wait for each other on busy cores. */
+const collectorFlags = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--single-threaded-gc',
+]
+
 /** Short tests spend up to a third of their processor time in the optimizing compiler, much of it on inlining. */
 const compilerFlags: Readonly<Record<string, string[]>> = {
   quick: ['--no-turbo-inlining'],
@@ -46,7 +53,10 @@ export default defineConfig({
     env: Object.fromEntries(defaults.map(([name, value]) => [name, process.env[name] ?? value])),
     // For the slowest tests of a file that otherwise runs in CI.
     tags: [{ name: 'soak', skip: tier === 'quick' || tier === 'long' }],
-    setupFiles: ['scripts/seed-properties.mjs'],
+    setupFiles: [
+      'scripts/seed-properties.mjs',
+      ...(process.env.TEST_TIMES ? ['scripts/file-times.mjs'] : []),
+    ],
     // It is published as TypeScript.
     server: { deps: { inline: ['connect-redis'] } },
     // Imports behave as in Node. The default wraps each CommonJS module in a slow proxy.
@@ -55,7 +65,7 @@ export default defineConfig({
     maxWorkers: availableParallelism() + (tier === undefined ? 0 : 1),
     // Files share their worker and the modules it has loaded: loading them anew for each takes a third of the time.
     isolate: false,
-    execArgv: compilerFlags[tier ?? ''] ?? [],
+    execArgv: [...collectorFlags, ...(compilerFlags[tier ?? ''] ?? [])],
     // Saves the transformation of every source at each start. A mutant must not enter the cache.
     experimental: { fsModuleCache: mutant === undefined },
     // Ends a test that hangs; no test may depend on the speed of the machine.

@@ -1,16 +1,23 @@
 // `npm run api-compatible`: checks that programs written for a release still compile. It generates each release's
 // declarations from git history, and the current exports must be assignable to them.
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
+import { cached } from './cache.mjs'
 import { declarationFile, declarationsOf, findParts } from './declarations.mjs'
 import { RELEASES, extractRelease, hasReleases } from './releases.mjs'
 import { main, root } from './setup.mjs'
 
 // Unions that get more members: a program that names faults goes on to compile, one that has to know them all does not.
 const GROWING = ['Fault']
+// What the cached declarations of a release depend on, besides its commit.
+const RECIPE = [
+  'scripts/api-compatible.mjs',
+  'scripts/declarations.mjs',
+  'node_modules/oxc-transform/package.json',
+]
 // The files of the check lie here only in the compiler's eyes; what is outside of it is read from the disk.
 const place = join(root, 'api-compatible')
 
@@ -45,13 +52,19 @@ export function surfaceOf(tree) {
  * @returns {Surface}
  */
 export function releasedSurface(commit) {
-  const tree = mkdtempSync(join(tmpdir(), 'quorate-release-'))
-  try {
-    extractRelease(commit, tree)
-    return surfaceOf(tree)
-  } finally {
-    rmSync(tree, { recursive: true, force: true })
-  }
+  const recipe = RECIPE.map((file) => readFileSync(join(root, file), 'utf8'))
+  const json = cached('declarations', [commit, ...recipe], () => {
+    const tree = mkdtempSync(join(tmpdir(), 'quorate-release-'))
+    try {
+      extractRelease(commit, tree)
+      const { entries, files } = surfaceOf(tree)
+      return Buffer.from(JSON.stringify({ entries, files: [...files] }))
+    } finally {
+      rmSync(tree, { recursive: true, force: true })
+    }
+  })
+  const { entries, files } = JSON.parse(json.toString())
+  return { entries, files: new Map(files) }
 }
 
 /**
@@ -60,13 +73,15 @@ export function releasedSurface(commit) {
  * @returns {Map<string, string>}
  */
 function growing({ files }) {
-  const found = [...files].flatMap(([path, text]) =>
-    ts
-      .createSourceFile(path, text, ts.ScriptTarget.ESNext)
-      .statements.filter(ts.isTypeAliasDeclaration)
-      .filter(({ name }) => GROWING.includes(name.text))
-      .map((alias) => /** @type {const} */ ([alias.name.text, text.slice(alias.pos, alias.end)])),
-  )
+  const found = [...files]
+    .filter(([, text]) => GROWING.some((name) => text.includes(`type ${name}`)))
+    .flatMap(([path, text]) =>
+      ts
+        .createSourceFile(path, text, ts.ScriptTarget.ESNext)
+        .statements.filter(ts.isTypeAliasDeclaration)
+        .filter(({ name }) => GROWING.includes(name.text))
+        .map((alias) => /** @type {const} */ ([alias.name.text, text.slice(alias.pos, alias.end)])),
+    )
   return new Map(found)
 }
 
@@ -135,10 +150,10 @@ export function breaks(before, now) {
 }
 
 /**
- * The compiler's own declarations, read once for all programs.
+ * Parsed files by path and text. Most are the same in all programs.
  * @type {Map<string, ts.SourceFile | undefined>}
  */
-const libraries = new Map()
+const parsed = new Map()
 
 /**
  * @param {Map<string, string>} files
@@ -165,9 +180,15 @@ function compile(files, roots) {
     readFile: (path) => files.get(path) ?? readFile(path),
     getSourceFile: (path, target) => {
       const text = files.get(path)
-      if (text !== undefined) return ts.createSourceFile(path, text, target, true)
-      if (!libraries.has(path)) libraries.set(path, getSourceFile(path, target))
-      return libraries.get(path)
+      const key = `${path}\n${text ?? ''}`
+      if (!parsed.has(key))
+        parsed.set(
+          key,
+          text === undefined
+            ? getSourceFile(path, target)
+            : ts.createSourceFile(path, text, target, true),
+        )
+      return parsed.get(key)
     },
   })
 }

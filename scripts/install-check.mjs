@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util'
 import { emptyProject, freePort, pnpmTool, run, runAll, start } from './newcomer-commands.mjs'
 import { otherNodes } from './other-nodes.mjs'
 import { entryPoints } from './pack-consumer.mjs'
-import { installCommands, pack, quoted } from './pack.mjs'
+import { installCommands, packForCheck, quoted } from './pack.mjs'
 import { readmeOf, runExample } from './package-readme.mjs'
 import { checkLua } from './packed-lua.mjs'
 import { main, root } from './setup.mjs'
@@ -119,7 +119,7 @@ await main(async () => {
   const work = mkdtempSync(join(tmpdir(), 'quorate-install-'))
   try {
     const packed = join(work, 'packed')
-    pack(packed, withDependencies(subjects.flatMap(({ folder }) => readmeOf(folder).names)))
+    packForCheck(packed, withDependencies(subjects.flatMap(({ folder }) => readmeOf(folder).names)))
     const tools = [pnpmTool(work)]
     const checks = subjects.map((subject) => ({
       title: subject.name,

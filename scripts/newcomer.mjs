@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import { freePort, pnpmTool, run, runAll, start } from './newcomer-commands.mjs'
 import { otherNodes } from './other-nodes.mjs'
 import { programProblems } from './pack-consumer.mjs'
-import { createCommand, installCommands, pack } from './pack.mjs'
+import { createCommand, installCommands, packForCheck } from './pack.mjs'
 import { checkLua } from './packed-lua.mjs'
 import { main, root } from './setup.mjs'
 import { withDependencies } from './workspace.mjs'
@@ -135,7 +135,7 @@ await main(async () => {
   const work = mkdtempSync(join(tmpdir(), 'quorate-newcomer-'))
   try {
     const packed = join(work, 'packed')
-    pack(packed)
+    packForCheck(packed)
     const bin = pnpmTool(work)
 
     const ways = commandsOf('docs/get-started/install.md')

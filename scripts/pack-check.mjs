@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { consumerProblems } from './pack-consumer.mjs'
-import { pack, tarballOf } from './pack.mjs'
+import { packForCheck, tarballOf } from './pack.mjs'
 import { main, root } from './setup.mjs'
 
 const bin = join(root, 'node_modules', '.bin')
@@ -82,7 +82,7 @@ await main(() => {
   /** @type {Map<string, string>} */
   const tarballs = new Map()
   try {
-    pack(folder)
+    packForCheck(folder)
     for (const name of readdirSync(join(root, 'packages'))) {
       const source = join(root, 'packages', name)
       const manifestFile = readFileSync(join(source, 'package.json'), 'utf8')

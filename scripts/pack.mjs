@@ -100,6 +100,17 @@ export function pack(folder, packages = allPackages()) {
   }
 }
 
+/**
+ * Provides the tarballs for a check. CI packs once for all checks, and names the folder in `QUORATE_PACKED`.
+ * @param {string} folder
+ * @param {readonly Package[]} [packages]
+ */
+export function packForCheck(folder, packages) {
+  const packed = process.env.QUORATE_PACKED
+  if (packed === undefined) pack(folder, packages)
+  else cpSync(packed, folder, { recursive: true })
+}
+
 /** @param {string[]} names */
 function packCommand(names) {
   if (names.includes('--help')) return console.log(usage)

@@ -7,12 +7,15 @@ import { root } from './setup.mjs'
 export const V0_1_0 = '3c9153111383b80b94d58b0f994d9b95392e1cd5'
 /** The commit of version 0.2.0. */
 export const V0_2_0 = '1d641818d653bf8ea7ec6767d4ca5fdba920d927'
+/** The commit of version 0.3.0. */
+export const V0_3_0 = '994ffc9b7eacf6a066e4a2acae94059e1fecfd06'
 
 /**
  * The commits that later versions must stay compatible with, newest first.
  * @type {readonly [string, ...string[]]}
  */
 export const RELEASES = [
+  V0_3_0,
   V0_2_0,
   '2562ad3cd8a48b717fce82adf7eb04a95b06ab42',
   'aec223b3914dc45043f8a5f11d7eba25e85dcb82',

@@ -17,7 +17,10 @@ const coverageJobs = [
   { file: `${hosts}/raft.long.test.ts`, name: 'survives every fault', env: { SIM_SEEDS: '1000' } },
   { file: `${hosts}/paxos.long.test.ts`, name: 'survives every fault', env: { SIM_SEEDS: '1000' } },
   { file: `${hosts}/distant.long.test.ts`, name: 'store over', env: { SIM_KV_SEEDS: '4' } },
-  { file: 'tests/integration/test/operator/simulated.long.test.ts', env: { OPERATOR_SEEDS: '200' } },
+  {
+    file: 'tests/integration/test/operator/simulated.long.test.ts',
+    env: { OPERATOR_SEEDS: '200' },
+  },
   { file: `${hosts}/options.long.test.ts`, env: { SOAK_SEED: undefined } },
 ]
 

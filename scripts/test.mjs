@@ -14,6 +14,13 @@ await main(async () => {
   setup()
   const { bundle } = await import('./bundle.mjs')
   await bundle()
+  const env = { ...process.env, QUORATE_TESTS: tier }
+  if (tier === 'long') {
+    const { prepareFastStart } = await import('./fast-start/prepare.mjs')
+    Object.assign(env, {
+      NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ''} ${await prepareFastStart()}`,
+    })
+  }
   const report = process.env.TEST_REPORT
   const reporters =
     report === undefined
@@ -23,7 +30,7 @@ await main(async () => {
   const result = spawnSync(process.execPath, [vitest, 'run', ...reporters, ...given], {
     cwd: root,
     stdio: 'inherit',
-    env: { ...process.env, QUORATE_TESTS: tier },
+    env,
   })
   if (result.error !== undefined) throw result.error
   process.exitCode = result.status ?? 1

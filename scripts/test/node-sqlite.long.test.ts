@@ -5,7 +5,10 @@ import { expect, it } from 'vitest'
 import { otherNodes } from '../other-nodes.mjs'
 import { root } from '../setup.mjs'
 
-const FILES = ['packages/storage-sqlite', 'tests/integration/test/recovery/sqlite-faults.long.test.ts']
+const FILES = [
+  'packages/storage-sqlite',
+  'tests/integration/test/recovery/sqlite-faults.long.test.ts',
+]
 
 /** Returns `passed`, or the output of the run. */
 function testOn(major: number, context: TestContext): string {

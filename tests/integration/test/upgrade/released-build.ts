@@ -2,7 +2,7 @@
 // it and the present version work together.
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -22,6 +22,10 @@ const CUSTOM_STORES = `
 export { shardedStore } from '@quorate/cluster'
 export { raft } from '@quorate/raft'
 export { replicate } from '@quorate/runtime'
+`
+const SINCE_0_3_0 = `
+export { defineStore } from '@quorate/cluster'
+export { sqliteStorage } from '@quorate/storage-sqlite'
 `
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -62,7 +66,9 @@ export async function buildRelease(commit: string): Promise<Release> {
       existsSync(join(sources, path)) ? text : ''
     await writeFile(
       library,
-      ifHas('packages/blobs', LIBRARY) + ifHas('packages/cluster/src/store', CUSTOM_STORES),
+      ifHas('packages/blobs', LIBRARY) +
+        ifHas('packages/cluster/src/store', CUSTOM_STORES) +
+        ifHas('packages/storage-sqlite', SINCE_0_3_0),
     )
     const unfinished = join(sources, 'built')
     const cli = COMMANDS.map((path) => join(sources, path)).find((path) =>
@@ -82,6 +88,12 @@ export async function buildRelease(commit: string): Promise<Release> {
       },
       plugins: [fromHistory(sources)],
     })
+    // SQLite storage loads its driver at run time.
+    await symlink(
+      join(root, 'packages/storage-sqlite/node_modules'),
+      join(unfinished, 'node_modules'),
+      'junction',
+    )
     // Two runs may build at once: each finds all of it or nothing.
     await rename(unfinished, folder).catch((error: unknown) => {
       if (!existsSync(folder)) throw error

@@ -2,7 +2,7 @@
 // watch: no request fails, nothing acknowledged is lost, and every mix of versions works.
 import { describe, expect, it } from 'vitest'
 import type { KvClient } from '@quorate/kv'
-import { hasReleases, RELEASES, V0_1_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, RELEASES, V0_1_0, V0_2_0 } from '../../../../scripts/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
 import type { Release } from './released-build.ts'
@@ -13,8 +13,8 @@ const IDS = ['a', 'b', 'c']
 /** Requests of each client that have to be answered in every mix of versions. */
 const PHASE_REQUESTS = 200
 const WORKERS = 4
-/** CI runs the first four: the latest release and 0.1.0, with both algorithms. */
-const UPGRADES = [...new Set([RELEASES[0], V0_1_0, ...RELEASES])].flatMap((commit) =>
+/** CI runs the first six: the latest release, 0.2.0 and 0.1.0, with both algorithms. */
+const UPGRADES = [...new Set([RELEASES[0], V0_2_0, V0_1_0, ...RELEASES])].flatMap((commit) =>
   ['raft', 'paxos'].map((consensus) => [consensus, commit] as const),
 )
 
@@ -145,7 +145,7 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
 
 // A shallow clone has no release to build.
 describe.skipIf(!hasReleases())('a cluster that is upgraded host by host', () => {
-  it.each(sampledCases(UPGRADES, 4))(
+  it.each(sampledCases(UPGRADES, 6))(
     'answers every request of clients of both versions (%s, from %s)',
     async (consensus, commit) => {
       expect(await upgradeUnderLoad(consensus, await buildRelease(commit))).toEqual([])
