@@ -1,4 +1,6 @@
 // The calls of an open blob store: each checks its arguments and runs as a task that closing aborts.
+import type { Obstacle } from '@quorate/cluster/internal'
+import { readinessRuleOf } from '@quorate/cluster/internal'
 import { registerBackupSection } from '@quorate/cluster'
 import type { AbortOptions, Lifecycle, NodeId, Unsubscribe } from '@quorate/core'
 import { QuorateError, activeCalls, checkId, rejectUnknownOptions } from '@quorate/core'
@@ -28,6 +30,11 @@ import { abortable, within } from './tasks.ts'
 import { putBlob } from './upload.ts'
 
 const TYPE_BYTES_MAX = 256
+const LACKS_BLOCKS: Obstacle = {
+  code: 'JOINING',
+  group: 'blobs',
+  message: 'this host does not have all of its blob blocks yet',
+}
 
 /** See {@link HostedBlobs}. */
 export class BlobStore implements HostedBlobs {
@@ -49,6 +56,11 @@ export class BlobStore implements HostedBlobs {
       exchange.serve(tasks, () => this.status === 'open'),
       registerBackupSection(host, blobSection(context, this)),
     ]
+    const unregister = readinessRuleOf(context.cluster)?.add(() =>
+      this.isCaughtUp ? undefined : LACKS_BLOCKS,
+    )
+    if (unregister !== undefined) this.#registrations.push(unregister)
+    this.#calls.onFailure = (error) => (tasks.failure = error)
     this.opened = open().then(() => this.#start(census))
   }
 

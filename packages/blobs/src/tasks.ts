@@ -56,6 +56,8 @@ export async function* attempts(
 
 /** The running calls of a store, which closing aborts and waits for. */
 export class Tasks {
+  /** Replaces `CLOSED` if the store closes because its host has failed. */
+  failure: QuorateError | undefined
   readonly #running = new Map<AbortController, Promise<unknown>>()
   #isClosed = false
 
@@ -64,7 +66,7 @@ export class Tasks {
     outer: AbortSignal | undefined | readonly (AbortSignal | undefined)[],
     task: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    if (this.#isClosed) throw closed()
+    if (this.#isClosed) throw this.failure ?? closed()
     const controller = new AbortController()
     const signals = [outer].flat().filter((signal) => signal !== undefined)
     const abort = (): void => controller.abort(signals.find(({ aborted }) => aborted)?.reason)
@@ -75,7 +77,7 @@ export class Tasks {
       this.#running.set(controller, running)
       return await running
     } catch (error) {
-      throw this.#isClosed && isQuorateError(error, 'ABORTED') ? closed() : error
+      throw this.#isClosed && isQuorateError(error, 'ABORTED') ? (this.failure ?? closed()) : error
     } finally {
       this.#running.delete(controller)
       for (const signal of signals) offAbort(signal, abort)

@@ -130,6 +130,9 @@ export {
   mebibytes,
 } from './hosts/memory-limits.ts'
 export { isCutOff, watchRedundancy } from './hosts/redundancy.ts'
+export { isAvailable, reachesQuorum } from './hosts/availability.ts'
+export { hasJoined, isStrictlyReady, readinessRuleOf } from './sets/readiness.ts'
+export type { Obstacle, Readiness, ReadinessRule } from './sets/readiness.ts'
 export { Suspicion } from './hosts/suspicion.ts'
 export { ClusterTime } from './time/cluster-time.ts'
 

@@ -9,12 +9,22 @@ import { sharedState } from './shared.ts'
 export class ActiveCalls {
   #count = 0
   #isDraining = false
+  #failure: QuorateError | undefined
   #onIdle: (() => void) | undefined
   /** Stops work that must still be able to make calls, such as consumers; `undefined` if there is none. */
   stopCallers: ((options?: AbortOptions) => Promise<unknown> | undefined) | undefined
+  /** Ends work that outlives a call, such as consumers, when the store fails. */
+  onFailure: ((error: QuorateError) => void) | undefined
 
-  /** Throws `CLOSED` once {@link drain} was called. */
+  /** Refuses new calls with `error`, because the store has failed. */
+  fail(error: QuorateError): void {
+    this.#failure = error
+    this.onFailure?.(error)
+  }
+
+  /** Throws the store's failure, or `CLOSED` once {@link drain} was called. */
   check(): void {
+    if (this.#failure !== undefined) throw this.#failure
     if (this.#isDraining) throw new QuorateError('CLOSED', 'the store is closed')
   }
 

@@ -67,6 +67,7 @@ import type { LockingContext } from './locks/locks.ts'
 import { shownShard } from './operations/operations.ts'
 import { offerServiceAccess } from './embedded/service-access.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
+import { usersObstacle } from './embedded/users-readiness.ts'
 import { hostsOf, shardsOf } from './replica/initial-placement.ts'
 import { Store } from './replica/store.ts'
 import type { KvKey } from './tuple.ts'
@@ -592,6 +593,7 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
     this.admin = kvAdmin(admin)
     this.cluster =
       parts.options && new HostCluster({ ...parts, options: parts.options, members: store.hosts })
+    this.cluster?.readiness.add(() => usersObstacle(store.access))
     this.access = store.access
     this.#forUsers = { access: store.access, store: { ...context, router: store.router }, admin }
     offerServiceAccess(this, this.#forUsers, () => responseBudget(store.host))
@@ -649,7 +651,8 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
   /** Closes all but the identity, which keeps reporting the reason in the host's health. */
   stopServing(error: QuorateError): Promise<void> {
     this.#store.host.logger.error({ store: this.name, code: error.code }, error.message)
-    this.#store.router.close(error)
+    // Closing may wait for a disk that never answers.
+    this.#store.stopServices(error)
     this.cluster?.stop(error)
     this.#stopping ??= this.#close()
     return this.#stopping

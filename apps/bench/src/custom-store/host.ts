@@ -142,7 +142,7 @@ export async function runHost({ id, data, port, version }: HostSettings): Promis
   const store = await openStore({ id, data, peers, shards: 1, stores: [scores] })
   const orders = new Orders(store, scores)
   await store.kv.cluster!.refresh(SLOW)
-  while (!store.kv.cluster!.hasCaughtUp()) await sleep(50)
+  await store.ready()
   process.on('disconnect', () => process.exit())
   process.on('message', ([name, args]: [keyof Orders, [number, number]]) => {
     orders[name](...args).then((result) => process.send!(result ?? 'done'), fail)

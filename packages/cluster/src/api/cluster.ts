@@ -121,13 +121,16 @@ export interface Cluster {
    */
   timeMs(): number | undefined
   /**
-   * Returns whether all set replicas placed on this host are running, voting and have a leader.
+   * Returns whether this host has all of its data in service, by the rule of `/readyz?strict`.
+   *
+   * Every replica of keys, the shard map, topics and custom stores must vote, and have a leader and
+   * a quorum. Migrations and blob copies must be complete, and the host must not be stalled.
    *
    * In a rolling restart, wait for `true` before restarting the next host.
    *
    * @example
    * ```ts
-   * const isReady = host.health().status === 'ok' && cluster.hasCaughtUp()
+   * const isReady = cluster.hasCaughtUp()
    * ```
    */
   hasCaughtUp(): boolean

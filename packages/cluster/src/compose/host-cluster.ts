@@ -27,6 +27,7 @@ import type { Reconciler } from '../reconcile/reconciler.ts'
 import { PeerChannel } from '../routing/peer-channel.ts'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
+import { ReadinessRule, isStrictlyReady } from '../sets/readiness.ts'
 import { clusterStatus } from '../sets/status.ts'
 import { PlacementAdmin, operationNames } from './admin.ts'
 import { RegisteredKind } from './kind-handle.ts'
@@ -56,6 +57,8 @@ export class HostCluster implements Cluster {
   readonly name: string
   readonly host: Host
   readonly admin: ClusterAdmin
+  /** See `readinessRuleOf`. */
+  readonly readiness: ReadinessRule
   readonly #parts: HostClusterParts
   readonly #operation: () => string
   #channel: PeerChannel | undefined
@@ -67,6 +70,14 @@ export class HostCluster implements Cluster {
     this.#parts = parts
     this.name = name
     this.host = host
+    this.readiness = new ReadinessRule(
+      store,
+      parts.sets,
+      () => parts.identity.status().state === 'joining',
+    )
+    this.readiness.add(
+      () => this.#stopReason && { code: 'NOT_OPEN', message: this.#stopReason.message },
+    )
     this.#operation = operationNames(host.clock, host.random.fork(`cluster/${name}/${host.id}`))
     this.admin = new PlacementAdmin({
       router: store.router,
@@ -122,9 +133,7 @@ export class HostCluster implements Cluster {
   }
 
   hasCaughtUp(): boolean {
-    const { sets } = this.#parts
-    // Without the map, this host does not know which replicas it lacks.
-    return (sets.isConfirmed || sets.kinds.size === 0) && sets.hasCaughtUp(this.host.id)
+    return isStrictlyReady(this.readiness.evaluate())
   }
 
   supportsSets(): boolean {

@@ -118,6 +118,7 @@ export class HostIdentity implements KvIdentity {
   #sinceMs = 0
   #timer: Timer | undefined
   #obstacle: string | undefined
+  #storageFailure: QuorateError | undefined
   #claimedBy: StartFacts['claimedBy']
   readonly #unlistedBy = new Set<NodeId>()
   readonly #separatePeers = new Set<NodeId>()
@@ -166,6 +167,7 @@ export class HostIdentity implements KvIdentity {
       onUnlisted: (peer) => void this.#unlistedBy.add(peer),
       observe: (...replica) => this.#history.observe(...replica),
       obstacle: () => this.#obstacle,
+      failure: () => this.#storageFailure,
     })
     this.#loaded = this.#load()
   }
@@ -245,6 +247,12 @@ export class HostIdentity implements KvIdentity {
   /** Stops the store because its data contradicts its options. */
   refuseOptions(reason: string): void {
     this.#fail(this.#errorOf({ code: 'INVALID_OPTIONS', reason }))
+  }
+
+  /** Stops the store because its host has failed. Nothing is recorded, so the next start decides anew. */
+  halt(error: QuorateError): void {
+    if (error.code === 'STORAGE_FAILED') this.#storageFailure = error
+    this.#fail(error)
   }
 
   /** The error for an initial host of the shard map whose options no longer describe the map that it bootstrapped. */

@@ -42,6 +42,8 @@ export interface RoutingContext<Request> {
   /** Fetches the map from a host, then calls back, also after a failure. */
   relearn(host: NodeId, done: () => void): void
   isClosed(): boolean
+  /** Why the client has closed, unless that was an ordinary close. */
+  failure?(): QuorateError | undefined
   /** Reports the map version of a response. */
   seenVersion?(version: number): void
 }
@@ -149,7 +151,9 @@ export class RoutedCall<T, Request> implements Expiring {
 
   #timeOut(): void {
     if (this.#awaitsNested()) return
-    const error = this.#last === undefined ? undefined : errorOf(this.#last)
+    const failure = this.#context.failure?.()
+    if (failure !== undefined && !this.#unknown()) return this.#end(failure)
+    const error = failure ?? (this.#last && errorOf(this.#last))
     const closed = this.#context.isClosed()
     const within = closed ? 'before the store was closed' : `within ${this.#timeoutMs} ms`
     if (this.#unknown()) {

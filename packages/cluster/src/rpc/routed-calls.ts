@@ -9,7 +9,7 @@ import { Silence } from './silence.ts'
 
 interface RoutedCallsOptions<Request> extends Omit<
   RoutingContext<Request>,
-  'deadlines' | 'silence' | 'isClosed' | 'relearn'
+  'deadlines' | 'silence' | 'isClosed' | 'failure' | 'relearn'
 > {
   readonly relearn?: RoutingContext<Request>['relearn'] | undefined
   /** The host of this process, if any. */
@@ -41,6 +41,7 @@ export class RoutedCalls<Request> {
       deadlines: deadlines(options.clock),
       silence: new Silence(options.own),
       isClosed: () => this.#closeReason !== undefined,
+      failure: () => (this.#closeReason?.code === 'CLOSED' ? undefined : this.#closeReason),
     }
   }
 

@@ -1,9 +1,10 @@
 // A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
-import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { AbortOptions, CallOptions, ShardId } from '@quorate/core'
+import { rejectUnknownOptions, requirePart } from '@quorate/core'
+import type { AbortOptions, CallOptions, QuorateError, ShardId } from '@quorate/core'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
+import { DefinitionCheck } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
 import { StoreGateway } from './remote/gateway.ts'
 import { specOf } from './spec.ts'
@@ -37,6 +38,16 @@ export interface HostStoreOptions {
    * refuses to start with an earlier version. The callback must not throw.
    */
   readonly onVersionInUse?: (() => void) | undefined
+  /**
+   * Called once if the host has started with a definition that conflicts with the stored data, such
+   * as another number of `shards`.
+   *
+   * The host finds the conflict as soon as it reaches a quorum. Calls then fail, and
+   * `cluster.hasCaughtUp()` stays `false`, so stop the host. The callback must not throw.
+   *
+   * @defaultValue The error is logged.
+   */
+  readonly onConflict?: ((error: QuorateError) => void) | undefined
 }
 
 /**
@@ -76,7 +87,7 @@ export function hostStore<Commands, Queries>(
     ['register'],
     'kv.cluster of a managed store',
   )
-  rejectUnknownOptions(options, ['onVersionInUse'], 'hostStore')
+  rejectUnknownOptions(options, ['onVersionInUse', 'onConflict'], 'hostStore')
   return new CustomStore(cluster as Cluster, specOf(definition), options) as never
 }
 
@@ -86,6 +97,7 @@ export class CustomStore extends ShardCalls {
   readonly handle: KindHandle<StoreShard>
   readonly gateway: StoreGateway
   readonly #hashing: number
+  readonly #check: DefinitionCheck
   readonly #monitor: StoreMonitor
   readonly #unregister: () => void
   #creating: Promise<ShardSet> | undefined
@@ -104,6 +116,13 @@ export class CustomStore extends ShardCalls {
     this.spec = spec
     this.#hashing = this.gateway.hashing
     this.#monitor = new StoreMonitor(cluster, spec)
+    this.#check = new DefinitionCheck({
+      cluster,
+      spec,
+      hashing: this.#hashing,
+      stored: () => this.handle.sets()[0],
+      onConflict: options.onConflict,
+    })
     const kind = `store-${spec.name}`
     const section = new StoreSection({
       cluster,
@@ -124,6 +143,7 @@ export class CustomStore extends ShardCalls {
       throw error
     }
     this.#monitor.start()
+    this.#check.start()
   }
 
   /** Sends a tagged request to a shard. */
@@ -133,6 +153,7 @@ export class CustomStore extends ShardCalls {
 
   async close(options?: AbortOptions): Promise<void> {
     this.#unregister()
+    this.#check.close()
     await this.drain(options)
     this.gateway.close()
     await this.handle.close().finally(() => this.#monitor.close())
@@ -158,12 +179,20 @@ export class CustomStore extends ShardCalls {
     return cluster.register({
       name: kind,
       open: async (opening) => {
+        this.#check.beforeOpen(opening.set)
         const shard = await openStoreShard(
           { cluster, spec, monitor: this.#monitor, handle: () => this.handle },
           opening,
         )
         watchVersion(shard)
-        return shard
+        const unwatch = this.#check.watchReplica(shard)
+        return {
+          ...shard,
+          async close() {
+            unwatch()
+            await shard.close?.()
+          },
+        }
       },
       verify: async (how) => {
         await cluster.refresh(how)
@@ -183,14 +212,7 @@ export class CustomStore extends ShardCalls {
         .finally(() => (this.#creating = undefined))
       set = await this.#creating
     }
-    if (
-      set.shards === shards &&
-      (set.settings as { readonly hashing: number }).hashing === this.#hashing
-    )
-      return set
-    throw new QuorateError(
-      'INVALID_OPTIONS',
-      `store "${name}" was created with another partitioner, of ${set.shards} shards: use that partitioner or number of shards`,
-    )
+    this.#check.beforeCall(set)
+    return set
   }
 }

@@ -20,6 +20,7 @@ import type {
   Emitter,
   NodeId,
   Partitioner,
+  QuorateError,
   Replica,
   ShardId,
   Unsubscribe,
@@ -476,11 +477,16 @@ export class Store implements PlacedStore {
 
   /** Ends everything but the replicas' groups. */
   close(): void {
-    this.router.close()
-    for (const cleanup of this.#cleanup.splice(0)) cleanup()
+    this.stopServices()
     for (const shard of this.#shards.values()) shard.close()
     this.#shards.clear()
     this.events.clear()
+  }
+
+  /** Ends calls, services and timers. Peers then take the store for closed, and replace its replicas. */
+  stopServices(reason?: QuorateError): void {
+    this.router.close(reason)
+    for (const cleanup of this.#cleanup.splice(0)) cleanup()
   }
 
   #exchange(): Exchange {

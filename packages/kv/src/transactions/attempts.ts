@@ -170,7 +170,8 @@ export function withinDeadline<T>(
     }
     const stop = (): void => {
       cleanUp()
-      if (closed.aborted) reject(new QuorateError('CLOSED', 'the store is closed'))
+      if (isQuorateError(closed.reason)) reject(closed.reason)
+      else if (closed.aborted) reject(new QuorateError('CLOSED', 'the store is closed'))
       else reject(signal?.aborted === true ? abortError(signal, WHAT) : attempt.timeoutError())
     }
     const timer = clock.setTimer(Math.min(timeoutMs, 2 ** 31 - 1), stop)

@@ -111,7 +111,7 @@ export class Reservations {
     } as const
     // After a failure the reservation expires. An attempt may never end, and its timer must not outlive the store.
     const failed = (error: unknown): void =>
-      void (isQuorateError(error, 'CLOSED') && this.#held.clear())
+      void ((isQuorateError(error, 'CLOSED') || this.#router.closed.aborted) && this.#held.clear())
     for (const shard of this.#held) this.#router.query(shard, query, {}, WHAT).catch(failed)
   }
 }

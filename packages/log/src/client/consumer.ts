@@ -67,11 +67,14 @@ export class GroupConsumer extends Resource implements Consumer {
       owned: () => this.partitions,
       stopping: this.#stopping.signal,
       killed: this.#killed.signal,
-      fail: (error) => {
-        this.#failure ??= { error }
-        this.#stopping.abort()
-      },
+      fail: (error) => this.fail(error),
     })
+  }
+
+  /** Stops the consumer, and rejects `done` with the first such error. */
+  fail(error: unknown): void {
+    this.#failure ??= { error }
+    this.#stopping.abort()
   }
 
   get done(): Promise<void> {

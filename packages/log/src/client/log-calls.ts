@@ -69,6 +69,8 @@ function read<Head>(bytes: Uint8Array): { value: Message<Head> } | { error: Repl
 
 export class LogCalls {
   readonly context: ClientContext
+  /** Replaces `CLOSED` if the log closes because its host has failed. */
+  failure: QuorateError | undefined
   readonly #closing = new AbortController()
 
   constructor(context: ClientContext) {
@@ -90,6 +92,12 @@ export class LogCalls {
     return this.scope(signal)
       .expire(timeoutMs + extraMs, 'the call')
       .run(job)
+      .catch(this.rethrow)
+  }
+
+  /** Throws the error of a user's call, or the failure that has closed the log. */
+  readonly rethrow = (error: unknown): never => {
+    throw isQuorateError(error, 'CLOSED') ? (this.failure ?? error) : error
   }
 
   ask<O extends Op>(

@@ -45,7 +45,7 @@ export function bufferBytesOf(given = 33_554_432): number {
 export class LogClient extends Resource implements Log {
   readonly #calls: LogCalls
   readonly #producer: Producer
-  readonly #consumers = new Set<Consumer>()
+  readonly #consumers = new Set<GroupConsumer>()
   readonly #active = activeCalls(this)
 
   constructor(calls: LogCalls, bufferBytes: number) {
@@ -54,6 +54,10 @@ export class LogClient extends Resource implements Log {
     this.#producer = new Producer(this.#calls, bufferBytes)
     this.#active.stopCallers = (options) =>
       this.#consumers.size > 0 ? this.#closeConsumers(options) : undefined
+    this.#active.onFailure = (error) => {
+      calls.failure = error
+      for (const consumer of this.#consumers) consumer.fail(error)
+    }
   }
 
   async createTopic(
@@ -123,8 +127,8 @@ export class LogClient extends Resource implements Log {
     options: ConsumeOptions = {},
   ): Consumer {
     checkTopicName(topic)
-    if (this.status !== 'open') throw new QuorateError('CLOSED', 'the log is closed')
     this.#active.check()
+    if (this.status !== 'open') throw new QuorateError('CLOSED', 'the log is closed')
     const consumer = new GroupConsumer(this.#calls, topic, group, handler, options)
     this.#consumers.add(consumer)
     const forget = (): boolean => this.#consumers.delete(consumer)

@@ -94,7 +94,7 @@ export async function* readPartition(
     fetchPage(calls, { ...address, offset, wait }, skips, signal)
   do {
     const page = await (wait && options.timeoutMs === undefined
-      ? calls.scope(options.signal).run(fetchNext)
+      ? calls.scope(options.signal).run(fetchNext).catch(calls.rethrow)
       : calls.call(options, fetchNext, wait ? POLL_MS : 0))
     for (const record of page.records) {
       if (options.signal?.aborted) throw interruption(options.signal)

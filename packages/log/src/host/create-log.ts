@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import type { Cluster } from '@quorate/cluster'
 import { registerBackupSection } from '@quorate/cluster'
-import { ClusterTime } from '@quorate/cluster/internal'
+import { ClusterTime, readinessRuleOf } from '@quorate/cluster/internal'
 import type { Closeable, ConsensusFactory, NodeId } from '@quorate/core'
 import {
   checkInteger,
@@ -23,6 +23,7 @@ import type { Files } from '../disk/files.ts'
 import { nodeFiles } from '../disk/node-files.ts'
 import type { Log } from '../log.ts'
 import { ClusterPlacement } from '../placement/cluster-placement.ts'
+import { catalogGroupOf } from '../compat/catalog.ts'
 import { FixedPlacement } from '../compat/fixed-placement.ts'
 import { LogTime } from '../replica/log-time.ts'
 import { settleAll } from '../tasks.ts'
@@ -199,6 +200,8 @@ export async function createLogOn(
     const placement = await (cluster === undefined
       ? FixedPlacement.open(context, members, origin.rejoin())
       : ClusterPlacement.open(context, cluster, origin))
+    // A catalog of release 0.1.0 has no quorum until enough hosts are restarted with topics.
+    readinessRuleOf(cluster)?.optionalGroups.add(catalogGroupOf(name))
     const stopping = new AbortController()
     const maintaining = maintain(context, placement, stopping.signal)
     onClose(async () => {

@@ -59,7 +59,7 @@ export interface Clients {
  * @throws QuorateError `PORT_IN_USE`
  */
 export async function servePort(
-  { host, kv, topics, stores, open }: HostParts,
+  { host, kv, topics, stores, open, failure }: HostParts,
   { port, bind, name, httpOf, cluster, recoveryFile, directory, isShared, pages }: ClientPort,
 ): Promise<Clients> {
   const signIn = new SignIn({ access: kv.access, cluster, recoveryFile })
@@ -77,10 +77,12 @@ export async function servePort(
   const listener = webSocketListener({ ...clients, authenticate: authenticateForStatus })
   const advertise = isShared ? address : undefined
   const server = await serveKv({ kv, listener, callerOf, advertise })
-  open.push(server)
+  const first = open.push(server) - 1
   const context = { host, kv, clients, callerOf, advertise, signInTtlMs: signIn.ttlMs }
   if (topics !== undefined) await serveTopics(topics, context, open)
   if (kv.cluster !== undefined)
     await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
+  // The clients of a failed host must move to another host.
+  open.push(...open.splice(first).map((service) => failure.closeEarly(service)))
   return { server, address }
 }

@@ -7,7 +7,7 @@ import { openConsole } from '../server/console/console.ts'
 import type { Recorder } from '../server/console/recorder.ts'
 import { createHttp } from '../server/http/http.ts'
 import type { HostMetrics } from '../server/monitor/metrics.ts'
-import { SHUTTING_DOWN, readinessOf } from '../server/monitor/readiness.ts'
+import { markShuttingDown, readinessOf } from '../server/monitor/readiness.ts'
 import type { Certificates } from '../tls/credentials.ts'
 import type { HostParts } from './start-host.ts'
 
@@ -24,7 +24,7 @@ interface HttpSettings {
 
 /** The API, dashboard, probes and metrics. The server does not listen yet. */
 export function hostHttp(
-  { host, kv, blobs, consensus, layout, directory, topics, stores, open }: HostParts,
+  { host, kv, blobs, consensus, layout, directory, topics, stores, open, failure }: HostParts,
   { signIn, measured, names, storage, tls, clientAuth = 'none' }: HttpSettings,
 ): ReturnType<typeof createHttp> & { readonly recorder: Recorder; announceShutdown(): void } {
   const choice = { consensus: layout?.plan.consensus ?? consensus.name, storage }
@@ -36,7 +36,6 @@ export function hostHttp(
     ...choice,
   })
   open.push({ close })
-  let isShuttingDown = false
   const context = {
     kv,
     blobs,
@@ -47,13 +46,14 @@ export function hostHttp(
     names: names.map((name) => name.toLowerCase()),
     ...forConsole,
     monitor: {
-      readiness: () => (isShuttingDown ? SHUTTING_DOWN : readinessOf(host, kv, directory, blobs)),
+      readiness: () => readinessOf(kv).evaluate(),
+      failure: () => failure.error,
       metrics: () => measured.text(host, kv, directory),
     },
   }
   const server = createHttp(context, tls && clientTls(tls, clientAuth))
   const announceShutdown = (): void => {
-    isShuttingDown = true
+    markShuttingDown(kv)
     endKeepAlive(server)
   }
   return Object.assign(server, { recorder, announceShutdown })

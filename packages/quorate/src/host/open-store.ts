@@ -1,7 +1,7 @@
 // A store in one call: checks the options, starts the host, and serves programs elsewhere.
 import type { HostedBlobs } from '@quorate/blobs'
 import type { StoreClient, StoreDefinition } from '@quorate/cluster'
-import type { AbortOptions, Closeable } from '@quorate/core'
+import type { AbortOptions, CallOptions, Closeable, QuorateError } from '@quorate/core'
 import type { Kv, KvServer } from '@quorate/kv'
 import { serveKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
@@ -11,6 +11,7 @@ import { warnOfOpenHosts } from '../server/auth/access.ts'
 import { recoveryFileOf } from '../server/auth/sign-in.ts'
 import type { HostMetrics } from '../server/monitor/metrics.ts'
 import { fanOutMetrics, hostMetrics } from '../server/monitor/metrics.ts'
+import { markShuttingDown, untilReady } from '../server/monitor/readiness.ts'
 import { checkStoreOptions } from './checks.ts'
 import type { ClientPort } from './clients.ts'
 import { servePort } from './clients.ts'
@@ -26,7 +27,7 @@ import { chosenStorage } from './storage-pairing.ts'
 const HTTP_PORT = 7_401
 
 /**
- * An embedded store, as {@link openStore} returns it.
+ * An embedded store. {@link openStore} returns a {@link RunningStore}, which adds `ready` and `failed`.
  *
  * `close` rejects new calls, and waits up to `host.drainTimeoutMs` for the calls in flight.
  *
@@ -83,12 +84,48 @@ export interface Store extends Closeable {
   ): StoreClient<Commands, Queries>
 }
 
+/** A {@link Store} that reports when its host is ready, and when it has failed. */
+export interface RunningStore extends Store {
+  /**
+   * Waits until this host has all of its data in service, so that a rolling restart may continue.
+   *
+   * The rule is that of `/readyz?strict` and `kv.cluster.hasCaughtUp()`. It needs a quorum, so start
+   * all hosts of a stopped cluster before you wait. There is no default timeout.
+   *
+   * @example
+   * ```ts
+   * const store = await openStore({ data: './data' })
+   * await store.ready({ timeoutMs: 60_000 })
+   * ```
+   *
+   * @throws `TIMEOUT` after `timeoutMs`, with the reasons in its message.
+   * @throws `ABORTED` if `signal` is aborted.
+   * @throws `CLOSED` if the store is closed.
+   * @throws The error of {@link RunningStore.failed} if the store has failed.
+   */
+  ready(options?: CallOptions): Promise<void>
+  /**
+   * Resolves with the cause if the store stops permanently, such as `STORAGE_FAILED`.
+   *
+   * Every call but `kv.status` then rejects with that error, `/livez` returns 503, and `status` is
+   * `'closing'`. Writes in flight can end with `OUTCOME_UNKNOWN`. End the process, or close the store
+   * and open it again. The promise never rejects, and stays pending after an ordinary `close`.
+   *
+   * @example
+   * ```ts
+   * const store = await openStore({ data: './data' })
+   * void store.failed.then(() => process.exit(1)) // for a supervisor to restart
+   * ```
+   */
+  readonly failed: Promise<QuorateError>
+}
+
 /** {@link StoreOptions} with the types of `blobs` and `topics` inferred, for {@link OpenedStore}. */
 export type OpenOptions<Blobs, Topics> = StoreOptions &
   Partial<Record<'blobs', Blobs> & Record<'topics', Topics>>
 
-/** A {@link Store} whose `blobs` and `topics` are typed as present if the options enable them. */
-export type OpenedStore<Blobs, Topics = undefined> = Store &
+/** A {@link RunningStore} whose `blobs` and `topics` are typed as present if the options enable them. */
+export type OpenedStore<Blobs, Topics = undefined> = RunningStore &
   ([Topics] extends [true | object] ? Readonly<Record<'topics', Log>> : unknown) &
   ([Blobs] extends [true | object] ? Readonly<Record<'blobs', HostedBlobs>> : unknown)
 
@@ -116,7 +153,7 @@ export type OpenedStore<Blobs, Topics = undefined> = Store &
  * {@link StoreOptions}.
  * @returns The open store, with the key-value API as `kv`.
  * @throws `INVALID_OPTIONS` if an option is missing or unknown, or contradicts another option or
- * the store in `data`.
+ * the store in `data`. If only a later quorum shows the conflict, {@link RunningStore.failed} reports it.
  * @throws `STORAGE_LOCKED` if another process has the data directory open.
  * @throws `PORT_IN_USE` if the peer port or the client port is taken.
  * @throws `UNAVAILABLE` if no host in `join` responds.
@@ -126,32 +163,40 @@ export function openStore<const Blobs = undefined, const Topics = undefined>(
   options: OpenOptions<Blobs, Topics>,
 ): Promise<OpenedStore<Blobs, Topics>>
 /** Opens a store whose options are known only at run time. */
-export function openStore(options: StoreOptions): Promise<Store>
-export async function openStore(options: StoreOptions): Promise<Store> {
+export function openStore(options: StoreOptions): Promise<RunningStore>
+export async function openStore(options: StoreOptions): Promise<RunningStore> {
   checkStoreOptions(options)
   return openShared(options, () => startStore(options)).catch(async (error: unknown) => {
     throw needsConversion(error) ? await withConversionCode(error, options) : error
   })
 }
 
-async function startStore(options: StoreOptions): Promise<Store> {
+async function startStore(options: StoreOptions): Promise<RunningStore> {
   const measured = options.http ? hostMetrics() : undefined
   measured?.setCertificates(undefined)
   const started = await startHost(withMetrics(options, measured), async (parts) => ({
     blobs: parts.blobs,
     topics: parts.topics,
     stores: parts.stores,
+    failure: parts.failure,
     ...(await serveClients(options, parts, measured)),
   }))
-  const { host, kv, blobs, topics, server, clientAddress } = started
+  const { host, kv, blobs, topics, server, clientAddress, failure } = started
   const { peers, secret, transport } = options
   if (peers !== undefined && secret === undefined && transport === undefined)
     warnOfOpenHosts(kv.access, host.logger)
   let closing: Promise<void> | undefined
-  const close = (how?: AbortOptions): Promise<void> =>
-    (closing ??= finishCalls(started, how, options.host?.drainTimeoutMs).then(() =>
-      started.close(how),
-    ))
+  const shutDown = async (how?: AbortOptions): Promise<void> => {
+    const hasFailed = failure.error !== undefined
+    markShuttingDown(kv)
+    await finishCalls(started, how, options.host?.drainTimeoutMs)
+    await started.close(how).catch((error: unknown) => {
+      // The cause was reported, and must not keep the application from opening the store again.
+      if (!hasFailed) throw error
+      host.logger.warn({ error }, 'a failed store did not close cleanly')
+    })
+  }
+  const close = (how?: AbortOptions): Promise<void> => (closing ??= shutDown(how))
   return {
     host,
     kv,
@@ -161,8 +206,11 @@ async function startStore(options: StoreOptions): Promise<Store> {
     blobs,
     topics,
     use: (definition) => started.stores.use(definition),
+    ready: (within) => untilReady(kv, host.clock, within),
+    failed: failure.failed,
     get status() {
-      return closing !== undefined && host.status === 'open' ? 'closing' : host.status
+      const isEnding = closing !== undefined || failure.error !== undefined
+      return isEnding && host.status === 'open' ? 'closing' : host.status
     },
     close,
     [Symbol.asyncDispose]: () => close(),
@@ -188,7 +236,7 @@ async function serveClients(
   if (clients === undefined) return { server: undefined, clientAddress: undefined }
   if (typeof clients === 'object') {
     const server = await serveKv({ kv, listener: clients })
-    open.push(server)
+    open.push(parts.failure.closeEarly(server))
     return { server, clientAddress: undefined }
   }
   const own = endpointOf(peers?.[id] ?? '')

@@ -53,7 +53,8 @@ export async function openShared<S extends Closeable>(
         `this process already has ${directory} open with other options; close it first or restart. Under hot reload, open it once: globalThis.store ??= openStore(…)`,
       )
     }
-    await shared.closing?.catch(() => undefined)
+    // A failed store holds its directory and ports until it is closed.
+    await (shared.closing ??= store.close()).catch(() => undefined)
     forget()
   }
 }

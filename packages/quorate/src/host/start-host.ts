@@ -13,12 +13,15 @@ import type { HostDirectory } from '../membership/host-directory.ts'
 import { hostDirectory, placedHosts, setRecordedPeer } from '../membership/host-directory.ts'
 import { presentHosts, writeHostFile } from '../membership/host-table.ts'
 import { joinPlacement } from '../membership/join.ts'
+import { hasLeft } from '../server/monitor/availability.ts'
 import { logOutages } from '../server/monitor/outage-log.ts'
+import { readinessOf } from '../server/monitor/readiness.ts'
 import { CATALOG_GROUP } from '../server/topics/names.ts'
 import { areTopicsMigrated } from '../compat/topic-migration.ts'
 import type { StartStep } from './after-decision.ts'
 import { afterDecision } from './after-decision.ts'
 import { metadataStore, planBlobs } from './blobs.ts'
+import { HostFailure } from './failure.ts'
 import type { Layout } from './layout.ts'
 import { checkAutoShards, checkNotEmptied, checkStored, layoutOf, tablePath } from './layout.ts'
 import { checkDirectory, checkNewStore } from './new-store.ts'
@@ -32,6 +35,7 @@ import { planTopics } from './topics.ts'
 
 const FOLLOW_MS = 1_000
 const JOIN_TIMEOUT_MS = 60_000
+const REMOVED = { code: 'REMOVED', message: 'this host has left the cluster: stop it' } as const
 
 /** The parts of a host that clients are served from. */
 export interface HostParts {
@@ -45,6 +49,7 @@ export interface HostParts {
   readonly layout: Layout | undefined
   /** Admits hosts; `undefined` if none can join. */
   readonly directory: HostDirectory | undefined
+  readonly failure: HostFailure
   /** What is added here is closed with the host, last first. */
   readonly open: Pick<Closeable, 'close'>[]
   /** Runs a step once the store has started its replicas, which may be after the start has resolved. */
@@ -79,8 +84,9 @@ export async function startHost<Served extends object>(
   await checkDirectory(options, layout)
   const plan = planStore({ ...options, kv: state.kv }, layout)
   const open: HostParts['open'] = []
-  let fail: (error: unknown) => void
-  const failed = new Promise<unknown>((resolve) => (fail = resolve))
+  const failure = new HostFailure()
+  const { fail } = failure
+  const failed = failure.failed.then(() => failure.cause)
   try {
     const host = await createHost(plan.host)
     open.push(host, state)
@@ -100,19 +106,18 @@ export async function startHost<Served extends object>(
     await pairStorage(plan.host.storage, options, host.logger)
     const kv = await state.createKv({ host, ...plan.kv })
     open.push(kv)
-    const onRefused = (error: unknown): void => fail(error)
-    kv.identity.refused.then(onRefused, onRefused)
     const whenStarted: HostParts['whenStarted'] = (step) =>
       afterDecision(kv.identity, open, step, (error) => {
         host.logger.error({ error }, 'the host could not complete its start')
         fail(error)
       })
     const blobs = blobOptions && startBlobs({ ...blobOptions, host, kv: metadataStore(kv) })
-    if (blobs !== undefined) open.push(blobs)
+    if (blobs !== undefined) open.push(failure.closeEarly(blobs))
     const topics = await openTopics?.(host, kv, plan.kv.consensus, layout)
-    if (topics !== undefined) open.push(topics)
+    if (topics !== undefined) open.push(failure.closeEarly(topics))
     open.push(stores)
-    stores.start(kv.cluster, host.logger)
+    stores.start(kv.cluster, host.logger, fail)
+    failure.link(kv, [blobs, topics, ...stores.hosted.values()])
     const parts = {
       host,
       kv,
@@ -121,17 +126,22 @@ export async function startHost<Served extends object>(
       stores,
       consensus: plan.kv.consensus,
       layout,
+      failure,
       open,
       whenStarted,
     }
     const directory = layout && (await openDirectory(parts, options, layout))
     open.push(logOutages(host, directory))
+    readinessOf(kv).add(() => (hasLeft(host, directory) ? REMOVED : undefined))
+    await stores.checkDefinitions(host, kv, signal)
     const served = await serve({ ...parts, directory })
     if (layout?.placing === 'wait') await joinPlacement(kv, host, JOIN_TIMEOUT_MS, signal)
     else if (layout?.placing === 'background' || (directory && isJoining(kv)))
       open.push(joinInBackground(host, kv))
     let closing: Promise<void> | undefined
-    return { ...served, host, kv, failed, close: (how) => (closing ??= closeAll(open, how)) }
+    const close: StartedHost['close'] = (how) =>
+      (closing ??= failure.limitClose(closeAll(open, how), host.clock, plan.host.closeTimeoutMs))
+    return { ...served, host, kv, failed, close }
   } catch (error) {
     // The first failure is the one to report; what closing adds has the same cause.
     await closeAll(open).catch(() => undefined)

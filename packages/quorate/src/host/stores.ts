@@ -1,13 +1,19 @@
-// The custom stores of a host. It records the versions whose state it has served, and refuses to start with an earlier one.
+// The custom stores of a host. It refuses to start with a definition that conflicts with the stored data, and for that
+// records the versions whose state it has served.
 import { readFile } from 'node:fs/promises'
 import type { Cluster, HostedStore, StoreClient, StoreDefinition } from '@quorate/cluster'
 import { hostStore } from '@quorate/cluster'
 import { specOf } from '@quorate/cluster/internal'
 import type { AbortOptions, Logger } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, sleep } from '@quorate/core'
+import type { HostedKv } from '@quorate/kv'
+import type { Host } from '@quorate/runtime'
 import { replaceFile } from '../membership/small-file.ts'
 import { tablePath } from './layout.ts'
 import type { StartOptions } from './start-options.ts'
+
+/** How long a start waits for a first peer, and in all, to compare its definitions with the shard map. */
+const CHECK_MS = { connect: 250, total: 3_000, poll: 10 }
 
 /**
  * Checks the option `stores` before the host opens anything.
@@ -50,6 +56,7 @@ export class HostStores {
   readonly #definitions: readonly StoreDefinition[]
   readonly #used: Map<string, number>
   readonly #path: string | undefined
+  #conflict: QuorateError | undefined
   #saving: Promise<void> = Promise.resolve()
 
   constructor(
@@ -62,11 +69,45 @@ export class HostStores {
     this.#path = path
   }
 
-  start(cluster: Cluster | undefined, logger: Logger): void {
+  start(cluster: Cluster | undefined, logger: Logger, fail: (error: QuorateError) => void): void {
+    const onConflict = (error: QuorateError): void => fail((this.#conflict ??= error))
     for (const definition of this.#definitions) {
       const onVersionInUse = (): void => this.#record(definition, logger)
-      this.hosted.set(definition.name, hostStore(cluster, definition, { onVersionInUse }))
+      this.hosted.set(
+        definition.name,
+        hostStore(cluster, definition, { onVersionInUse, onConflict }),
+      )
     }
+  }
+
+  /**
+   * Waits briefly for a quorum of the shard map, which has the stored definitions. Without a quorum the start continues,
+   * and a conflict fails the host later.
+   *
+   * @throws QuorateError `INVALID_OPTIONS` if a definition conflicts with the stored data
+   */
+  async checkDefinitions(host: Host, kv: HostedKv, signal: AbortSignal | undefined): Promise<void> {
+    if (this.hosted.size === 0) return
+    const { clock } = host
+    const beganMs = clock.now()
+    let isNewCluster = false
+    const deciding = kv.identity.decided.then(
+      (start) => (isNewCluster = start === 'bootstrap'),
+      () => {},
+    )
+    if (kv.identity.status().state === 'bootstrapping') await deciding
+    const shouldWait = (): boolean => {
+      const view = kv.cluster?.view()
+      if (view?.isConfirmed !== false || isNewCluster || kv.lifecycle !== 'open') return false
+      const mayHaveQuorum =
+        view.hosts.every(({ id }) => id === host.id) || host.reachablePeers?.().length !== 0
+      return (
+        signal?.aborted !== true &&
+        clock.now() - beganMs < (mayHaveQuorum ? CHECK_MS.total : CHECK_MS.connect)
+      )
+    }
+    while (shouldWait()) await sleep(clock, CHECK_MS.poll, signal)
+    if (this.#conflict !== undefined) throw this.#conflict
   }
 
   use<Commands, Queries>(

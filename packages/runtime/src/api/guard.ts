@@ -6,6 +6,7 @@ import type {
   LogIndex,
   NodeId,
   SnapshotPosition,
+  QuorateError,
 } from '@quorate/core'
 
 /** Protects the groups of one service from peers whose data belongs elsewhere. */
@@ -36,6 +37,8 @@ export interface GroupGuard {
   observe?(group: GroupId, stored: DurableState, commitIndex: LogIndex): CommitObserver
   /** Why the service does not serve, for `Host.health`; `undefined` if it does. */
   obstacle(): string | undefined
+  /** The storage failure after which the service has closed its replicas. The host's health then stays `failed`. */
+  failure?(): QuorateError | undefined
 }
 
 /** Follows what one replica commits, for a {@link GroupGuard}. */

@@ -108,10 +108,10 @@ export interface HostOptions {
   /**
    * Time after which a pending write counts as a disk failure, in milliseconds.
    *
-   * All replicas then stop with `STORAGE_FAILED`. Must be at least 5,000; `Infinity` disables the
-   * timeout.
+   * Until then the host is stalled, and resumes if the write succeeds. Afterwards all replicas stop
+   * with `STORAGE_FAILED`. Must be at least 5,000; `Infinity` disables the timeout.
    *
-   * @defaultValue `20_000`
+   * @defaultValue `120_000`
    */
   readonly diskTimeoutMs?: number | undefined
 }

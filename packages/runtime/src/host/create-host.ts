@@ -692,7 +692,7 @@ async function rejoined(replica: HostedReplica): Promise<HostedReplica> {
   }
 }
 
-function diskTimeoutOf({ diskTimeoutMs = 20_000 }: HostOptions): number {
+function diskTimeoutOf({ diskTimeoutMs = 120_000 }: HostOptions): number {
   if (diskTimeoutMs >= 5_000) return diskTimeoutMs
   throw new Failure(
     'INVALID_OPTIONS',

@@ -2,7 +2,7 @@
 import { membersOf, membershipOf } from '@quorate/core'
 import type { GroupId, NodeId, Random } from '@quorate/core'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
-import type { HostOptions, ReplicaOptions } from '../api/host.ts'
+import type { HealthReason, HostOptions, ReplicaOptions } from '../api/host.ts'
 import type { HostRecords } from './record-storage.ts'
 
 /** The guards of one host. */
@@ -111,7 +111,12 @@ export class Guards {
     for (const guard of this.#guards) guard.onUnlisted?.(peer)
   }
 
-  obstacles(): readonly string[] {
-    return [...this.#guards].flatMap((guard) => guard.obstacle() ?? [])
+  obstacles(): readonly HealthReason[] {
+    return [...this.#guards].flatMap((guard): HealthReason[] => {
+      const [failure, message] = [guard.failure?.(), guard.obstacle()]
+      if (failure !== undefined)
+        return [{ code: 'REPLICA_FAILED', message: `${failure.code}: ${failure.message}` }]
+      return message === undefined ? [] : [{ code: 'NOT_OPEN', message }]
+    })
   }
 }

@@ -11,18 +11,18 @@ export function healthOf(
   draining: boolean,
   spaceLow: boolean,
   replicas: Iterable<HostedReplica>,
-  obstacles: readonly string[],
+  obstacles: readonly HealthReason[],
   progress: HostProgress | undefined,
 ): HostHealth {
   if (status !== 'open') {
     return { status: 'failed', reasons: [{ code: 'NOT_OPEN', message: `the host is ${status}` }] }
   }
   const reasons: HealthReason[] = []
-  let failed = false
+  let failed = obstacles.some(({ code }) => code === 'REPLICA_FAILED')
   const add = (reason: HealthReason): void => {
     if (reasons.length < REASONS_MAX) reasons.push(reason)
   }
-  for (const message of obstacles) add({ code: 'NOT_OPEN', message })
+  for (const obstacle of obstacles) add(obstacle)
   if (draining) add({ code: 'DRAINING', message: 'the host is about to leave' })
   if (spaceLow) add({ code: 'SPACE_LOW', message: 'the disk is nearly full' })
   for (const replica of replicas) {

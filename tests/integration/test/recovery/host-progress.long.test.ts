@@ -78,23 +78,29 @@ describe.for([
   })
 })
 
-test('a hung write stalls the host, and then stops all of its replicas', async () => {
-  const a = await world().member('a')
-  const idle = await a.open({ group: 'idle' })
-  a.storage.auto = false
-  a.emit({ persist: a.batch() })
-  await a.clock.advance(7_000)
-  expect(a.host.health()).toMatchObject({ status: 'degraded', progress: { verdict: 'stalled' } })
-  expect([a.warnings, a.replica.canLead()]).toEqual([['this host is stalled'], 'avoids'])
-  await a.clock.advance(12_000)
-  expect(a.replica.failure).toBeUndefined()
-  await a.clock.advance(2_000)
-  expect([a.replica.failure?.code, idle.replica.failure?.code]).toEqual([
-    'STORAGE_FAILED',
-    'STORAGE_FAILED',
-  ])
-  await expect(a.open({ group: 'new' })).rejects.toThrow('has not completed in 20 s')
-})
+test.for([
+  [20, 20_000],
+  [120, undefined],
+] as const)(
+  'a hung write stalls the host, and then stops all of its replicas after %i s',
+  async ([seconds, diskTimeoutMs]) => {
+    const a = await world().member('a', { diskTimeoutMs })
+    const idle = await a.open({ group: 'idle' })
+    a.storage.auto = false
+    a.emit({ persist: a.batch() })
+    await a.clock.advance(7_000)
+    expect(a.host.health()).toMatchObject({ status: 'degraded', progress: { verdict: 'stalled' } })
+    expect([a.warnings, a.replica.canLead()]).toEqual([['this host is stalled'], 'avoids'])
+    await a.clock.advance((seconds - 8) * 1_000)
+    expect(a.replica.failure).toBeUndefined()
+    await a.clock.advance(2_000)
+    expect([a.replica.failure?.code, idle.replica.failure?.code]).toEqual([
+      'STORAGE_FAILED',
+      'STORAGE_FAILED',
+    ])
+    await expect(a.open({ group: 'new' })).rejects.toThrow(`has not completed in ${seconds} s`)
+  },
+)
 
 test('a write that waits for space or descriptors is not taken for a hung disk', async () => {
   const a = await world().member('a')
@@ -131,7 +137,7 @@ test.for([0, Number.NaN])('diskTimeoutMs of %d is refused', (diskTimeoutMs) =>
 
 test('an idle host finds a hung disk by writing its host record again', async () => {
   const { clock, start } = world()
-  const [a] = [await start('a'), await start('b')]
+  const [a] = [await start('a', { diskTimeoutMs: 20_000 }), await start('b')]
   const hardState = Uint8Array.of(7)
   a.storage.groups = () => [{ id: 'kv-host' }] as never
   a.storage.recovered = { ...a.storage.recovered, hardState }

@@ -17,7 +17,12 @@ const PATIENT = { timeout: 60_000, interval: 250 }
 
 test('a host with a hung disk is reported, stops, and returns with its data', async ({ skip }) => {
   skip(!canHold && process.env['QUORATE_REQUIRE_TOOLS'] !== '1', 'needs strace and root')
-  const cluster = await processCluster({ ids: ['a', 'b', 'c'], consensus: 'raft', shards: 3 })
+  const cluster = await processCluster({
+    ids: ['a', 'b', 'c'],
+    consensus: 'raft',
+    shards: 3,
+    options: ['--disk-timeout', '20000'],
+  })
   onTestFinished(() => cluster.remove())
   await Promise.all(['a', 'b', 'c'].map((id) => cluster.start(id)))
   await using client = await cluster.client()

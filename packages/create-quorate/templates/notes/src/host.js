@@ -16,13 +16,20 @@ const opening = openStore({
   kv: { bootstrapQuorum: 'all' },
 })
 const serving = serve()
-serving.catch((error) => {
+serving.catch(fail)
+
+/**
+ * Ends the process, for its supervisor to start it again.
+ * @param {Error} error
+ */
+function fail(error) {
   console.error(`host ${ID}: ${error.message}`)
   process.exit(1)
-})
+}
 
 async function serve() {
-  const { kv } = await opening
+  const { kv, failed } = await opening
+  failed.then(fail, fail)
   const server = createService(kv).listen(Number(PORT))
   await once(server, 'listening')
   process.send?.('ready')

@@ -59,7 +59,7 @@ export function withCluster(command: Command): Command {
       '--disk-timeout <ms>',
       'stop the host if a disk write is pending for this long',
       integer(5_000, 2 ** 31 - 1),
-      20_000,
+      120_000,
     )
     .option(
       '--suspect-after <ms>',

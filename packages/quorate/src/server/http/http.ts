@@ -10,7 +10,8 @@ import { dirname, join } from 'node:path'
 import type { TlsOptions } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import type { HostedBlobs } from '@quorate/blobs'
-import { callBudgetOf } from '@quorate/cluster/internal'
+import type { Readiness } from '@quorate/cluster/internal'
+import { callBudgetOf, hasJoined, isStrictlyReady } from '@quorate/cluster/internal'
 import { QuorateError, defined, fairPool, systemClock } from '@quorate/core'
 import type { Kv, KvUserStore, ServiceAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
@@ -27,8 +28,6 @@ import { checkAdmin, refused } from '../auth/access.ts'
 import type { Admission } from './hosts-http.ts'
 import { changeHosts, readObject } from './hosts-http.ts'
 import { HOSTS_PATH } from '../../membership/join.ts'
-import type { Readiness } from '../monitor/readiness.ts'
-import { hasJoined } from '../monitor/readiness.ts'
 import { KnownUsers } from '../permissions/known-users.ts'
 import { endPageSignIn, startPageSignIn } from './page-sign-in.ts'
 import type { SignIn } from '../auth/sign-in.ts'
@@ -67,6 +66,8 @@ export interface HttpContext {
   /** What probes and monitoring systems get. */
   readonly monitor: {
     readiness(): Readiness
+    /** Why the host has stopped serving permanently, if it has. */
+    failure?(): QuorateError | undefined
     /** Its metrics as text. */
     metrics(): string
   }
@@ -133,7 +134,7 @@ class HttpSide {
     const { access, directory, monitor, names, signIn, view } = this.#context
     const reads = request.method === 'GET' || request.method === 'HEAD'
     // Probes have no certificates, and learn nothing that was stored.
-    if (reads && path === '/livez') return sendJson(response, 200, { alive: true })
+    if (reads && path === '/livez') return sendLiveness(response, monitor.failure?.())
     if (reads && path === '/readyz') return this.#sendReadiness(response, query)
     if (access.callerOf(request) === undefined) throw refused()
     // Without TLS, browsers do not mark the images and scripts of other pages. This makes them withhold the response.
@@ -192,7 +193,7 @@ class HttpSide {
     const readiness = this.#context.monitor.readiness()
     const { reasons } = readiness
     this.#hasJoined ||= hasJoined(readiness)
-    const failsStrict = query.flag('strict') && reasons.length > 0
+    const failsStrict = query.flag('strict') && !isStrictlyReady(readiness)
     const failsJoined = query.flag('joined') && !this.#hasJoined
     const ready = readiness.ready && !failsStrict && !failsJoined
     sendJson(response, ready ? 200 : 503, { ready, reasons })
@@ -221,6 +222,11 @@ class HttpSide {
     const { version } = await store.put(key, value, { timeoutMs: 5_000 })
     sendJson(response, 200, { shard: kv.shardOf(key), value, version })
   }
+}
+
+function sendLiveness(response: ServerResponse, failure: QuorateError | undefined): void {
+  if (failure === undefined) sendJson(response, 200, { alive: true })
+  else sendJson(response, 503, { alive: false, code: failure.code })
 }
 
 function sendMetrics(response: ServerResponse, text: string): void {

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
+import { isAvailable, reachesQuorum } from '@quorate/cluster/internal'
 import type { Metrics } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
 import type { Host, PrometheusMetrics } from '@quorate/runtime'
@@ -11,7 +12,7 @@ import type { Certificates } from '../../tls/credentials.ts'
 import { expiryOf } from '../../tls/host-certificate.ts'
 import type { Activity } from './activity.ts'
 import { tapActivity } from './activity.ts'
-import { isAvailable, peersOf, reachesQuorum } from './availability.ts'
+import { peersOf } from './availability.ts'
 import { readinessOf } from './readiness.ts'
 
 /** The measurements of a host process. */
@@ -82,7 +83,7 @@ export function hostMetrics(): HostMetrics {
       quorum.set(replicas.filter((replica) => !reachesQuorum(host, replica)).length)
       unavailable.set(replicas.filter((replica) => !isAvailable(host, replica)).length)
       unreachable.set(peersOf(host, directory).filter((id) => !host.reachable(id)).length)
-      ready.set(readinessOf(host, kv, directory).ready ? 1 : 0)
+      ready.set(readinessOf(kv).evaluate().ready ? 1 : 0)
       heap.set(getHeapStatistics().used_heap_size)
       memory.set(process.memoryUsage.rss())
       allocated.set(process.memoryUsage.rss() - mappedBytes())

@@ -1,8 +1,9 @@
 // Logs one line when peers or quorums are lost, and one when they are back. Elections and reconnections log nothing.
+import { isAvailable } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { HostDirectory } from '../../membership/host-directory.ts'
-import { isAvailable, peersOf } from './availability.ts'
+import { peersOf } from './availability.ts'
 
 const CHECK_MS = 1_000
 /** Checks in a row that confirm a change. */

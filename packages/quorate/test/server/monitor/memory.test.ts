@@ -21,9 +21,9 @@ it.each([
     read.mockRestore()
     syncBuiltinESMExports()
   })
-  const host = { replicas: () => [], health: () => ({ reasons: [] }) } as unknown as Host
+  const host = { replicas: () => [] } as unknown as Host
   const lines = hostMetrics()
-    .text(host, { access: {} } as Kv)
+    .text(host, { cluster: { readiness: { evaluate: () => ({}) } } } as unknown as Kv)
     .split('\n')
   expect(lines).toContain(`quorate_memory_used_bytes ${used}`)
   expect(lines).toContain('process_resident_memory_bytes 409600')

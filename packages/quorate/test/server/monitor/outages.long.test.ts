@@ -40,7 +40,7 @@ async function cluster(members: string[], shards: number) {
   for (const id of members) await start(id)
   await clock.advance(6_000)
   const { host, kv } = defined(stores.get('a'), 'host a')
-  const readiness = () => readinessOf(host, kv)
+  const readiness = () => readinessOf(kv).evaluate()
   return {
     clock,
     network,
@@ -100,10 +100,14 @@ it('a host with a new disk fails the strict check until its replicas are admitte
   const { clock, network, start, stores } = await cluster(['a', 'b', 'c'], 1)
   network.cut('c')
   await start('b', true)
-  const { host, kv } = defined(stores.get('b'), 'host b')
+  const { kv } = defined(stores.get('b'), 'host b')
   await clock.advance(3_000)
-  expect(readinessOf(host, kv).reasons.map(({ code }) => code)).toContain('JOINING')
+  expect(
+    readinessOf(kv)
+      .evaluate()
+      .reasons.map(({ code }) => code),
+  ).toContain('JOINING')
   network.heal()
   await clock.advance(20_000)
-  expect(readinessOf(host, kv)).toEqual({ ready: true, reasons: [] })
+  expect(readinessOf(kv).evaluate()).toEqual({ ready: true, reasons: [] })
 })

@@ -1,0 +1,131 @@
+// Compares the definition of a custom store with its stored data: shards and partitioner in the shard map, and the version in
+// each replica.
+//
+// Only a shard map that a quorum has confirmed can refuse a start. The local copy may still list a store that was deleted, and
+// a host that refused to start would never learn of that. A conflict that arises after the start only fails readiness: a
+// deployment may change a store that was never called, and its first call on one new host must not stop all old hosts.
+import { QuorateError } from '@quorate/core'
+import type { Unsubscribe } from '@quorate/core'
+import type { Cluster } from '../api/cluster.ts'
+import type { ShardSet } from '../api/sets.ts'
+import { readinessRuleOf } from '../sets/readiness.ts'
+import type { Obstacle } from '../sets/readiness.ts'
+import type { StoreSpec } from './spec.ts'
+import type { StoreShard } from './store-shard.ts'
+
+interface CheckContext {
+  readonly cluster: Cluster
+  readonly spec: StoreSpec
+  /** The fingerprint of the definition's partitioner. */
+  readonly hashing: number
+  /** The store's set in this host's copy of the shard map. */
+  stored(): ShardSet | undefined
+  readonly onConflict: ((error: QuorateError) => void) | undefined
+}
+
+/** The check of one custom store on one host. */
+export class DefinitionCheck {
+  readonly #context: CheckContext
+  #subscriptions: readonly (Unsubscribe | undefined)[] = []
+  /** Whether a confirmed shard map has agreed with the definition. */
+  #hasPassed = false
+  #hasReported = false
+
+  constructor(context: CheckContext) {
+    this.#context = context
+  }
+
+  /** Follows the shard map until {@link DefinitionCheck.close}. */
+  start(): void {
+    const { cluster } = this.#context
+    this.#subscriptions = [
+      cluster.onChange(() => this.#compare()),
+      readinessRuleOf(cluster)?.add(() => {
+        const conflict = this.#conflictWith(this.#context.stored())
+        return conflict && { code: 'DEFINITION_CONFLICT', message: conflict.message }
+      }),
+    ]
+    this.#compare()
+  }
+
+  close(): void {
+    for (const unsubscribe of this.#subscriptions) unsubscribe?.()
+  }
+
+  /** @throws QuorateError `INVALID_OPTIONS` if the definition would send keys to the wrong shards of `set` */
+  beforeCall(set: ShardSet): void {
+    const conflict = this.#conflictWith(set)
+    if (conflict !== undefined) throw conflict
+  }
+
+  /** Keeps a release that is about to be refused from migrating a shard, which would prevent its rollback. */
+  beforeOpen(set: ShardSet): void {
+    if (!this.#hasPassed) this.beforeCall(set)
+  }
+
+  /**
+   * Fails the strict check until a replica has caught up, and permanently if its state was already migrated beyond the definition.
+   *
+   * Such a host keeps running, because it may be an old host that has crashed during a deployment. It forwards calls to the new
+   * hosts, so a rollback must not go on to replace those.
+   */
+  watchReplica({ replica, program }: StoreShard): Unsubscribe {
+    const { cluster, spec } = this.#context
+    const { group } = replica
+    let obstacle: Obstacle | undefined = {
+      code: 'CATCHING_UP',
+      group,
+      message: 'this replica has not caught up with its leader yet',
+    }
+    let needsRead = true
+    const compare = (): void => {
+      const { version } = program.machine
+      obstacle = undefined
+      if (version <= spec.program.version) return
+      const message = `store "${spec.name}" cannot be rolled back to version ${spec.program.version}: its state has version ${version}. Deploy that version or a later one`
+      obstacle = { code: 'DEFINITION_CONFLICT', group, message }
+      const isAlone = cluster.view().hosts.length === 1
+      this.#report(new QuorateError('STORAGE_VERSION_MISMATCH', message), isAlone)
+    }
+    const check = (): Obstacle | undefined => {
+      if (needsRead && replica.consensus().leader !== undefined) {
+        needsRead = false
+        replica.readBarrier('quorum').then(compare, () => (needsRead = true))
+      }
+      return obstacle
+    }
+    const subscriptions = [replica.on('leadership', check), readinessRuleOf(cluster)?.add(check)]
+    check()
+    return () => {
+      for (const unsubscribe of subscriptions) unsubscribe?.()
+    }
+  }
+
+  #compare(): void {
+    if (!this.#context.cluster.view().isConfirmed) return
+    const conflict = this.#conflictWith(this.#context.stored())
+    if (conflict === undefined) this.#hasPassed = true
+    else this.#report(conflict, !this.#hasPassed)
+  }
+
+  #report(error: QuorateError, refusesStart: boolean): void {
+    const { cluster, spec, onConflict } = this.#context
+    if (this.#hasReported) return
+    this.#hasReported = true
+    if (refusesStart && onConflict !== undefined) onConflict(error)
+    else cluster.host.logger.error({ store: spec.name, code: error.code }, error.message)
+  }
+
+  #conflictWith(set: ShardSet | undefined): QuorateError | undefined {
+    if (set === undefined) return undefined
+    const { name, partitioner } = this.#context.spec
+    const { hashing } = set.settings as { readonly hashing: number }
+    const hasSameCount = set.shards === partitioner.shards
+    if (hasSameCount && hashing === this.#context.hashing) return undefined
+    const difference = hasSameCount ? 'maps keys differently' : `has ${partitioner.shards}`
+    return new QuorateError(
+      'INVALID_OPTIONS',
+      `store "${name}" was created with another partitioner, of ${set.shards} shards, but its definition ${difference}: use the original partitioner or number of shards`,
+    )
+  }
+}

@@ -1,0 +1,78 @@
+// What happens when a host cannot go on, because its disk has failed or its start was refused. Every part ends its calls with
+// the cause. The HTTP server keeps running until the host is closed, so that probes can report the failure.
+import type { HostIdentity } from '@quorate/cluster/internal'
+import { QuorateError, activeCalls, finishesWithin, isQuorateError } from '@quorate/core'
+import type { Clock, Closeable } from '@quorate/core'
+import type { HostedKv } from '@quorate/kv'
+
+/** The default of the host option `closeTimeoutMs`. */
+const CLOSE_TIMEOUT_MS = 5_000
+
+/** The first permanent failure of a host. */
+export class HostFailure {
+  /** Set once the host has failed. */
+  error: QuorateError | undefined
+  /** What was thrown, which `error` wraps if it has no error code. */
+  cause: unknown
+  readonly #listeners: ((error: QuorateError) => void)[] = []
+  /** Resolves with `error`. Its reactions run once all parts refuse calls. */
+  readonly failed: Promise<QuorateError> = new Promise((resolve) => this.#onFailure(resolve))
+
+  /** Fails the host, unless it has failed already. */
+  readonly fail = (cause: unknown): void => {
+    if (this.error !== undefined) return
+    this.cause = cause
+    this.error = isQuorateError(cause)
+      ? cause
+      : new QuorateError('UNAVAILABLE', `the host has failed: ${String(cause)}`, {
+          cause,
+          retryable: false,
+        })
+    for (const listener of this.#listeners.splice(0)) listener(this.error)
+  }
+
+  /** Makes the host and its key-value store fail together. The calls of `kv` and `others` then reject with the cause. */
+  link(kv: HostedKv, others: readonly (object | undefined)[]): void {
+    kv.identity.refused.then(this.fail, this.fail)
+    const identity = kv.identity as HostIdentity
+    this.#onFailure((error) => {
+      for (const part of [kv, ...others]) if (part !== undefined) activeCalls(part).fail(error)
+      identity.halt(error)
+    })
+  }
+
+  /** Wraps a part, so that it closes once: with the host, or without delay at a failure. */
+  closeEarly(part: Pick<Closeable, 'close'>): Pick<Closeable, 'close'> {
+    let closing: Promise<void> | undefined
+    const close: Closeable['close'] = (options) => (closing ??= part.close(options))
+    // Closing the host returns the same promise, and with it any error.
+    this.failed.then(() => close({ signal: AbortSignal.abort() })).catch(() => {})
+    return { close }
+  }
+
+  /**
+   * Limits the wait for a failed host to close, because a part may await a write that never returns.
+   *
+   * Closing continues in the background, and the directory stays locked meanwhile: a late write must not reach a reopened store.
+   */
+  limitClose(
+    closing: Promise<void>,
+    clock: Clock,
+    timeoutMs: number = CLOSE_TIMEOUT_MS,
+  ): Promise<void> {
+    const overdue = this.failed.then(async (cause) => {
+      if (await finishesWithin(clock, closing, timeoutMs)) return
+      throw new QuorateError(
+        'TIMEOUT',
+        'the failed host still waits for its disk: end the process',
+        { cause },
+      )
+    })
+    return Promise.race([closing, overdue])
+  }
+
+  #onFailure(listener: (error: QuorateError) => void): void {
+    if (this.error === undefined) this.#listeners.push(listener)
+    else listener(this.error)
+  }
+}
