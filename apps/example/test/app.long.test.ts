@@ -46,6 +46,7 @@ async function stop(signal: NodeJS.Signals): Promise<void> {
 }
 
 const view = async (): Promise<View> => (await fetch(`${origin}/view`)).json()
+const states = async (): Promise<string[]> => (await view()).hosts.map(({ state }) => state)
 
 async function post(path: string, headers = {}): Promise<string> {
   const reply = await fetch(origin + path, { method: 'POST', headers })
@@ -90,6 +91,15 @@ it('refuses other origins, other host names, invalid input and a second copy', a
   await expect(start(BUILT)).rejects.toThrow(join(data, 'lock'))
 })
 
+it('a host that restarts empty has no vote until a majority readmits it', async () => {
+  for (const id of ['a', 'b']) await post(`/kill/${id}`)
+  rmSync(join(data, 'hosts-blue', 'a'), { recursive: true })
+  await post('/restart/a')
+  expect(await states()).toEqual(['joining', 'down', 'up'])
+  await post('/restart/b')
+  await expect.poll(states, PATIENT).toEqual(['up', 'up', 'up'])
+})
+
 // Skipped without Chromium, except where tools are required.
 it.skipIf(lacksBrowser)('the page swaps both parts under writes, and loses none', async () => {
   const args = ['--no-sandbox', '--disable-gpu', '--disable-background-networking']
@@ -130,7 +140,6 @@ it('hosts in memory rejoin one at a time, and a majority cannot be killed', asyn
     expect(await post('/kill/c')).toMatch(/^409/)
     await write()
     expect(await post(`/restart/${id}`)).toBe('204')
-    const states = async () => (await view()).hosts.map(({ state }) => state)
     await expect.poll(states, PATIENT).toEqual(['up', 'up', 'up'])
   }
 })
