@@ -5,6 +5,7 @@ import { ignore } from '../time/waiting.ts'
 import { Batch } from './batch.ts'
 import type { ProgramContext } from './context.ts'
 import { pageLength } from './entries.ts'
+import { RESPONSES_LENGTH_MAX } from './messages.ts'
 import type { Request } from './messages.ts'
 import { Upload, catchUp, declare } from './proposer.ts'
 
@@ -25,6 +26,8 @@ interface Job {
   readonly untilMs: number
   /** The results of the first requests, which are final. */
   readonly results: Result[]
+  /** The length of all their responses, in characters. */
+  length: number
   resolve(results: readonly Result[]): void
 }
 
@@ -62,6 +65,7 @@ export class Executor {
         bytes,
         untilMs: clock.now() + timeoutMs,
         results: [],
+        length: 0,
         resolve,
       })
       if (!this.#isRunning) this.#runAll().catch(ignore)
@@ -109,7 +113,7 @@ export class Executor {
       isEmpty || (await this.#replicate(batch, base, timeoutMs).catch((error: Error) => error))
     if (outcome !== false) {
       for (const [job, results] of pending)
-        for (const result of results) job.results.push(outcome === true ? result : outcome)
+        for (const result of results) addResult(job, outcome === true ? result : outcome)
       this.#finishWhere((job) => pending.has(job) && job.results.length === job.requests.length)
     }
     this.#endTurnOf(pending.keys().next().value?.user)
@@ -184,6 +188,16 @@ export class Executor {
     resolve(results)
     return false
   }
+}
+
+/** Drops a response that will not fit the job's message, or one job could hold hundreds of megabytes until it ends. */
+function addResult(job: Job, result: Result): void {
+  const isResponse = typeof result === 'string'
+  if (isResponse) job.length += result.length
+  const isDropped = isResponse && job.results.length > 0 && job.length > RESPONSES_LENGTH_MAX
+  job.results.push(
+    isDropped ? new QuorateError('OUTCOME_UNKNOWN', 'the response did not fit') : result,
+  )
 }
 
 function resultOf(batch: Batch, request: string): Result {

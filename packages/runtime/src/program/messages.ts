@@ -5,6 +5,8 @@ import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
 
 const RESPONSE_LENGTH_MAX = 1_048_576
+/** The responses in one message, in characters, unless the first is longer. The client requests the others again. */
+export const RESPONSES_LENGTH_MAX = 262_144
 const [pool, encoder] = [new BytePool(), new TextEncoder()]
 
 /** A call of a command or query. The arguments are an object, because JSON has no `undefined` in arrays. */

@@ -2,11 +2,9 @@
 import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { Result } from './executor.ts'
-import { EXPIRED, bytesOf } from './messages.ts'
+import { EXPIRED, RESPONSES_LENGTH_MAX, bytesOf } from './messages.ts'
 
 const REQUESTS_MAX = 256
-/** In characters, unless the first response is longer. */
-const RESPONSES_LENGTH_MAX = 262_144
 /** The line for a request without a response, which has not run or may have run. The client sends it again, alone. */
 export const AGAIN: Readonly<Record<'notRun' | 'unknown', string>> = { notRun: '-', unknown: '?' }
 

@@ -1,15 +1,21 @@
 // Client sessions with the responses that their clients may still ask for, so that a retried command runs once
 // (Raft dissertation, section 6.3). The limits are constants, because every replica must evict the same sessions.
+import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 
 const SESSIONS_MAX = 4_096
 /** The total length of the stored responses. */
 const LENGTH_MAX = 67_108_864
 /** Their number. Release 0.2.0 had no such limit, so it does not apply to replayed commands. */
 const RESPONSES_MAX = 262_144
+/** Longer responses are kept outside the heap, which the limits of a few shards would otherwise exceed. */
+const HEAP_LENGTH_MAX = 1_024
+
+/** A response, or its UTF-8 with its length in characters. */
+type Stored = string | { readonly length: number; readonly bytes: Uint8Array }
 
 interface Session {
   floor: number
-  readonly responses: Map<number, string>
+  readonly responses: Map<number, Stored>
 }
 
 /** The sessions in a snapshot. */
@@ -29,7 +35,8 @@ export class Sessions {
   constructor({ opened, list }: SavedSessions = { opened: 0, list: [] }) {
     this.opened = opened
     for (const [id, floor, responses] of list) {
-      this.#sessions.set(id, { floor, responses: new Map(responses) })
+      const stored = new Map(responses.map(([seq, response]) => [seq, toStored(response)]))
+      this.#sessions.set(id, { floor, responses: stored })
       for (const [, response] of responses) this.#length += response.length
       this.#count += responses.length
     }
@@ -50,7 +57,7 @@ export class Sessions {
 
   /** The response to a call that has run. */
   responseTo(id: string, seq: number): string | undefined {
-    return this.#sessions.get(id)?.responses.get(seq)
+    return textOf(this.#sessions.get(id)?.responses.get(seq))
   }
 
   /** The response to a call, which runs unless it has run before; `undefined` if the session or the call has ended. */
@@ -61,10 +68,10 @@ export class Sessions {
     this.#sessions.set(id, session)
     session.floor = Math.max(session.floor, floor)
     this.#forget(session, session.floor)
-    let response = session.responses.get(seq)
+    let response = textOf(session.responses.get(seq))
     if (response === undefined) {
       response = run()
-      session.responses.set(seq, response)
+      session.responses.set(seq, toStored(response))
       this.#length += response.length
       this.#count++
       this.#evict()
@@ -84,7 +91,7 @@ export class Sessions {
     const list: SavedSessions['list'] = [...this.#sessions].map(([id, { floor, responses }]) => [
       id,
       floor,
-      [...responses],
+      Array.from(responses, toSaved),
     ])
     return { opened: this.opened, list }
   }
@@ -107,4 +114,19 @@ export class Sessions {
     this.#forget(this.#sessions.get(id) as Session, Infinity)
     this.#sessions.delete(id)
   }
+}
+
+function toStored(response: string): Stored {
+  const { length } = response
+  return length > HEAP_LENGTH_MAX ? { length, bytes: encodeUtf8(response) } : response
+}
+
+function textOf(stored: Stored | undefined): string | undefined {
+  return typeof stored === 'object' ? decodeUtf8(stored.bytes) : stored
+}
+
+/** A snapshot decodes a long response only while it writes that response. */
+function toSaved([seq, stored]: [number, Stored]): [number, string] {
+  if (typeof stored === 'string') return [seq, stored]
+  return Object.defineProperty<[number, string]>([seq, ''], 1, { get: () => textOf(stored) })
 }

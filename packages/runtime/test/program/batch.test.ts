@@ -1,4 +1,5 @@
 // Batches on a program's state machine without consensus: revisions, pages, sessions, timers and messages.
+import { Readable } from 'node:stream'
 import { QuorateError, createRandom, defaultLimits, systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { Batch } from '../../src/program/batch.ts'
@@ -18,6 +19,7 @@ const initial = { count: 0 }
 const commands = {
   add: (state: typeof initial) => ++state.count,
   take: (state: typeof initial, list: number[]) => (state.count += list.pop() ?? 0),
+  long: () => '€'.repeat(200_000),
   grow: (state: object) => void Object.assign(state, { text: 'x'.repeat(10_000) }),
   stamp(this: { now(): number }, state: typeof initial) {
     state.count++
@@ -213,4 +215,25 @@ test('a user who fills the queue with slow commands neither keeps out nor outlas
   const open = JSON.stringify({ type: 'open', nonce: 0, user: 'bob' })
   expect(await executor.run([open], 0, 500)).toEqual(['{"value":"2-0"}'])
   expect((await flooding).at(-1)).toBe('{"value":50}')
+})
+
+test('a response that exceeds its message is kept only by the session, also in a snapshot', async () => {
+  const machine = await opened()
+  const propose = async (payload: Uint8Array) =>
+    (await machine.apply([{ index: ++index, payload }]))[0]
+  const host = { clock: systemClock(), limits: defaultLimits }
+  const context = {
+    machine,
+    replica: { propose },
+    host,
+    random: createRandom(1),
+    isLeader: () => true,
+  }
+  const requests = [1, 2].map((seq) => JSON.stringify(call(seq, 'ada', 'long')))
+  const results = await new Executor(context as never, () => {}).run(requests, 0, 60_000)
+  const response = JSON.stringify({ value: commands.long() })
+  expect(results).toMatchObject([response, { code: 'OUTCOME_UNKNOWN' }])
+  const restored = newMachine()
+  await restored.restore(Readable.from(machine.snapshot()))
+  expect(run(restored, call(2)).responses).toEqual([response])
 })

@@ -21,6 +21,7 @@ export const editor = defineStore({
   commands: {
     save: (state, text) => void (state.text = text),
     count: (state, records) => records.length,
+    draw: () => '€'.padEnd(900000),
     link() {},
     lookUp() {},
     fail(state, error) { throw error },
@@ -110,4 +111,10 @@ it('sends a large result and its change to more subscribers than the heap has co
     .then(() => post('stores/editor/save', [`${text}!`]))
   await Promise.all([change, ...readers])
   expect(new Set(offsets)).toEqual(new Set([expected.length]))
+}, 150_000)
+
+it('keeps more results for retries than its heap can hold', async () => {
+  expect((await post('stores/editor/draw', [], 50)).replaceAll(/ +/g, ' ')).toBe(
+    '200 {"value":"€ "}',
+  )
 }, 150_000)
