@@ -41,10 +41,9 @@ async function openHost(
   })
   const store = await library.openStore({
     id,
-    data,
     peers,
     shards: 1,
-    storage: library.sqliteStorage,
+    storage: library.sqliteStorage(data),
     stores: [definition],
     kv: { snapshots: { everyEntries: 4, keepEntries: 1 } },
     host: { logger: silentLogger },
