@@ -234,13 +234,15 @@ module.exports = {
     },
     {
       name: 'example-app-uses-single-packages',
-      comment: 'The example app composes the parts itself, without a ready store.',
+      comment: 'The example app imports only Node and single packages: no store, no npm package.',
       severity: 'error',
       from: { path: '^apps/example/src/' },
       to: {
-        path: '^packages/',
-        pathNot:
+        dependencyTypesNot: ['core'],
+        pathNot: [
+          '^apps/example/src/',
           '^packages/(core|ring|raft|paxos|runtime|transport-ws|storage-[a-z]+)/src/index\\.ts$',
+        ],
       },
     },
     {

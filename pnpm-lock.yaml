@@ -415,9 +415,6 @@ importers:
       better-sqlite3:
         specifier: 'catalog:'
         version: 12.11.1
-      preact:
-        specifier: 'catalog:'
-        version: 11.3.0
     devDependencies:
       '@types/node':
         specifier: 'catalog:'

@@ -47,14 +47,5 @@ export async function compose(choice: Choice, setup: Setup) {
   return { host, transport, shards: await Promise.all(shards) }
 }
 
-export interface Choice {
-  consensus: keyof typeof parts.consensus
-  storage: keyof typeof parts.storage
-}
-
-export interface Setup {
-  id: string
-  path: string
-  secret: string
-  rejoin: boolean
-}
+export type Choice = { [P in keyof typeof parts]: keyof (typeof parts)[P] }
+export type Setup = { id: string; path: string; secret: string; rejoin: boolean }

@@ -1,85 +1,73 @@
-// Swaps parts by blue-green deployment, because one algorithm cannot read another's log. Requests
-// wait while the links are copied to a new cluster. Renaming `current.json` then commits the swap:
-// a failure or crash before the rename leaves the old cluster's data as it was.
-import * as fs from 'node:fs'
-import { basename, join } from 'node:path'
-import { noMetrics, silentLogger, systemClock } from '@quorate/core'
-import { openCluster, type Cluster } from './cluster.ts'
-import { parts, type Choice } from './compose.ts'
-import type { Link } from './links.ts'
+// Swaps parts. One algorithm cannot read another's log, so a swap saves the links in a checkpoint
+// file and rebuilds the cluster from them. The links stay in the file until the new hosts have
+// them on disk, and a start that finds links in the file rebuilds again: a crash loses nothing.
+import { existsSync, promises as fs } from 'node:fs'
+import { noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
+import { anyHost, call, kill, start, status } from './cluster.ts'
+import { members, parts, type Choice } from './compose.ts'
+import { samples, type Link } from './links.ts'
+import { data, fail, wanted } from './options.ts'
 
-/** Opens the cluster in `data`, and swaps it to the `wanted` parts. A first start adds `samples`. */
-export async function deploy(data: string, wanted: Partial<Choice>, samples: Link[]) {
+const file = `${data}/checkpoint.json`
+const secret = crypto.randomUUID()
+export let choice: Choice = { consensus: 'raft', storage: 'fs', ...wanted }
+export let previous: Choice = choice
+
+export async function open(): Promise<void> {
   // An open storage locks its directory, which keeps a second copy of the app out.
   const context = { clock: systemClock(), logger: silentLogger, metrics: noMetrics }
-  await parts.storage.fs(join(data, 'lock')).open({ cluster: 'example', host: 'web', ...context })
-
-  const file = join(data, 'current.json')
-  const saved: { choice: Choice; slot: string; links?: Link[] } = fs.existsSync(file)
-    ? JSON.parse(fs.readFileSync(file, 'utf8'))
-    : {
-        choice: { consensus: 'raft', storage: 'fs', ...wanted },
-        slot: 'hosts-blue',
-        links: samples,
-      }
-  let current = await openCluster(saved.choice, join(data, saved.slot), saved.links)
-  let previous = current.choice
-
-  /** Makes `cluster` the current cluster. If it has no disk, the file also keeps its links. */
-  function commit(cluster: Cluster, links: Link[]): void {
-    const { choice, directory } = cluster
-    const next = {
-      choice,
-      slot: basename(directory),
-      ...(choice.storage === 'memory' && { links }),
-    }
-    fs.writeFileSync(`${file}.new`, JSON.stringify(next), { flush: true })
-    fs.renameSync(`${file}.new`, file)
-    current = cluster
-    const folder = fs.openSync(data, 'r')
-    fs.fsyncSync(folder)
-    fs.closeSync(folder)
-  }
-
-  // A readers-writer lock: requests run concurrently, and a swap runs alone.
-  const requests = new Set<Promise<unknown>>()
-  let resumed: Promise<unknown> = Promise.resolve()
-
-  function request<T>(work: (cluster: Cluster) => Promise<T>): Promise<T> {
-    const result = resumed.then(() => work(current))
-    requests.add(result)
-    return result.finally(() => requests.delete(result))
-  }
-
-  /** Holds new requests, waits for those in flight, saves the links, and passes them to `work`. */
-  function pause(work: (links: Link[]) => unknown): Promise<void> {
-    const result = Promise.allSettled([resumed, ...requests]).then(async () => {
-      const links = await current.anyHost().call('list', 'quorum')
-      commit(current, links)
-      await work(links)
-    })
-    resumed = Promise.allSettled([result])
-    return result
-  }
-
-  function swap(change: Partial<Choice>): Promise<void> {
-    return pause(async (links) => {
-      const old = current
-      const choice = { ...old.choice, ...change }
-      if (choice.consensus === old.choice.consensus && choice.storage === old.choice.storage) return
-      const slot = old.directory.endsWith('blue') ? 'hosts-green' : 'hosts-blue'
-      const next = await openCluster(choice, join(data, slot), links)
-      try {
-        commit(next, links)
-        previous = old.choice
-      } finally {
-        await (current === next ? old : next).stop()
-      }
-    })
-  }
-
+  await parts.storage.fs(`${data}/lock`).open({ cluster: 'example', host: 'web', ...context })
+  if (!existsSync(file)) return rebuild(choice, samples)
+  const saved: { choice: Choice; links?: Link[] } = JSON.parse(await fs.readFile(file, 'utf8'))
+  previous = choice = saved.choice
+  if (saved.links) await rebuild(choice, saved.links)
+  else await Promise.all(members.map((id) => startHost(id)))
   await swap(wanted)
-  return { request, pause, swap, current: () => current, previous: () => previous }
 }
 
-export type Deployment = Awaited<ReturnType<typeof deploy>>
+export async function swap(change: Partial<Choice>): Promise<void> {
+  const [old, next] = [choice, { ...choice, ...change }]
+  if (next.consensus === old.consensus && next.storage === old.storage) return
+  const links = await call(anyHost(), 'list', 'quorum')
+  await save(links)
+  await rebuild(next, links).catch(async (error) => {
+    await rebuild(old, links).catch(fail)
+    throw error
+  })
+  previous = old
+}
+
+export async function exit(): Promise<never> {
+  if (choice.storage === 'memory') await save(await call(anyHost(), 'list', 'quorum'))
+  process.exit()
+}
+
+export function startHost(id: string, { isNew = false } = {}): Promise<void> {
+  const path = `${data}/link-hosts/${id}`
+  return start(choice, { id, path, secret, rejoin: !isNew && !existsSync(path) })
+}
+
+export async function killHost(id: string): Promise<void> {
+  const others = await Promise.all(members.filter((other) => other !== id).map(status))
+  if (choice.storage === 'memory' && others.some(({ state }) => state !== 'up'))
+    throw new QuorateError('CONFLICT', 'in memory, this loses data unless the other hosts are up')
+  await kill(id)
+}
+
+async function rebuild(next: Choice, links: Link[]): Promise<void> {
+  await Promise.all(members.map(kill))
+  await fs.rm(`${data}/link-hosts`, { recursive: true, force: true })
+  choice = next
+  await Promise.all(members.map((id) => startHost(id, { isNew: true })))
+  for (let at = 0; at < links.length; at += 100)
+    await Promise.all(links.slice(at, at + 100).map((link) => call(anyHost(), 'add', link)))
+  await save(choice.storage === 'memory' ? links : undefined)
+}
+
+/** Replaces the checkpoint atomically. If this rejects, the file is unchanged. */
+async function save(links?: Link[]): Promise<void> {
+  await using directory = await fs.open(data)
+  await fs.writeFile(`${file}.new`, JSON.stringify({ choice, links }), { flush: true })
+  await fs.rename(`${file}.new`, file)
+  await directory.sync().catch(fail)
+}

@@ -2,13 +2,11 @@
 import type { ReadMode } from '@quorate/core'
 import { compose, ring, type Choice, type Setup } from './compose.ts'
 import type { Link } from './links.ts'
-import { serveParent } from './process.ts'
 
 let self: Awaited<ReturnType<typeof compose>>
 const shardOf = (name: string) => self.shards[ring.shardOf(name)]!
 
 const api = {
-  /** Starts the host, and returns its peer address. */
   async open(choice: Choice, setup: Setup): Promise<string> {
     self = await compose(choice, setup)
     self.host.on('replicaFailed', ({ error }) => {
@@ -17,9 +15,8 @@ const api = {
     })
     return `ws://127.0.0.1:${self.transport.port}`
   },
-  setPeer: (id: string, address: string) => self.host.setPeer(id, address),
-  status: () => self.shards.map(({ replica }) => replica.consensus()),
-
+  setPeer: async (id: string, address?: string) => self.host.setPeer(id, address),
+  status: async () => self.shards.map(({ replica }) => replica.consensus()),
   add: (link: Link) => shardOf(link.name).add(link),
   click: (name: string) => shardOf(name).click(name),
   async list(mode: ReadMode): Promise<Link[]> {
@@ -27,6 +24,13 @@ const api = {
     return (await Promise.all(lists)).flat()
   },
 }
-serveParent(api)
+export type Api = typeof api
 
-export type HostApi = typeof api
+// The parent process calls the API over Node's IPC channel.
+for (const parentLost of ['disconnect', 'error']) process.on(parentLost, () => process.exit())
+process.on('message', ([callId, name, args]: [string, keyof Api, unknown[]]) => {
+  Reflect.apply(api[name], api, args).then(
+    (result: unknown) => process.send!({ callId, result }),
+    (error: Error) => process.send!({ callId, error: error.message }),
+  )
+})

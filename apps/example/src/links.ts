@@ -2,13 +2,7 @@
 // Nothing here depends on the consensus algorithm or the storage.
 import { QuorateError } from '@quorate/core'
 
-export interface Link {
-  name: string
-  url: string
-  clicks: number
-  createdAt: number
-}
-
+export type Link = { name: string; url: string; clicks: number }
 type Links = Record<string, Link>
 
 export const initial: Links = {}
@@ -35,5 +29,11 @@ export function newLink(name: string, target: string): Link {
     throw new QuorateError('INVALID_ARGUMENT', 'the URL must be HTTP(S), up to 2,000 characters')
   if (!/^[\w-]{1,32}$/.test(name))
     throw new QuorateError('INVALID_ARGUMENT', 'the name must be 1 to 32 of A-Z a-z 0-9 _ -')
-  return { name, url, clicks: 0, createdAt: Date.now() }
+  return { name, url, clicks: 0 }
 }
+
+export const samples: Link[] = [
+  newLink('raft', 'https://en.wikipedia.org/wiki/Raft_(algorithm)'),
+  newLink('paxos', 'https://en.wikipedia.org/wiki/Paxos_(computer_science)'),
+  newLink('ring', 'https://en.wikipedia.org/wiki/Consistent_hashing'),
+]

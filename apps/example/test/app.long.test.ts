@@ -10,7 +10,6 @@ import { text } from 'node:stream/consumers'
 import { chromium } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { hasSqlite } from '../../../packages/storage-sqlite/test/support/driver.ts'
-import type { View } from '../src/routes.ts'
 
 const PATIENT = { timeout: 60_000, interval: 100 }
 const BUILT = '../dist/main.js'
@@ -18,6 +17,7 @@ const TARGET = 'http://127.0.0.1/target'
 const executablePath = spawnSync('which', ['chromium'], { encoding: 'utf8' }).stdout.trim()
 const lacksBrowser = executablePath === '' && process.env.QUORATE_REQUIRE_TOOLS !== '1'
 const data = mkdtempSync(join(tmpdir(), 'quorate-example-'))
+const hosts = join(data, 'link-hosts')
 const noDriver = join(data, 'no-driver')
 const acknowledged: Record<string, number> = {}
 let app: ChildProcess
@@ -45,8 +45,14 @@ async function stop(signal: NodeJS.Signals): Promise<void> {
   if (app.kill(signal)) await once(app, 'close')
 }
 
-const view = async (): Promise<View> => (await fetch(`${origin}/view`)).json()
-const states = async (): Promise<string[]> => (await view()).hosts.map(({ state }) => state)
+/** Returns the groups of each match in the page's HTML. */
+async function shown(pattern: RegExp): Promise<string[][]> {
+  const html = await (await fetch(origin)).text()
+  return [...html.matchAll(pattern)].map((match) => match.slice(1))
+}
+
+const states = async (): Promise<string[]> => (await shown(/"badge \w+">(\w+)/g)).flat()
+const choice = async (): Promise<string[]> => (await shown(/aria-pressed="true">(\w+)/g)).flat()
 
 async function post(path: string, headers = {}): Promise<string> {
   const reply = await fetch(origin + path, { method: 'POST', headers })
@@ -62,8 +68,9 @@ async function write(name = `link-${written++}`): Promise<void> {
 }
 
 async function stored(): Promise<Record<string, number>> {
-  const links = (await view()).links?.filter(({ url }) => url === TARGET) ?? []
-  return Object.fromEntries(links.map(({ name, clicks }) => [name, clicks]))
+  const rows = await shown(/>\/go\/(.+?)<\/a><p>(.+?)<.*?(\d+)<\/td>\s*<\/tr>/gs)
+  const links = rows.filter(([, url]) => url === TARGET)
+  return Object.fromEntries(links.map(([name, , clicks]) => [name, Number(clicks)]))
 }
 
 const expectNoLoss = () => expect.poll(stored, PATIENT).toEqual(acknowledged)
@@ -78,7 +85,7 @@ afterAll(async () => {
 it('refuses other origins, other host names, invalid input and a second copy', async () => {
   for (const other of ['http://127.0.0.1:1', 'null'])
     expect(await post('/kill/a', { origin: other })).toMatch(/^403/)
-  const [rebound] = await once(get(`${origin}/view`, { headers: { host: 'a.test' } }), 'response')
+  const [rebound] = await once(get(origin, { headers: { host: 'a.test' } }), 'response')
   expect(rebound.resume().statusCode).toBe(403)
   expect((await fetch(`${origin}/kill/a`)).status).toBe(404)
   expect(await post('/restart/d')).toBe('400 the host must be a|b|c, got "d"')
@@ -93,7 +100,7 @@ it('refuses other origins, other host names, invalid input and a second copy', a
 
 it('a host that restarts empty has no vote until a majority readmits it', async () => {
   for (const id of ['a', 'b']) await post(`/kill/${id}`)
-  rmSync(join(data, 'hosts-blue', 'a'), { recursive: true })
+  rmSync(join(hosts, 'a'), { recursive: true })
   await post('/restart/a')
   expect(await states()).toEqual(['joining', 'down', 'up'])
   await post('/restart/b')
@@ -112,7 +119,7 @@ it.skipIf(lacksBrowser)('the page swaps both parts under writes, and loses none'
   await page.getByRole('button', { name: 'Shorten' }).click()
   await page.getByRole('row', { name: /\?&lt;b&gt; [0-5] [abc] 0$/ }).waitFor()
   const source = readFileSync(new URL('../src/compose.ts', import.meta.url), 'utf8')
-  expect(await page.locator('pre').textContent()).toBe(source.replaceAll('\n', ''))
+  expect((await page.locator('pre').textContent())?.replaceAll('  ← in use', '')).toBe(source)
 
   for (const name of ['paxos', 'memory']) {
     const swap = { isDone: false }
@@ -125,7 +132,8 @@ it.skipIf(lacksBrowser)('the page swaps both parts under writes, and loses none'
       page.waitForResponse(/swap/).finally(() => (swap.isDone = true)),
       page.getByRole('button', { name }).click(),
     ])
-    await page.getByTitle('swapped in').getByText(`${name}:`).waitFor()
+    await page.locator('mark', { hasText: 'swapped in' }).getByText(`${name}:`).waitFor()
+    expect(await page.locator(':focus').textContent()).toBe(name)
   }
   const host = page.getByRole('region', { name: 'Host c' })
   await host.getByRole('button', { name: 'Kill' }).click()
@@ -148,17 +156,21 @@ it('a swap to SQLite without a driver gives the remedy, and the app continues', 
   writeFileSync(noDriver, '')
   expect(await post('/swap?storage=sqlite')).toContain('npm run setup:sqlite')
   rmSync(noDriver)
-  expect((await view()).choice.storage).toBe('memory')
+  expect(await choice()).toEqual(['raft', 'memory'])
   await write()
 })
 
-it('a crash during a swap loses nothing, even from memory', async () => {
-  const slots = ['hosts-blue', 'hosts-green'].map((slot) => join(data, slot))
-  const swap = post('/swap?storage=fs').catch(() => 'interrupted')
-  await expect.poll(() => slots.some(existsSync), { ...PATIENT, interval: 5 }).toBe(true)
+it.each([
+  ['memory', 'fs'],
+  ['fs', 'memory'],
+])('a crash during a swap from %s to %s loses nothing', async (_, to) => {
+  await write()
+  const swap = post(`/swap?storage=${to}`).catch(() => 'interrupted')
+  // By then, the old hosts and their data are gone.
+  await expect.poll(() => existsSync(hosts), { ...PATIENT, interval: 5 }).toBe(to === 'fs')
   await stop('SIGKILL')
   await swap
-  await start(BUILT, '--storage=memory')
+  await start(BUILT, `--storage=${to}`)
 })
 
 it('restarts with other flags keep the links of memory and of a disk', async () => {
@@ -170,6 +182,6 @@ it('restarts with other flags keep the links of memory and of a disk', async () 
     await write()
     await stop(signal)
     await start(BUILT, '--consensus', consensus, '--storage', storage)
-    expect((await view()).choice).toEqual({ consensus, storage })
+    expect(await choice()).toEqual([consensus, storage])
   }
 })

@@ -1,0 +1,84 @@
+// Renders the page on the server: the switches, the hosts, the links and the composing code.
+import { anyHost, call, status } from '../cluster.ts'
+import { members, parts, ring, type Choice } from '../compose.ts'
+import { choice, previous } from '../deployment.ts'
+import type { Link } from '../links.ts'
+
+type Host = Awaited<ReturnType<typeof status>>
+
+const PARTS = ['consensus', 'storage'] as const
+const TONES = { up: 'good', joining: 'warn', down: 'bad' }
+const escape = (text: string): string => text.replace(/[&<>"]/g, (c) => `&#${c.charCodeAt(0)};`)
+
+export async function render(source: string): Promise<string> {
+  const hosts = await Promise.all(members.map(status))
+  const hasQuorum = hosts.filter(({ state }) => state === 'up').length > members.length / 2
+  const links = await call(anyHost(), 'list', 'local').catch(() => []) // works without a quorum
+  return `<!doctype html><html lang="en"><title>Short links · Quorate</title>
+    <meta name="viewport" content="width=device-width"><link rel="icon" href="data:,">
+    <link rel="stylesheet" href="/page.css"><script type="module" src="/page.js"></script>
+    <main class="page stack">
+      <div><h1>Short links</h1><p class="soft">Swap a part or kill a host: the links stay.</p></div>
+      <div class="columns">
+        <div class="stack">
+          <form class="toolbar bar" data-live>${PARTS.map(partSwitch).join('')}</form>
+          <form class="hosts" data-live>${hosts.map(hostCard).join('')}</form>
+          <p class="callout warn" data-live ${hasQuorum ? 'hidden' : ''}>No quorum: restart a host.</p>
+          <section class="card">
+            <form class="buttons">
+              <input name="url" type="url" aria-label="URL" placeholder="https://…" required>
+              <input name="name" aria-label="Name" placeholder="Name (optional)">
+              <button class="primary" formaction="/links">Shorten</button>
+            </form>
+            <table class="rows" data-live>
+              <thead><tr><th>Link</th><th>Shard</th><th>Leader</th><th>Clicks</th></tr></thead>
+              ${links.map((link) => linkRow(link, hosts)).join('')}
+            </table>
+          </section>
+        </div>
+        <section class="card">
+          <h2 class="bar">How it is composed <code>apps/example/src/compose.ts</code></h2>
+          <pre id="code" tabindex="0" data-live>${escape(source).replace(/.+/g, codeLine)}</pre>
+        </section>
+      </div>
+      <output></output>
+    </main>`
+}
+
+function partSwitch(part: keyof Choice): string {
+  const button = (name: string): string => `<button id="${name}" formaction="/swap?${part}=${name}"
+    aria-pressed="${name === choice[part]}">${name}</button>`
+  return `<div class="buttons" role="group" aria-label="${part}">
+    <b>${part}</b><div class="segments">${Object.keys(parts[part]).map(button).join('')}</div>
+  </div>`
+}
+
+function hostCard({ id, state, leads }: Host): string {
+  const kill = `<button id="${id}" formaction="/kill/${id}" class="danger">Kill</button>`
+  const restart = `<button id="${id}" formaction="/restart/${id}">Restart</button>`
+  return `<section class="card" aria-label="Host ${id}">
+    <h2 class="dotted host-${id}">Host ${id}</h2>
+    <p class="bar soft">Leads ${leads.length} of ${ring.shards} shards
+      <span class="badge ${TONES[state]}">${state}</span></p>
+    ${state === 'down' ? restart : kill}
+  </section>`
+}
+
+function linkRow({ name, url, clicks }: Link, hosts: Host[]): string {
+  const path = escape(`/go/${name}`)
+  const shard = ring.shardOf(name)
+  const leader = hosts.find(({ leads }) => leads.includes(shard))?.id ?? 'none'
+  return `<tr>
+    <td class="grow"><a id="${path}" href="${path}" target="_blank">${path}</a><p>${escape(url)}</p></td>
+    <td class="number">${shard}</td>
+    <td class="number"><span class="dotted host-${leader}">${leader}</span></td>
+    <td class="number">${clicks}</td>
+  </tr>`
+}
+
+function codeLine(line: string): string {
+  const part = PARTS.find((each) => line.trim().startsWith(`${choice[each]}:`))
+  if (!part) return line
+  const [tone, note] = choice[part] === previous[part] ? ['info', 'in use'] : ['good', 'swapped in']
+  return `<mark class="${tone}"><b>${line}</b>  ← ${note}</mark>`
+}
