@@ -48,4 +48,10 @@ export async function compose(choice: Choice, setup: Setup) {
 }
 
 export type Choice = { [P in keyof typeof parts]: keyof (typeof parts)[P] }
-export type Setup = { id: string; path: string; secret: string; rejoin: boolean }
+
+export interface Setup {
+  id: string
+  path: string
+  secret: string
+  rejoin: boolean
+}

@@ -34,6 +34,7 @@ export async function render(source: string): Promise<string> {
               <thead><tr><th>Link</th><th>Shard</th><th>Leader</th><th>Clicks</th></tr></thead>
               ${links.map((link) => linkRow(link, hosts)).join('')}
             </table>
+            <p class="soft">Open a link to count a click.</p>
           </section>
         </div>
         <section class="card">
@@ -57,9 +58,9 @@ function hostCard({ id, state, leads }: Host): string {
   const kill = `<button id="${id}" formaction="/kill/${id}" class="danger">Kill</button>`
   const restart = `<button id="${id}" formaction="/restart/${id}">Restart</button>`
   return `<section class="card" aria-label="Host ${id}">
-    <h2 class="dotted host-${id}">Host ${id}</h2>
-    <p class="bar soft">Leads ${leads.length} of ${ring.shards} shards
-      <span class="badge ${TONES[state]}">${state}</span></p>
+    <h2 class="bar"><span class="dotted host-${id}">Host ${id}</span>
+      <span class="badge ${TONES[state]}">${state}</span></h2>
+    <p class="soft">Leads ${leads.length} of ${ring.shards} shards</p>
     ${state === 'down' ? restart : kill}
   </section>`
 }
