@@ -75,33 +75,47 @@ export function warn(code: string, message: string): void {
   else (Reflect.get(globalThis, 'console') as { warn(text: string): void }).warn(message)
 }
 
-/** What is known of the code that one {@link ResumedCode} follows. */
-interface Trace {
+/** One run of traced code, up to the next tick. The helpers of several transactions share a turn if they resume together. */
+interface Turn {
   /** The promises of its `await` and `then` that have not settled. */
   readonly waits: Set<object>
   readonly errors: unknown[]
+  /** The turns in which its code has continued. */
+  readonly next: Set<Turn>
+  /** The number of the latest trace that leads here. Once all traces up to that one have stopped, nothing follows the turn. */
+  latestTrace: number
 }
 
 // All traces share one set of hooks, so that the cost of a promise does not grow with the number of transactions.
-const traces = new Set<Trace>()
-const owners = new WeakMap<object, Trace>()
-let running: Trace | undefined
+/** The numbers of the active traces, ascending. */
+const traces = new Set<number>()
+const owners = new WeakMap<object, Turn>()
+let traceCount = 0
+let running: Turn | undefined
 let stopHooks: (() => void) | undefined
 
 /** Follows the code that waits for some promises, from when they settle until {@link stop}. Sees nothing in a browser. */
 export class ResumedCode {
-  /** Its unhandled rejections. Those during {@link observe} do not end the process. */
+  /** Its unhandled rejections, as of the last {@link poll}. Those during {@link observe} do not end the process. */
   readonly errors: unknown[] = []
-  readonly #trace: Trace = { waits: new Set(), errors: this.errors }
+  /** The turns that {@link poll} has not seen finished. */
+  readonly #turns = new Set<Turn>()
   readonly #clock: Clock
+  #trace = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Whether it waits for a promise, and so may run again. */
-  get isPending(): boolean {
-    return this.#trace.waits.size > 0
+  /** Collects the errors of finished turns. Returns whether the code waits for a promise, and so may run again. */
+  poll(): boolean {
+    for (const turn of this.#turns) {
+      if (turn.waits.size > 0 || turn === running) return true
+      this.#turns.delete(turn)
+      for (const error of turn.errors) this.errors.push(error)
+      for (const next of turn.next) this.#turns.add(next)
+    }
+    return false
   }
 
   /**
@@ -116,7 +130,8 @@ export class ResumedCode {
     return new Promise((resolve) => {
       inTask(() => {
         if (traces.size === 0) stopHooks = startHooks()
-        traces.add((running = this.#trace))
+        traces.add((this.#trace ||= ++traceCount))
+        this.#turns.add((running = newTurn(this.#trace)))
         events?.on('unhandledRejection', onError)
         resume()
       })
@@ -138,10 +153,17 @@ export class ResumedCode {
  * began to wait before the hooks were enabled. They may include unrelated code, which then makes the trace last longer.
  */
 function enter(promise: object): void {
-  const trace = owners.get(promise)
-  if (trace === undefined || !traces.has(trace)) return
+  const owner = owners.get(promise)
+  if (owner === undefined || owner === running) return
+  const [oldest = Infinity] = traces
+  if (owner.latestTrace < oldest) return
   if (running === undefined) nextTick?.(() => (running = undefined))
-  running = trace
+  owner.next.add((running ??= newTurn(0)))
+  running.latestTrace = Math.max(running.latestTrace, owner.latestTrace)
+}
+
+function newTurn(latestTrace: number): Turn {
+  return { waits: new Set(), errors: [], next: new Set(), latestTrace }
 }
 
 function startHooks(): (() => void) | undefined {

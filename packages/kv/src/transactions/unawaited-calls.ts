@@ -99,6 +99,7 @@ export class UnawaitedCalls {
       // The result of a read may still be on its way through the caller's helpers.
       await afterMicrotasks(clock)
       for (;;) {
+        const isPending = resumed?.poll() === true
         if (resumed?.errors.length) throw missingAwait(resumed.errors[0])
         this.check()
         if (this.#starts.length + this.#reads.size + this.#deliveries.length > 0) {
@@ -106,7 +107,7 @@ export class UnawaitedCalls {
           await withinDeadline(attempt, () => Promise.all(this.#reads))
           resumed ??= new ResumedCode(clock)
           await resumed.observe(() => runAll(this.#deliveries))
-        } else if (resumed?.isPending === true && isWithin(grace, attempt)) {
+        } else if (isPending && isWithin(grace, attempt)) {
           await withinDeadline(attempt, () => sleep(clock, backoffMs(++polls, 1, POLL_MS_MAX)))
         } else break
       }

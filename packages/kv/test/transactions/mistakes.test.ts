@@ -89,6 +89,24 @@ describe('a missing await', () => {
     expect(await outcome).toMatchObject({ code: 'CLOSED' })
   })
 
+  test('is refused in each of several transactions whose helpers resume together', async () => {
+    const { fleet, accounts } = await openBank()
+    const rate = sleep(fleet.clock, 1_000).then(() => 2)
+    const convert = async (tx: Tx): Promise<number> => ((await tx.get('z')) ?? 0) * (await rate)
+    const helper = async (tx: Tx): Promise<void> => {
+      const amount = await convert(tx)
+      await sleep(fleet.clock, 500)
+      tx.put('z', amount)
+    }
+    const run = (tx: Tx): void => {
+      tx.put('a', 0)
+      helper(tx).catch(() => {})
+    }
+    const outcomes = Promise.allSettled([accounts.atomically(run), accounts.atomically(run)])
+    expect(await fleet.run(outcomes)).toMatchObject([{ reason: refusal }, { reason: refusal }])
+    expect(await fleet.run(balances(accounts))).toEqual([100, 100])
+  })
+
   test('aborts a prepared transaction if the late call comes before the commit point', async () => {
     const { fleet, accounts } = await openBank()
     warnings()
