@@ -4,6 +4,8 @@ import type { Validation } from '@quorate/cluster/internal'
 
 const ISO_TIME = /^"\d{4}-\d\d-\d\dT/
 
+const ISO_DURATION = /^-?P(?:T?-?[\d.]+[YMWDHS])+$/
+
 type Members = Readonly<Record<string, unknown>>
 
 /** A write through a schema. */
@@ -19,11 +21,17 @@ interface Write {
 /** Whether `reread`, the result of reading a write's text, has all the data of its output. */
 export function isRestored(write: Write, reread: unknown): boolean {
   const comparison = new Comparison()
-  if (!comparison.isSame(write.output, reread)) return false
-  const samples = [...comparison.samples.values()]
-  if (!samples.some((instance) => writesPlaceholder(instance, write))) return true
-  // A placeholder hides nothing if it is what the caller has passed.
-  return new Comparison().isSame(write.input, JSON.parse(write.text))
+  const isPlaceholder = (instance: object): boolean => writesPlaceholder(instance, write)
+  if (
+    comparison.isSame(write.output, reread) &&
+    ![...comparison.samples.values()].some(isPlaceholder)
+  )
+    return true
+  // If the input itself is stored, the JSON hides nothing that the caller has passed. The two outputs then differ only in
+  // what the schema adds at each run, such as the id of an instance.
+  return (
+    jsonOf(reread) === write.text && new Comparison().isSame(write.input, JSON.parse(write.text))
+  )
 }
 
 /** `undefined` for a value that JSON cannot write, such as a bigint or a cycle. */
@@ -58,6 +66,8 @@ class Comparison {
     const json: unknown = JSON.parse(text ?? 'null')
     // The dates of libraries also remember how they were parsed, which is no part of their value.
     if (ISO_TIME.test(text ?? '') && attempt(() => Number(a) === Number(b)) === true) return true
+    // Their durations remember units, such as 1,500 milliseconds for PT1.5S.
+    if (typeof json === 'string' && ISO_DURATION.test(json)) return true
     // Only for scalars: the `equals` of an entity often compares just its id.
     if (!isObject(json) && equals(a, a)) return equals(a, b)
     if (Symbol.iterator in a && 'size' in a && isObject(json)) return this.#hasSameItems(a, b)
@@ -68,7 +78,7 @@ class Comparison {
   }
 
   #hasSameItems(a: object, b: object): boolean {
-    return this.isSame(Array.from(a as Iterable<unknown>), Array.from(b as Iterable<unknown>))
+    return this.isSame(itemsOf(a), itemsOf(b))
   }
 
   #hasSameFields(a: Members, b: Members, keysOf: (value: object) => string[]): boolean {
@@ -117,13 +127,26 @@ function gettersOf(prototype: object | null): string[] {
   return [...members.flatMap(([key, member]) => ('get' in member ? key : [])), ...gettersOf(parent)]
 }
 
+/** The items of a collection. Those of sets and maps are sorted, since JSON may have them in another order. */
+function itemsOf(collection: object): unknown[] {
+  const items = Array.from(collection as Iterable<unknown>)
+  if (!['Set', 'Map'].includes(kindOf(collection))) return items
+  return items
+    .map((item) => ({ item, text: jsonOf(item) ?? '' }))
+    .sort((a, b) => Number(a.text > b.text) - Number(a.text < b.text))
+    .map(({ item }) => item)
+}
+
 function dataFieldsOf(value: object): string[] {
   const ignored = value instanceof Error ? 'stack' : 'toJSON'
   return Object.getOwnPropertyNames(value).filter((key) => key !== ignored)
 }
 
-function equals(a: { equals?(other: unknown): unknown }, b: object): boolean {
-  return attempt(() => a.equals?.(b)) === true
+function equals(
+  a: Partial<Record<'equals' | 'eq', (other: unknown) => unknown>>,
+  b: object,
+): boolean {
+  return attempt(() => (a.equals ?? a.eq)?.call(a, b)) === true
 }
 
 /** The name of a class, which is the same in every realm. */

@@ -182,9 +182,9 @@ test.each<[string, KvSchema, unknown]>([
   expect(await kv.count()).toBe(0)
 })
 
-function decimal(source: string): object {
+function decimal(source: string, method = 'equals'): object {
   const json = `${Number(source)}`
-  return withFields(json, { source, equals: (other: Opaque) => other.toJSON() === json })
+  return withFields(json, { source, [method]: (other: Opaque) => other.toJSON() === json })
 }
 
 function moment(source: string): object {
@@ -213,8 +213,27 @@ test.each<[string, KvSchema, unknown, unknown]>([
     {},
     { kind: 'user' },
   ],
-  ['a decimal with equals', z.string().transform(decimal), '1.50', '1.5'],
+  ['a decimal with equals', z.string().transform((text) => decimal(text)), '1.50', '1.5'],
   ["a library's date", z.string().transform(moment), '1970-01-01', new Date(0)],
+  ['a decimal with eq', z.string().transform((text) => decimal(text, 'eq')), '-0', '0'],
+  [
+    "a library's duration",
+    z.any().transform((source: unknown) => withFields('PT1M30S', { source })),
+    90_000,
+    'PT1M30S',
+  ],
+  [
+    'a model with an id for each instance',
+    user.transform((fields) => withFields(fields, { ...fields, id: Symbol() })),
+    { hash: 'h' },
+    { hash: 'h' },
+  ],
+  [
+    'a set that is written sorted',
+    z.array(z.string()).transform((tags) => withFields(tags.toSorted(), { tags: new Set(tags) })),
+    ['b', 'a'],
+    ['a', 'b'],
+  ],
   ['an instance with a cycle', z.string().transform(tree), 'a', 'a'],
 ])('%s is stored through its toJSON', async (_, schema, value, json) => {
   const view = store().at('a', schema)
