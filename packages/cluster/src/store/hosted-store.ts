@@ -6,6 +6,7 @@ import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
 import { DefinitionCheck } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
+import { subscriptionMemory } from './queries/subscription-memory.ts'
 import { StoreGateway } from './remote/gateway.ts'
 import { specOf } from './spec.ts'
 import type { StoreSpec } from './spec.ts'
@@ -112,7 +113,7 @@ export class CustomStore extends ShardCalls {
       subscribe: (...given) => this.gateway.subscribe(undefined, ...given),
     }
     super(spec, channel)
-    this.gateway = new StoreGateway(spec, channel)
+    this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host))
     this.spec = spec
     this.#hashing = this.gateway.hashing
     this.#monitor = new StoreMonitor(cluster, spec)

@@ -26,7 +26,7 @@ export const editor = defineStore({
     lookUp() {},
     fail(state, error) { throw error },
   },
-  queries: { text: (state) => state.text },
+  queries: { text: (state) => state.text, page: (state, number) => ('€' + number).padEnd(900000) },
   schemas: {
     link: [zod.array(zod.string().refine((text) => new URL(text)))],
     lookUp: [zod.string().refine(async (text) => new URL(text))],
@@ -117,4 +117,17 @@ it('keeps more results for retries than its heap can hold', async () => {
   expect((await post('stores/editor/draw', [], 50)).replaceAll(/ +/g, ' ')).toBe(
     '200 {"value":"€ "}',
   )
+}, 150_000)
+
+it('refuses distinct subscriptions before their results exceed the heap', async () => {
+  const ended = new AbortController()
+  const subscribe = (number: number): Promise<Response> =>
+    fetch(`${url}/stores/editor/page?watch&args=[${number}]&timeoutMs=60000`, {
+      signal: ended.signal,
+    })
+  const responses = await Promise.all(Array.from({ length: 50 }, (_, at) => subscribe(at)))
+  expect(new Set(responses.map(({ status }) => status))).toEqual(new Set([200, 413]))
+  await Promise.allSettled(responses.map(async ({ body }) => body?.cancel()))
+  await vi.waitFor(async () => expect((await subscribe(50)).status).toBe(200), 20_000)
+  ended.abort()
 }, 150_000)

@@ -1,12 +1,14 @@
 // This host's subscriptions to one shard (ADR 77). A replica reports each change, and the distinct queries then run again.
 // The runs of a query are linearizable and sequential, so its results never go back in time.
-import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError, sleep } from '@quorate/core'
-import type { Clock, FairPool, PoolShare, Unsubscribe } from '@quorate/core'
+import { decodeUtf8, encodeUtf8, isQuorateError, sleep } from '@quorate/core'
+import type { Clock, Unsubscribe } from '@quorate/core'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { TAGS, tagged } from '../tags.ts'
 import type { QueryQueue } from './query-queue.ts'
 import { HOLD_MS } from './revision-waits.ts'
 import type { RevisionReport } from './revision-waits.ts'
+import { SubscriptionShare, memoryError, stringBytes } from './subscription-memory.ts'
+import type { SubscriptionMemory } from './subscription-memory.ts'
 import type { Subscriber } from './watch-results.ts'
 
 const SUBSCRIBER_BYTES = 1_024
@@ -19,15 +21,14 @@ const REST_MAX_MS = 1_000
 interface ShardContext {
   readonly clock: Clock
   readonly queue: QueryQueue
-  /** The bytes of all subscriptions to the store. */
-  readonly memory: FairPool
+  readonly memory: SubscriptionMemory
   send(request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
 }
 
 /** The subscribers with the same query, arguments and user. */
 interface Shared {
   readonly query: string
-  readonly share: PoolShare
+  readonly share: SubscriptionShare
   readonly subscribers: Set<Subscriber>
   /** Subscribers without a result. They need a run that starts after they have subscribed. */
   readonly joining: Set<Subscriber>
@@ -50,8 +51,9 @@ export class ShardSubscriptions {
   subscribe(query: string, user: string | undefined, subscriber: Subscriber): Unsubscribe {
     const shared = this.#byQuery.get(query) ?? this.#create(query, user)
     const { share, subscribers, joining } = shared
-    if (!share.request(SUBSCRIBER_BYTES + (subscribers.size === 0 ? query.length : 0)))
-      throw this.#memoryError()
+    const added = subscribers.size === 0 ? query : ''
+    if (!share.add(SUBSCRIBER_BYTES + added.length, SUBSCRIBER_BYTES + stringBytes(added)))
+      throw memoryError(this.#context.memory)
     this.#byQuery.set(query, shared)
     subscribers.add(subscriber)
     joining.add(subscriber)
@@ -61,7 +63,7 @@ export class ShardSubscriptions {
       if (!subscribers.delete(subscriber)) return
       joining.delete(subscriber)
       if (subscribers.size === 0) this.#remove(shared)
-      else share.set(share.amount - SUBSCRIBER_BYTES)
+      else share.add(-SUBSCRIBER_BYTES)
     }
   }
 
@@ -73,7 +75,9 @@ export class ShardSubscriptions {
   #create(query: string, user: string | undefined): Shared {
     const shared: Shared = {
       query,
-      share: this.#context.memory.open(user, () => this.#fail(shared, this.#memoryError())),
+      share: new SubscriptionShare(this.#context.memory, user, () =>
+        this.#fail(shared, memoryError(this.#context.memory)),
+      ),
       subscribers: new Set(),
       joining: new Set(),
       response: '',
@@ -136,8 +140,8 @@ export class ShardSubscriptions {
     const { share, subscribers, joining } = shared
     if (response !== shared.response) {
       const growth = response.length - shared.response.length
-      if (growth <= 0) share.set(share.amount + growth)
-      else if (!share.request(growth)) return this.#fail(shared, this.#memoryError())
+      if (!share.add(growth, stringBytes(response) - stringBytes(shared.response)))
+        return this.#fail(shared, memoryError(this.#context.memory))
       // A substring would keep its whole page in memory.
       shared.response = decodeUtf8(encodeUtf8(response))
       for (const subscriber of subscribers)
@@ -159,11 +163,6 @@ export class ShardSubscriptions {
     shared.subscribers.clear()
     shared.joining.clear()
     if (this.#byQuery.get(shared.query) === shared) this.#byQuery.delete(shared.query)
-  }
-
-  #memoryError(): QuorateError {
-    const message = `the subscriptions to this store exceed ${this.#context.memory.capacity} bytes on this host: use fewer subscriptions or smaller results`
-    return new QuorateError('LIMIT_EXCEEDED', message)
   }
 }
 

@@ -1,11 +1,12 @@
 // Passes the calls of remote users from this host to the shards of one store, and holds the host's subscriptions.
-import { QuorateError, checkInteger, decodeUtf8, encodeUtf8, fairPool } from '@quorate/core'
-import type { CallOptions, FairPool, ShardId, Unsubscribe } from '@quorate/core'
+import { QuorateError, checkInteger, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { CallOptions, ShardId, Unsubscribe } from '@quorate/core'
 import { AGAIN, invocationOf, linesOf } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import { QueryQueue } from '../queries/query-queue.ts'
 import { ShardSubscriptions } from '../queries/shard-subscriptions.ts'
+import type { SubscriptionMemory } from '../queries/subscription-memory.ts'
 import { valueJsonOf, watchResults } from '../queries/watch-results.ts'
 import type { Subscriber, Watched } from '../queries/watch-results.ts'
 import type { StoreSpec } from '../spec.ts'
@@ -16,7 +17,6 @@ import { checkSize } from './protocol.ts'
 import type { StoreDescription } from './protocol.ts'
 import { checkedCommands, checkedQuery } from './untrusted.ts'
 
-const SUBSCRIPTION_BYTES_MAX = 67_108_864
 /** Most users whose sessions this host keeps. */
 const CLIENTS_MAX = 256
 
@@ -33,13 +33,13 @@ export class StoreGateway {
   readonly description: StoreDescription
   readonly hashing: number
   readonly #channel: ShardChannel
-  readonly #memory: FairPool
+  readonly #memory: SubscriptionMemory
   readonly #readers = new Map<ShardId, Readers>()
   /** Least recently used first. */
   readonly #clients = new Map<User, ShardCalls>()
   #closeReason: QuorateError | undefined
 
-  constructor(spec: StoreSpec, channel: ShardChannel) {
+  constructor(spec: StoreSpec, channel: ShardChannel, memory: SubscriptionMemory) {
     const { name, partitioner, program } = spec
     this.spec = spec
     this.description = {
@@ -51,7 +51,7 @@ export class StoreGateway {
     }
     this.hashing = fingerprint(partitioner)
     this.#channel = channel
-    this.#memory = fairPool(SUBSCRIPTION_BYTES_MAX, channel.clock)
+    this.#memory = memory
   }
 
   /** Sends a message of `requestBatcher` once. The client resends a request that is left out, alone, and then gets its error. */

@@ -1,0 +1,65 @@
+// The two limits on subscriptions: a fixed size for each store, and a part of the heap for all stores of a host together.
+import { QuorateError, fairPool, memoryLimits, spareBytes } from '@quorate/core'
+import type { Clock, FairPool, PoolShare } from '@quorate/core'
+
+const STORE_LENGTH_MAX = 67_108_864
+
+const heaps = new WeakMap<object, FairPool>()
+
+/** The pools that the subscriptions to one store are charged to. */
+export interface SubscriptionMemory {
+  /** In characters. */
+  readonly store: FairPool
+  /** In bytes. */
+  readonly heap: FairPool
+}
+
+/** The memory of a further store on a host. */
+export function subscriptionMemory(host: { readonly clock: Clock }): SubscriptionMemory {
+  const heap = heaps.get(host) ?? fairPool(Math.floor(spareBytes(memoryLimits()) / 4), host.clock)
+  heaps.set(host, heap)
+  return { store: fairPool(STORE_LENGTH_MAX, host.clock), heap }
+}
+
+/** A string takes two bytes per character unless all are Latin-1. */
+export function stringBytes(text: string): number {
+  return text.length * (/[\u0100-\uffff]/.test(text) ? 2 : 1)
+}
+
+/** The error of a subscription that was refused or evicted. */
+export function memoryError({ store, heap }: SubscriptionMemory): QuorateError {
+  const message = `the subscriptions on this host exceed ${store.capacity} bytes for this store, or ${heap.capacity} for all stores: use fewer subscriptions or smaller results`
+  return new QuorateError('LIMIT_EXCEEDED', message)
+}
+
+/** What one distinct query holds of both pools. */
+export class SubscriptionShare {
+  readonly user: string
+  readonly #store: PoolShare
+  readonly #heap: PoolShare
+
+  constructor({ store, heap }: SubscriptionMemory, user: string | undefined, evict: () => void) {
+    this.user = user ?? ''
+    this.#store = store.open(user, evict)
+    this.#heap = heap.open(user, evict)
+  }
+
+  /** Adds characters and their bytes, which may be negative. Returns `false` if they do not fit. */
+  add(length: number, bytes: number = length): boolean {
+    if (!addTo(this.#store, length)) return false
+    if (addTo(this.#heap, bytes)) return true
+    addTo(this.#store, -length)
+    return false
+  }
+
+  close(): void {
+    this.#store.close()
+    this.#heap.close()
+  }
+}
+
+function addTo(share: PoolShare, amount: number): boolean {
+  if (amount > 0) return share.request(amount)
+  share.set(share.amount + amount)
+  return true
+}
