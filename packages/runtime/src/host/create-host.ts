@@ -454,6 +454,7 @@ class RunningHost implements Host {
   setPeer(peer: NodeId, address: string | undefined): void {
     this.#checkOpen()
     this.#options.transport.setPeer(peer, address)
+    this.#addresses.onSetPeer(peer)
   }
 
   serve(service: string, handler: CallHandler): ReturnType<Host['serve']> {

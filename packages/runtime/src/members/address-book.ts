@@ -3,6 +3,9 @@
 // They are not in a group's log, because a host needs them to obtain that log. Suppose that c is down while d is added
 // and becomes the leader. When c returns it refuses d, which it does not know, and no other host sends it entries.
 // With the exchange, c learns d's address from the first host that it connects to.
+//
+// A stored address can be outdated, so it never replaces one that the operator has given this host, in the transport's
+// options or with `setPeer`. Only a call of `addMember` that is in flight does.
 import { QuorateError, decodeUtf8, encodeUtf8, isId, isMember, membersOf } from '@quorate/core'
 import type {
   CallOptions,
@@ -31,6 +34,14 @@ interface Entry {
   readonly isRetired: boolean
 }
 
+/** The host record, and the request and response of an exchange. */
+interface Book {
+  readonly format: number
+  readonly entries: readonly Entry[]
+  /** The host for which `addMember` is in flight on the sender. */
+  readonly adding?: NodeId | undefined
+}
+
 /** What the address book needs of its host. */
 export interface AddressContext {
   readonly id: NodeId
@@ -47,9 +58,9 @@ export interface AddressContext {
 export class AddressBook {
   readonly #context: AddressContext
   readonly #entries = new Map<NodeId, Entry>()
-  /** The peers whose address this book has passed to the transport. */
-  readonly #passed = new Set<NodeId>()
-  /** Those of them that the transport did not know before. */
+  /** The addresses that the transport has from this book. */
+  readonly #passed = new Map<NodeId, string>()
+  /** The peers among them that the transport did not know before. */
   readonly #introduced = new Set<NodeId>()
   readonly #retries = new Map<NodeId, Timer>()
   /** The write of the current entries; `undefined` if they have yet to be written. */
@@ -64,10 +75,13 @@ export class AddressBook {
   async load(): Promise<void> {
     const { calls, record } = this.#context
     const stored = await record.read()
-    for (const entry of stored === undefined ? [] : decodeEntries(stored))
+    for (const entry of stored === undefined ? [] : decodeBook(stored).entries)
       this.#entries.set(entry.id, entry)
     calls.serve(ADDRESSES, async (request) => {
-      await this.#merge(decodeEntries(request))
+      const { entries, adding } = decodeBook(request)
+      await this.#merge(entries)
+      const entry = entries.find(({ id, address }) => id === adding && address === this.get(id))
+      if (entry !== undefined && !this.#isInUse(entry.id, entry.address)) this.#tryConnect(entry)
       return this.#encode()
     })
   }
@@ -96,11 +110,17 @@ export class AddressBook {
 
   /** Stores an address on this host. Throws if the transport refuses the address. */
   async set(id: NodeId, address: string): Promise<void> {
-    if (this.get(id) === address && this.unknownAmong([id]).length === 0) return this.#save()
+    if (this.get(id) === address && this.#isInUse(id, address)) return this.#save()
     const version = (this.#entries.get(id)?.version ?? 0) + 1
     const entry = { id, version, address, isRetired: false }
     this.#connect(entry)
     await this.#merge([entry])
+  }
+
+  /** The operator has set or removed the address of `id`. */
+  onSetPeer(id: NodeId): void {
+    this.#passed.delete(id)
+    this.#introduced.delete(id)
   }
 
   /** Gives up the address of a host that is not in `group`, unless another local group has that host. */
@@ -110,10 +130,10 @@ export class AddressBook {
     await this.#merge([{ ...entry, version: entry.version + 1, isRetired: true }])
   }
 
-  /** Resolves once this host and `peer` have each other's entries. */
-  async exchange(peer: NodeId, options?: CallOptions): Promise<void> {
-    const response = await this.#context.calls.call(peer, ADDRESSES, this.#encode(), options)
-    await this.#merge(decodeEntries(response))
+  /** Resolves once this host and `peer` have each other's entries, and `peer` uses the address of `adding`. */
+  async exchange(peer: NodeId, options?: CallOptions, adding?: NodeId): Promise<void> {
+    const response = await this.#context.calls.call(peer, ADDRESSES, this.#encode(adding), options)
+    await this.#merge(decodeBook(response).entries)
   }
 
   /** A connection was made or lost. */
@@ -139,8 +159,8 @@ export class AddressBook {
     const news = entries.filter((entry) => supersedes(entry, this.#entries.get(entry.id)))
     for (const entry of news) {
       this.#entries.set(entry.id, entry)
-      if (!entry.isRetired) this.#tryConnect(entry)
-      else if (this.#isNamed(entry.id)) this.#connectIfUnknown(entry)
+      if (!entry.isRetired && this.#passed.has(entry.id)) this.#tryConnect(entry)
+      else if (!entry.isRetired || this.#isNamed(entry.id)) this.#connectIfUnknown(entry)
     }
     if (news.length > 0) {
       this.#saving = undefined
@@ -174,10 +194,14 @@ export class AddressBook {
     })
   }
 
+  #isInUse(id: NodeId, address: string): boolean {
+    return this.#passed.get(id) === address && this.unknownAmong([id]).length === 0
+  }
+
   #connect({ id, address }: Entry): void {
     const isNew = this.unknownAmong([id]).length > 0
     this.#context.transport.setPeer(id, address)
-    this.#passed.add(id)
+    this.#passed.set(id, address)
     if (isNew) this.#introduced.add(id)
   }
 
@@ -211,8 +235,9 @@ export class AddressBook {
     return false
   }
 
-  #encode(): Uint8Array {
-    return encodeUtf8(JSON.stringify({ format: 1, entries: [...this.#entries.values()] }))
+  #encode(adding?: NodeId): Uint8Array {
+    const book: Book = { format: 1, entries: [...this.#entries.values()], adding }
+    return encodeUtf8(JSON.stringify(book))
   }
 }
 
@@ -222,14 +247,14 @@ function supersedes(entry: Entry, known: Entry | undefined): boolean {
   return entry.isRetired === known.isRetired ? entry.address > known.address : known.isRetired
 }
 
-function decodeEntries(bytes: Uint8Array): readonly Entry[] {
-  const { format, entries } = JSON.parse(decodeUtf8(bytes)) as { format: number; entries: Entry[] }
+function decodeBook(bytes: Uint8Array): Book {
+  const book = JSON.parse(decodeUtf8(bytes)) as Book
   const isValid = ({ id, version, address, isRetired }: Entry): boolean =>
     isId(id) &&
     Number.isSafeInteger(version) &&
     typeof address === 'string' &&
     typeof isRetired === 'boolean'
-  if (format === 1 && entries.every(isValid)) return entries
+  if (book.format === 1 && book.entries.every(isValid)) return book
   throw new QuorateError(
     'MALFORMED',
     'the addresses of members have an unknown format; upgrade this host',

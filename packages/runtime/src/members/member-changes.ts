@@ -65,6 +65,7 @@ export class MemberChanges {
         this.#introduce(replica, id, address, left),
       )
     } catch (error) {
+      if (this.#book.get(id) === before) throw error
       if (before !== undefined) await this.#book.set(id, before).catch(ignore)
       else if (!isMember(replica.consensus().membership, id))
         await this.#book.retire(id, replica.group).catch(ignore)
@@ -97,7 +98,7 @@ export class MemberChanges {
     const { membership } = replica.consensus()
     const members = membersOf(membership)
     await this.#book.set(id, address)
-    const holders = await this.#exchangeWith(members, left(EXCHANGE_SHARE))
+    const holders = await this.#exchangeWith(members, id, left(EXCHANGE_SHARE))
     const stored = membership.voters.filter((voter) => holders.includes(voter))
     // The exchange may have brought a later entry for the host. The next attempt supersedes it.
     if (2 * stored.length <= membership.voters.length || this.#book.get(id) !== address)
@@ -112,12 +113,16 @@ export class MemberChanges {
   }
 
   /** Resolves with the hosts that now have this host's addresses. */
-  async #exchangeWith(hosts: readonly NodeId[], options: CallOptions): Promise<readonly NodeId[]> {
+  async #exchangeWith(
+    hosts: readonly NodeId[],
+    adding: NodeId,
+    options: CallOptions,
+  ): Promise<readonly NodeId[]> {
     const { id: self, peers } = this.#context
     const exchanges = hosts
       .filter((host) => peers.has(host))
       .map((host) =>
-        this.#book.exchange(host, options).then(
+        this.#book.exchange(host, options, adding).then(
           () => [host],
           (error: unknown) => (lacksService(error) ? rethrow(host, error) : []),
         ),

@@ -119,6 +119,48 @@ test.each([
   expect(VOTERS.filter((id) => world.peers[id]!.has('d'))).toEqual([])
 })
 
+describe('an address that the operator has set', () => {
+  async function added(): Promise<ManualHosts> {
+    const world = new ManualHosts(raft())
+    await world.start(FOUR)
+    await world.run(world.counters['a']!.addMember('d', 'at:d'))
+    return world
+  }
+
+  test('stays on a new host that receives the stored address', async () => {
+    const world = await added()
+    await world.start(['e'], FOUR)
+    await world.run(world.counters['a']!.addMember('e', 'at:e'))
+    expect(world.peers['e']!.get('d')).toBe('configured')
+  })
+
+  test.each(['at:d', 'moved:d'])('is replaced by addMember with %s', async (address) => {
+    const world = await added()
+    await world.stop(['a', 'b'])
+    await world.start(['a', 'b'], FOUR)
+    await world.run(world.counters['a']!.addMember('d', address))
+    expect(VOTERS.map((id) => world.peers[id]!.get('d'))).toEqual([address, address, address])
+  })
+
+  test('stays after an addMember that finds no quorum', async () => {
+    const world = await added()
+    await world.stop(FOUR)
+    await world.start(['a'], FOUR)
+    const adding = world.counters['a']!.addMember('d', 'moved:d', { timeoutMs: 100 })
+    await expect(world.run(adding)).rejects.toMatchObject({ code: 'TIMEOUT' })
+    expect(world.peers['a']!.get('d')).toBe('configured')
+  })
+
+  test('with setPeer stays after removeMember', async () => {
+    const world = await added()
+    world.hosts['b']!.setPeer('d', 'own:d')
+    await world.run(world.counters['a']!.removeMember('d'))
+    await world.stop(['d'])
+    await world.clock.advance(500)
+    expect(VOTERS.map((id) => world.peers[id]!.get('d'))).toEqual([undefined, 'own:d', undefined])
+  })
+})
+
 test('over WebSockets, a missing or invalid address and the removal of the last voter are refused', async () => {
   const transport = webSockets({ listen: { host: '127.0.0.1', port: 0 }, peers: {} })
   await using host = await createHost({ id: 'a', storage: memoryStorage(), transport })

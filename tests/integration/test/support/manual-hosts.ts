@@ -27,8 +27,8 @@ export class ManualHosts {
   readonly clock: ManualClock = manualClock()
   readonly hosts: Record<string, Host> = {}
   readonly counters: Record<string, Counter> = {}
-  /** The peers of each host's transport. */
-  readonly peers: Record<string, Set<string>> = {}
+  /** The peers of each host's transport, with their addresses. */
+  readonly peers: Record<string, Map<string, string>> = {}
   /** Frames from and to these hosts are lost. */
   readonly silent: Set<string> = new Set()
   delayMs = 0
@@ -100,12 +100,12 @@ export class ManualHosts {
   #transport(id: string, peers: readonly string[]): Transport {
     const transport = this.#network.transport()
     const [send, setPeer] = [transport.send.bind(transport), transport.setPeer.bind(transport)]
-    const known = (this.peers[id] = new Set(peers))
+    const known = (this.peers[id] = new Map(peers.map((peer) => [peer, 'configured'])))
     for (const peer of [...VOTERS, 'd', 'e']) if (!known.has(peer)) setPeer(peer, undefined)
     transport.knowsPeer = (peer) => known.has(peer)
     transport.setPeer = (peer, address) => {
       if (address === undefined) known.delete(peer)
-      else known.add(peer)
+      else known.set(peer, address)
       setPeer(peer, address)
     }
     transport.send = (to, frame, lane) => {
