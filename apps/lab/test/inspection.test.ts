@@ -67,7 +67,8 @@ it('replaces the uncommitted entries of an isolated leader, also across a restar
   expect(logOf(leader)?.[3]).toBe('y=2')
   await lab.command({ kind: 'restart', host: leader })
   for (const link of links(lab.state(), leader)) await lab.command({ kind: 'heal', ...link })
-  await lab.advance(4_000)
+  // Two election timeouts and the wait for a probe. The simulated connection breaks later.
+  await lab.advance(2_500)
   expect(logOf(leader)?.[3]).toBe('no-op')
   expect(logOf(leader)).toEqual(logOf(group().leader!))
 })
@@ -91,4 +92,15 @@ it('drops one message, replays the drop from its script, and refuses a second dr
   expect(again.traceHash).toBe(lab.traceHash)
   again.close()
   expect(() => readScript('1.drop.x')).toThrow('must be a positive integer')
+})
+
+it('a hibernating group replaces a silent leader', async () => {
+  const { lab, group, leader } = await written()
+  await until(lab, () => group().replicas.every(({ timerMs }) => timerMs === undefined))
+  await lab.advance(1_000)
+  for (const { host } of group().replicas)
+    if (host !== leader) await lab.command({ kind: 'block', from: leader, to: host })
+  // Two election timeouts and the wait for a probe. The simulated connection breaks later.
+  await lab.advance(2_500)
+  expect(group().leader ?? leader).not.toBe(leader)
 })

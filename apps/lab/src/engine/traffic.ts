@@ -87,11 +87,12 @@ export class Traffic {
 
   /** The same algorithm on one host, followed. */
   follow({ id: host, clock }: Host, consensus: ConsensusFactory): ConsensusFactory {
-    const { name, wireVersion, format, codec } = consensus
+    const { name, wireVersion, format, codec, electionTimeoutMs } = consensus
     return {
       name,
       wireVersion,
       format,
+      electionTimeoutMs,
       codec: this.#codec(host, codec),
       create: (init) => {
         const { group, tracer } = init

@@ -210,7 +210,7 @@ export class ShardReplicas {
 
 /** An algorithm that starts no replica whose state machine is still as it was made. */
 function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
-  const { name, wireVersion, format, codec, electionTimeoutMs } = consensus
+  const { name, wireVersion, format, codec, hasOrderedEpochs, electionTimeoutMs } = consensus
   const create: ConsensusFactory['create'] = (init) => {
     if (init.appliedIndex !== 0) return consensus.create(init)
     throw new QuorateError('UNAVAILABLE', `group "${init.group}" has no snapshot yet`)
@@ -220,6 +220,7 @@ function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
     wireVersion,
     format,
     codec,
+    hasOrderedEpochs,
     electionTimeoutMs,
     create,
     isCommitNotice: (message) => consensus.isCommitNotice?.(message) === true,

@@ -1,0 +1,19 @@
+// A range that starts without the shard map.
+import { raft } from '@quorate/raft'
+import { rangeTable } from '@quorate/ring'
+import { expect, test, vi } from 'vitest'
+import { storeOf } from '../../../src/create-kv.ts'
+import { ShardReplicas } from '../../../src/embedded/shard-replicas.ts'
+import { StillHosts } from '../../support/still-hosts.ts'
+
+test('a reopened range keeps the history check and the liveness probes of its algorithm', async () => {
+  const partitioner = rangeTable({ members: ['a'] })
+  const store = storeOf(await new StillHosts('a').store('a', { partitioner }))
+  const create = vi.spyOn(store.host, 'createReplica').mockRejectedValue(new Error('not started'))
+  const shards = new ShardReplicas(store, { consensus: raft() }, undefined as never)
+  await expect(shards.reopenReplica(0)).rejects.toThrow('not started')
+  expect(create.mock.lastCall?.[0].consensus).toMatchObject({
+    hasOrderedEpochs: true,
+    electionTimeoutMs: 1_000,
+  })
+})
