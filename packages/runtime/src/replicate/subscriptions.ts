@@ -11,7 +11,7 @@ export interface Leadership {
   readonly leader: NodeId | undefined
   /** Whether this host leads. A leader that was paused or cut off learns late that it was replaced. */
   readonly isLeader: boolean
-  /** The term in Raft, the ballot in Paxos. It grows with each election. */
+  /** The term in Raft, the ballot in Paxos. Not a fencing token: ballots are unique only within one membership. */
   readonly epoch: Epoch
   /** Aborts when this value is outdated or the subscription ends. Pass it to the leader's work. */
   readonly signal: AbortSignal

@@ -70,7 +70,10 @@ it("the README's election, swapped to Paxos, replaces a killed leader", async ()
 
 it('the election guide replaces a killed leader, and replicates the configuration', async () => {
   const [code] = blocksOf('docs/use-one-package/leader-election.md', 'ts')
-  const hosts = await expectFailover(await startAll(code!, ['a', 'b', 'c']))
+  const all = await startAll(code!, ['a', 'b', 'c'])
+  const hosts = await expectFailover(all)
+  const tokens = all.flatMap(({ output }) => [...new Set(output.match(/token \d+/g))])
+  expect(new Set(tokens).size, 'each leader has its own token').toBe(Math.max(2, tokens.length))
   hosts[0]!.child.stdin.write('dark\n')
   for (const host of hosts) await expect.poll(() => host.output, PATIENT).toContain('theme: dark')
 })
