@@ -1,7 +1,10 @@
 // Detects silent hosts for hibernating groups, which have no heartbeats (ADR 11). One probe per peer serves all groups.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Clock, GroupId, NodeId, Timer } from '@quorate/core'
+import { lacksService } from '../rpc/calls.ts'
 import type { Calls } from '../rpc/calls.ts'
+import { retry } from '../time/retry.ts'
+import { ignore } from '../time/waiting.ts'
 
 /** An empty request is a probe. Any other request names a group whose leading replica has stopped on the sender. */
 const SERVICE = 'quorate-liveness'
@@ -18,7 +21,7 @@ export interface WatchingReplica {
 
 interface Context {
   readonly clock: Clock
-  readonly calls: Pick<Calls, 'notify' | 'serve'>
+  readonly calls: Pick<Calls, 'call' | 'notify' | 'serve'>
   /** The connected hosts. */
   readonly peers: ReadonlySet<NodeId>
   readonly replicas: ReadonlyMap<GroupId, WatchingReplica>
@@ -42,7 +45,7 @@ export class Liveness {
   readonly #context: Context
   /** By election timeout. */
   readonly #watches = new Map<number, Watch>()
-  #isClosed = false
+  readonly #closed = new AbortController()
 
   constructor(context: Context) {
     this.#context = context
@@ -54,7 +57,7 @@ export class Liveness {
 
   /** Watches `peers` for one more replica, or with a `change` of -1 for one less. */
   count(timeoutMs: number, peers: readonly NodeId[], change: 1 | -1): void {
-    if (peers.length === 0 || this.#isClosed) return
+    if (peers.length === 0 || this.#closed.signal.aborted) return
     const watch: Watch = this.#watches.get(timeoutMs) ?? {
       peers: new Map(),
       timer: this.#schedule(timeoutMs),
@@ -80,13 +83,22 @@ export class Liveness {
 
   /** Wakes the followers of a leading replica that has stopped, because its host keeps responding to probes. */
   leaderStopped(group: GroupId, members: readonly NodeId[]): void {
-    const { calls, peers } = this.#context
-    if (this.#isClosed) return
-    for (const id of members) if (peers.has(id)) calls.notify(id, SERVICE, encodeUtf8(group))
+    const { calls, clock, peers } = this.#context
+    const { signal } = this.#closed
+    if (signal.aborted) return
+    // A transport may drop a frame and keep its connection. A lost connection wakes the follower by itself.
+    for (const id of members) {
+      retry(clock, 'waking a follower', { signal, timeoutMs: Infinity }, async (attempt) => {
+        if (!peers.has(id)) return
+        await calls.call(id, SERVICE, encodeUtf8(group), attempt).catch((error: unknown) => {
+          if (!lacksService(error)) throw error
+        })
+      }).catch(ignore)
+    }
   }
 
   close(): void {
-    this.#isClosed = true
+    this.#closed.abort()
     for (const { timer } of this.#watches.values()) timer.cancel()
   }
 
@@ -110,7 +122,7 @@ export class Liveness {
         for (const replica of replicas.values()) replica.peerSilent(id, timeoutMs, isSilent)
       }
     }
-    if (watch.peers.size === 0 || this.#isClosed) this.#watches.delete(timeoutMs)
+    if (watch.peers.size === 0 || this.#closed.signal.aborted) this.#watches.delete(timeoutMs)
     else watch.timer = this.#schedule(timeoutMs)
   }
 }

@@ -48,7 +48,7 @@ export interface AddressContext {
   readonly clock: Clock
   readonly logger: Logger
   readonly calls: Pick<Calls, 'call' | 'serve'>
-  readonly transport: Pick<Transport, 'setPeer' | 'knowsPeer'>
+  readonly transport: Pick<Transport, 'setPeer' | 'knowsPeer' | 'probePeer'>
   readonly record: Pick<GuardHandle, 'read' | 'write'>
   /** The connected hosts. */
   readonly peers: ReadonlySet<NodeId>

@@ -11,10 +11,10 @@ import {
   membersOf,
   rejectUnknownOptions,
 } from '@quorate/core'
-import type { CallOptions, GroupId, NodeId, Replica } from '@quorate/core'
+import type { CallOptions, GroupId, Membership, NodeId, Replica } from '@quorate/core'
 import { lacksService } from '../rpc/calls.ts'
 import { retry } from '../time/retry.ts'
-import { ignore, timeoutOf } from '../time/waiting.ts'
+import { ignore, timeoutOf, within } from '../time/waiting.ts'
 import type { AddressBook, AddressContext } from './address-book.ts'
 
 const SERVICE = 'quorate-members'
@@ -37,6 +37,15 @@ interface Check {
   readonly members: readonly NodeId[]
 }
 
+/** To another member, since a host cannot dial itself. */
+interface Probe {
+  readonly type: 'probe'
+  readonly id: NodeId
+  readonly address: string
+}
+
+type Request = Change | Check | Probe | { readonly type: 'membership'; readonly group: GroupId }
+
 export class MemberChanges {
   readonly #context: AddressContext
   readonly #book: AddressBook
@@ -45,8 +54,8 @@ export class MemberChanges {
     this.#context = context
     this.#book = book
     context.calls.serve(SERVICE, async (bytes) => {
-      await this.#answer(JSON.parse(decodeUtf8(bytes)) as Change | Check)
-      return new Uint8Array(0)
+      const response = await this.#answer(JSON.parse(decodeUtf8(bytes)) as Request)
+      return encodeUtf8(JSON.stringify(response ?? null))
     })
   }
 
@@ -57,7 +66,7 @@ export class MemberChanges {
       const message = `the address of host ${id} must be a string of at most ${ADDRESS_LENGTH_MAX} characters, such as "ws://10.0.0.4:7001"`
       throw new QuorateError('INVALID_ARGUMENT', message)
     }
-    const { clock } = this.#context
+    const { clock, transport } = this.#context
     const deadline = clock.now() + timeoutOf(options)
     const before = this.#book.get(id)
     try {
@@ -65,9 +74,11 @@ export class MemberChanges {
         this.#introduce(replica, id, address, left),
       )
     } catch (error) {
-      if (this.#book.get(id) === before) throw error
-      if (before !== undefined) await this.#book.set(id, before).catch(ignore)
-      else if (!isMember(replica.consensus().membership, id))
+      if (address === before || this.#book.get(id) !== address) throw error
+      // An address that has passed the probe works, while the previous one may not.
+      if (before !== undefined && transport.probePeer === undefined)
+        await this.#book.set(id, before).catch(ignore)
+      else if (before === undefined && !isMember(replica.consensus().membership, id))
         await this.#book.retire(id, replica.group).catch(ignore)
       throw error
     }
@@ -75,11 +86,40 @@ export class MemberChanges {
     await this.#change(replica, 'add', id, { ...options, timeoutMs })
   }
 
-  async remove(replica: Replica, id: NodeId, options: CallOptions): Promise<void> {
+  async remove(replica: Replica, id: NodeId, options: CallOptions): Promise<boolean> {
     checkCall('removeMember', id, options)
-    await this.#change(replica, 'remove', id, options)
+    const wasMember = await this.#change(replica, 'remove', id, options)
     // The member is removed even if its address stays stored.
     await this.#book.retire(id, replica.group).catch(ignore)
+    return wasMember
+  }
+
+  /** The membership with the highest version on this host and on the hosts that respond. */
+  async latestMembership(replica: Replica, options: CallOptions): Promise<Membership> {
+    const request: Request = { type: 'membership', group: replica.group }
+    const responses = await Promise.all(
+      [...this.#context.peers].map((peer) => this.#ask(peer, request, options).catch(ignore)),
+    )
+    let latest = replica.consensus().membership
+    for (const other of responses as (Membership | undefined)[])
+      if (other !== undefined && other.version > latest.version) latest = other
+    return latest
+  }
+
+  async #probe({ id, address }: Probe, options: CallOptions = {}): Promise<void> {
+    const { clock, transport } = this.#context
+    const probing = transport.probePeer?.(id, address)
+    if (probing === undefined) return
+    const failure = await within(clock, probing, timeoutOf(options), options).then(
+      (how) => (how === 'done' ? undefined : 'no response'),
+      (error: unknown) => {
+        if (!isQuorateError(error, 'UNAVAILABLE')) throw error
+        return error.message
+      },
+    )
+    if (failure === undefined) return
+    const message = `host ${id} is not reachable at ${address}: ${failure}; correct the address, or start the host first`
+    throw new QuorateError('UNAVAILABLE', message)
   }
 
   async #introduce(
@@ -97,6 +137,14 @@ export class MemberChanges {
     await replica.readBarrier('quorum', options)
     const { membership } = replica.consensus()
     const members = membersOf(membership)
+    const probe: Probe = { type: 'probe', id, address }
+    const others = members.filter((member) => peers.has(member))
+    if (id !== this.#context.id) await this.#probe(probe, left())
+    else if (others.length > 0) {
+      await Promise.any(others.map((other) => this.#ask(other, probe, left()))).catch(
+        ({ errors }: AggregateError) => Promise.reject(errors[0] as Error),
+      )
+    }
     await this.#book.set(id, address)
     const holders = await this.#exchangeWith(members, id, left(EXCHANGE_SHARE))
     const stored = membership.voters.filter((voter) => holders.includes(voter))
@@ -130,15 +178,17 @@ export class MemberChanges {
     return [self, ...(await Promise.all(exchanges)).flat()]
   }
 
+  /** Resolves with whether the host was a member before. */
   async #change(
     replica: Replica,
     type: Change['type'],
     id: NodeId,
     options: CallOptions,
-  ): Promise<void> {
+  ): Promise<boolean> {
+    const wasMemberHere = isMember(replica.consensus().membership, id)
     const what = `${type === 'add' ? 'adding' : 'removing'} host ${id}`
     let [attempts, isUncertain] = [0, false]
-    const attempt = async (left: CallOptions): Promise<void> => {
+    const attempt = async (left: CallOptions): Promise<boolean> => {
       // This throws the reason.
       if (replica.status !== 'open') await replica.readBarrier('local')
       const { leader, membership } = replica.consensus()
@@ -146,34 +196,39 @@ export class MemberChanges {
       const voter = membership.voters[(attempts >> 1) % membership.voters.length]
       const to = (attempts++ % 2 === 0 ? leader : undefined) ?? voter ?? replica.id
       try {
-        await this.#ask(to, { type, group: replica.group, id, timeoutMs: timeoutOf(left) }, left)
+        const change = { type, group: replica.group, id, timeoutMs: timeoutOf(left) }
+        // After an attempt without a response, the leader may already have made the change.
+        return (await this.#ask(to, change, left)) === true || (isUncertain && wasMemberHere)
       } catch (error) {
         isUncertain ||= isQuorateError(error, 'OUTCOME_UNKNOWN')
         if (to === leader || !isQuorateError(error, 'NOT_SUPPORTED')) throw error
         throw new QuorateError('UNAVAILABLE', error.message)
       }
     }
-    await retry(this.#context.clock, what, options, attempt).catch((cause: Error) => {
+    return retry(this.#context.clock, what, options, attempt).catch((cause: Error) => {
       if (!isUncertain) throw cause
       const message = `${what} may still take effect, and the call can be repeated: ${cause.message}`
       throw new QuorateError('OUTCOME_UNKNOWN', message, { cause })
     })
   }
 
-  async #ask(to: NodeId, request: Change | Check, options: CallOptions): Promise<void> {
+  async #ask(to: NodeId, request: Request, options: CallOptions): Promise<unknown> {
     const { id, peers, calls } = this.#context
     if (to !== id && !peers.has(to))
       throw new QuorateError('UNAVAILABLE', `host ${to} is unreachable`)
-    await calls
+    const response = await calls
       .call(to, SERVICE, encodeUtf8(JSON.stringify(request)), options)
       .catch((error: unknown) => rethrow(to, error))
+    return JSON.parse(decodeUtf8(response))
   }
 
-  async #answer(request: Change | Check): Promise<void> {
+  async #answer(request: Request): Promise<unknown> {
+    if (request.type === 'probe') return this.#probe(request)
     const { id, replicas } = this.#context
     const replica = replicas.get(request.group)
     if (replica?.status !== 'open')
       throw new QuorateError('UNAVAILABLE', `host ${id} does not run group "${request.group}"`)
+    if (request.type === 'membership') return replica.consensus().membership
     if (request.type !== 'check') return changeAtLeader(replica, request)
     const { role, membership } = replica.consensus()
     if (role === 'leader' && !membership.voters.some((voter) => request.members.includes(voter))) {
@@ -181,14 +236,14 @@ export class MemberChanges {
       throw new QuorateError('INVALID_MEMBERSHIP', message)
     }
     const unknown = this.#book.unknownAmong(request.members)
-    if (unknown.length === 0) return
+    if (unknown.length === 0) return undefined
     const message = `host ${id} has no address of ${unknown.join(', ')}; list all members among its transport's peers`
     throw new QuorateError('INVALID_MEMBERSHIP', message)
   }
 }
 
 /** A change that is already in force only confirms the leadership, so a request can be repeated. */
-async function changeAtLeader(replica: Replica, { type, id, timeoutMs }: Change): Promise<void> {
+async function changeAtLeader(replica: Replica, { type, id, timeoutMs }: Change): Promise<boolean> {
   const { role, membership } = replica.consensus()
   if (role !== 'leader') throw new QuorateError('NOT_LEADER', `host ${replica.id} does not lead`)
   const others = (ids: readonly NodeId[]): NodeId[] => ids.filter((each) => each !== id)
@@ -199,6 +254,7 @@ async function changeAtLeader(replica: Replica, { type, id, timeoutMs }: Change)
       : { voters: others(voters), learners: others(learners), witnesses: others(witnesses) }
   try {
     await replica.changeMembership(target, { timeoutMs, expectedVersion: version })
+    return isMember(membership, id)
   } catch (cause) {
     if (!isQuorateError(cause, 'CONFLICT')) throw cause
     throw new QuorateError('CONFLICT', cause.message, { retryable: true })

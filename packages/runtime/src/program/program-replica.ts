@@ -1,6 +1,6 @@
 // One replica of a program. It passes commands and queries to a host that runs the version of the state, and starts
 // timers, migrations and the upgrade from release 0.2.0 when they are due.
-import { ByteReader, QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { ByteReader, QuorateError, decodeUtf8, encodeUtf8, isMember } from '@quorate/core'
 import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
 import { releaseOf } from '../compat/releases.ts'
 import { lacksService } from '../rpc/calls.ts'
@@ -279,10 +279,13 @@ export class ProgramReplica {
   }
 
   #notLeader(): QuorateError {
-    const { host, name } = this.#context
+    const { host, name, replica } = this.#context
+    const problem = isMember(replica.consensus().membership, host.id)
+      ? 'does not lead'
+      : 'is not a member of'
     const details = this.#leader === undefined ? {} : { leader: this.#leader }
     this.#checkLeader()
-    return new QuorateError('NOT_LEADER', `host ${host.id} does not lead ${name}`, { details })
+    return new QuorateError('NOT_LEADER', `host ${host.id} ${problem} ${name}`, { details })
   }
 
   /** A hibernating group notices the loss of its leader only when it gets a request. */

@@ -3,6 +3,7 @@ import { QuorateError, activeCalls, checkTimeout, rejectUnknownOptions } from '@
 import type {
   AbortOptions,
   CallOptions,
+  Clock,
   Closeable,
   ConsensusFactory,
   GroupId,
@@ -11,6 +12,7 @@ import type {
   Replica,
 } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '../api/host.ts'
+import { RemovalWatch } from '../members/removal-watch.ts'
 import { ProgramMachine } from '../program/machine.ts'
 import type { ProgramReplica } from '../program/program-replica.ts'
 import { programOf } from '../program/program.ts'
@@ -115,6 +117,8 @@ export interface GroupMethods<State> {
    * one, and a slow reader skips results. `break`, `signal` and closing the group or its host end the
    * loop. It throws if `select` throws or the replica fails.
    *
+   * @throws `INVALID_MEMBERSHIP` from the loop, once this host has learned that it was removed.
+   *
    * @example
    * ```ts
    * import type { GroupMethods } from '@quorate/runtime'
@@ -151,7 +155,8 @@ export interface GroupMethods<State> {
    * First start the new host with `voters: undefined`, and with the members as its peers. The call
    * works on any member, and can be repeated. For a voter, it only changes the address.
    *
-   * @throws `TIMEOUT` if the new host or a majority does not respond. The members are unchanged.
+   * @throws `TIMEOUT` if the host does not respond at `address`, or no majority responds. The members
+   *   are unchanged.
    * @throws `INVALID_MEMBERSHIP` if the new host lacks a member's address, or leads a group of its own.
    * @throws `NOT_SUPPORTED` if a connected member runs release 0.3.0 or earlier.
    * @throws `OUTCOME_UNKNOWN` if the change may still take effect.
@@ -171,6 +176,7 @@ export interface GroupMethods<State> {
    *
    * The call works on any member, and can be repeated.
    *
+   * @returns `false` if the host was not a member.
    * @throws `INVALID_MEMBERSHIP` for the last voter.
    * @throws `OUTCOME_UNKNOWN` if the change may still take effect.
    *
@@ -183,7 +189,7 @@ export interface GroupMethods<State> {
    * await group.removeMember('a')
    * ```
    */
-  removeMember(id: NodeId, options?: CallOptions): Promise<void>
+  removeMember(id: NodeId, options?: CallOptions): Promise<boolean>
 }
 
 /** The result of {@link replicate}. A command hides the member of {@link GroupMethods} that has its name. */
@@ -296,16 +302,18 @@ export async function replicate<State extends object, Commands extends StateFunc
     close,
     [Symbol.asyncDispose]: () => close(),
   }
-  const methods = groupMethods(replica as HostedReplica, program, closed.signal, read)
+  const methods = groupMethods(replica as HostedReplica, program, clock, closed.signal, read)
   return Object.assign(handle, methods, handle.with({}))
 }
 
 function groupMethods<State>(
   replica: HostedReplica,
   program: ProgramReplica,
+  clock: Clock,
   closed: AbortSignal,
   read: <T>(select: (state: State) => T, options: StateReadOptions) => Promise<T>,
 ): GroupMethods<State> {
+  const removal = new RemovalWatch(replica, clock)
   return {
     watch<T>(select: (state: State) => T, options: StateReadOptions = {}) {
       rejectUnknownOptions(options, READ_OPTIONS, 'watch')
@@ -321,14 +329,14 @@ function groupMethods<State>(
           return { value, identity: JSON.stringify(value) }
         },
       }
-      return subscribe(replica, closed, source, options)
+      return subscribe(replica, removal, closed, source, options)
     },
     addMember: (id, address, options = {}) =>
       replica.memberChanges.add(replica, id, address, options),
     removeMember: (id, options = {}) => replica.memberChanges.remove(replica, id, options),
     watchLeader(options = {}) {
       rejectUnknownOptions(options, ['signal'], 'watchLeader')
-      return subscribe(replica, closed, leadershipSource(replica), options)
+      return subscribe(replica, removal, closed, leadershipSource(replica), options)
     },
   }
 }

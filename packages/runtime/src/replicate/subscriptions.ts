@@ -1,7 +1,8 @@
 // Subscriptions to the state and the leadership of a `replicate` group. A value is computed when the reader asks for
 // it, so a slow reader skips values and nothing is queued.
 import { checkSignal, offAbort, onAbort } from '@quorate/core'
-import type { AbortOptions, Epoch, NodeId, Unsubscribe } from '@quorate/core'
+import type { AbortOptions, Epoch, NodeId, QuorateError, Unsubscribe } from '@quorate/core'
+import type { RemovalWatch } from '../members/removal-watch.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { ignore } from '../time/waiting.ts'
 
@@ -25,9 +26,10 @@ export interface Source<T> {
   read(ended: AbortSignal): Promise<{ readonly value: T; readonly identity: unknown }>
 }
 
-/** Subscribes at the first `next`, until the reader leaves or one of the signals aborts. Throws if the replica fails. */
+/** Subscribes at the first `next`, until the reader leaves or one of the signals aborts. Throws if the replica fails or is removed. */
 export function subscribe<T>(
   replica: HostedReplica,
+  removal: RemovalWatch,
   closed: AbortSignal,
   source: Source<T>,
   { signal }: AbortOptions,
@@ -40,6 +42,7 @@ export function subscribe<T>(
   async function* values(): AsyncGenerator<T, void> {
     let [isStale, wake] = [true, ignore]
     let previous: { readonly identity: unknown } | undefined
+    let removed: QuorateError | undefined
     const changed = (): void => {
       isStale = true
       wake()
@@ -47,6 +50,12 @@ export function subscribe<T>(
     const signals = signal === undefined ? [closed] : [closed, signal]
     whenEnded(source.listen(changed))
     whenEnded(changed)
+    whenEnded(
+      removal.listen((error) => {
+        removed = error
+        end()
+      }),
+    )
     for (const each of signals) {
       onAbort(each, end)
       whenEnded(() => offAbort(each, end))
@@ -67,6 +76,7 @@ export function subscribe<T>(
       end()
     }
     if (replica.failure !== undefined) throw replica.failure
+    if (removed !== undefined) throw removed
   }
 
   const generator = values()

@@ -40,7 +40,58 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     await world.stop(['a'])
     expect(second.signal.aborted).toBe(true)
   })
+
+  test.each([
+    { id: 'a', when: 'leading' },
+    { id: 'c', when: 'following' },
+    { id: 'c', when: 'cut off' },
+  ])('subscriptions throw on a host that is removed while $when', async ({ id, when }) => {
+    const world = new ManualHosts(consensus)
+    await world.start(VOTERS)
+    await world.elect('a')
+    const [removed, staying] = [errorsOf(world.counters[id]!), errorsOf(world.counters['b']!)]
+    if (when === 'cut off') world.silent.add(id)
+    await world.run(world.counters['b']!.removeMember(id))
+    await world.clock.advance(3_000)
+    world.silent.clear()
+    await world.until(() => removed.length === 2)
+    await world.stop([id])
+    await world.start([id])
+    const restarted = errorsOf(world.counters[id]!)
+    await world.until(() => restarted.length === 2)
+    for (const error of [...removed, ...restarted])
+      expect(error).toMatchObject({ code: 'INVALID_MEMBERSHIP' })
+    await world.run(world.counters['b']!.addMember(id, `at:${id}`))
+    const added = errorsOf(world.counters[id]!)
+    await world.clock.advance(3_000)
+    expect([...staying, ...added]).toEqual([])
+  })
+
+  test('subscriptions of a new host last from before its slow addition until its removal', async () => {
+    const world = new ManualHosts(consensus)
+    await world.start([...VOTERS, 'd'])
+    for (const id of VOTERS) world.hosts[id]!.setPeer('d', 'at:d')
+    const errors = errorsOf(world.counters['d']!)
+    await world.clock.advance(5_000)
+    world.delayMs = 300
+    await world.run(world.counters['a']!.addMember('d', 'at:d', { timeoutMs: 30_000 }))
+    expect(errors).toEqual([])
+    world.delayMs = 0
+    await world.run(world.counters['a']!.removeMember('d'))
+    await world.until(() => errors.length === 2)
+  })
 })
+
+/** Reads both kinds of subscription, and collects what they throw. */
+function errorsOf(group: Counter): readonly unknown[] {
+  const errors: unknown[] = []
+  const drain = async (loop: AsyncIterable<unknown>): Promise<void> => {
+    for await (const _ of loop);
+  }
+  for (const loop of [group.watch(({ total }) => total, { mode: 'local' }), group.watchLeader()])
+    drain(loop).catch((error: unknown) => errors.push(error))
+  return errors
+}
 
 async function alone(): Promise<readonly [ManualHosts, Counter]> {
   const world = new ManualHosts(raft())

@@ -61,6 +61,16 @@ describe.each([
     expect(leaders(world)).toMatch(/^[bc]$/)
   })
 
+  test('a stopped leader is replaced although its first notices are lost', async () => {
+    const { world } = await quiet()
+    world.silent.add('a')
+    await world.run(world.counters['a']!.close({ signal: AbortSignal.abort() }))
+    await world.clock.advance(100)
+    world.silent.clear()
+    await world.clock.advance(2_000 + busyMsMax)
+    expect(leaders(world)).toMatch(/^[bc]$/)
+  })
+
   test('a short outage, a slow link and a lost follower wake no replica', async () => {
     const { world, marks } = await quiet()
     world.silent.add('a')

@@ -4,7 +4,7 @@ import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { webSockets } from '@quorate/transport-ws'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
 
 const FOUR = [...VOTERS, 'd']
@@ -67,7 +67,9 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
 
   test.each(['a', 'b'])('%s removes itself twice while a leads', async (id) => {
     const world = await started(VOTERS)
-    for (const _ of [1, 2]) await world.run(world.counters[id]!.removeMember(id))
+    expect(await world.run(world.counters[id]!.removeMember('typo'))).toBe(false)
+    for (const wasMember of [true, false])
+      expect(await world.run(world.counters[id]!.removeMember(id))).toBe(wasMember)
     expect(await votersOf(world)).toEqual(VOTERS.filter((each) => each !== id))
   })
 
@@ -160,6 +162,35 @@ describe('an address that the operator has set', () => {
     expect(VOTERS.map((id) => world.peers[id]!.get('d'))).toEqual([undefined, 'own:d', undefined])
   })
 })
+
+test.each([raft(), paxos()])(
+  '$name over WebSockets never uses a wrong address',
+  async (consensus) => {
+    async function open(id: string, peers: Record<string, string>) {
+      const transport = webSockets({ listen: { host: '127.0.0.1', port: 0 }, peers })
+      const host = await createHost({ id, storage: memoryStorage(), transport })
+      onTestFinished(() => host.close({ signal: AbortSignal.abort() }))
+      const voters = id === 'b' ? ['b'] : undefined
+      const group = await replicate(host, { group: 'g', consensus, voters, ...counter })
+      const setPeer = vi.spyOn(transport, 'setPeer')
+      return { host, group, setPeer, url: `ws://127.0.0.1:${transport.port}` }
+    }
+    const b = await open('b', { a: '' })
+    const [a, gone] = [await open('a', { b: b.url }), await open('gone', {})]
+    await gone.host.close()
+    await b.group.add(1)
+    const expectRefused = (id: string, url: string): Promise<void> =>
+      expect(b.group.addMember(id, url, { timeoutMs: 200 })).rejects.toMatchObject({
+        code: 'TIMEOUT',
+      })
+    await Promise.all([expectRefused('a', gone.url), expectRefused('a', b.url)])
+    await b.group.addMember('a', a.url)
+    await b.group.addMember('b', b.url)
+    await Promise.all([expectRefused('a', gone.url), expectRefused('b', gone.url)])
+    const used = [...a.setPeer.mock.calls, ...b.setPeer.mock.calls].map((call) => call.join())
+    expect(new Set(used)).toEqual(new Set([`a,${a.url}`, `b,${b.url}`]))
+  },
+)
 
 test('over WebSockets, a missing or invalid address and the removal of the last voter are refused', async () => {
   const transport = webSockets({ listen: { host: '127.0.0.1', port: 0 }, peers: {} })
