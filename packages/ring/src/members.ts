@@ -13,6 +13,7 @@ const WEIGHT_MIN = 1e-6
 const WEIGHT_MAX = 1e6
 const PRINTABLE = /^[!-~]{1,255}$/
 
+const FIXED_OPTIONS = ['members', 'shards', 'replicas', 'virtualNodes', 'zones']
 const MEMBER_HINTS = { unrelated: ['height', 'done'] }
 const CHANGE_HINTS = {
   synonyms: {
@@ -166,6 +167,11 @@ function checkChange(change: MembershipChange): void {
     throw new QuorateError('INVALID_ARGUMENT', message)
   }
   rejectMisspeltOptions(change, ['add', 'remove', 'reweight', 'keepOwners'], 'with', CHANGE_HINTS)
+  const option = FIXED_OPTIONS.find((name) => name in change)
+  if (option !== undefined && !['add', 'remove', 'reweight'].some((name) => name in change)) {
+    const message = `with cannot set "${option}"; use add, remove or reweight, or create a new placement`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
   rejectStringForList('add', change.add, 'INVALID_MEMBERSHIP')
   rejectStringForList('remove', change.remove, 'INVALID_MEMBERSHIP')
 }

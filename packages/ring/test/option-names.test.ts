@@ -38,6 +38,7 @@ describe.each(factories)('%s', (name) => {
     expect(change({ add: 'redis4' })).toThrow('write ["redis4"]')
     expect(change({ remove: 'bc' })).toThrow('write ["bc"]')
     expect(change({ delete: ['c'] })).toThrow('is "remove" meant?')
+    expect(change({ members: ['d'] })).toThrow('cannot set "members"; use add')
     expect(change(['d'])).toThrow("such as { add: ['d'] }")
   })
 })

@@ -138,7 +138,10 @@ class HttpSide {
     if (reads && path === '/readyz') return this.#sendReadiness(response, query)
     if (access.callerOf(request) === undefined) throw refused()
     // Without TLS, browsers do not mark the images and scripts of other pages. This makes them withhold the response.
-    if (signIn.isNeeded) response.setHeader('cross-origin-resource-policy', 'same-origin')
+    // A browser never adds a token by itself, but a proxy that publishes values does.
+    const hasToken = /^bearer /i.test(request.headers.authorization ?? '')
+    if (signIn.isNeeded && !hasToken)
+      response.setHeader('cross-origin-resource-policy', 'same-origin')
     if (reads && path === '/metrics') {
       const isAllowed = !signIn.isNeeded || (await signIn.monitorOf(request)) !== undefined
       return isAllowed ? sendMetrics(response, monitor.metrics()) : sendSignIn(response)

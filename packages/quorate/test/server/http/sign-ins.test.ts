@@ -72,6 +72,8 @@ it.each(['/v1/kv', '/metrics'])(
     const served = { status: 200, headers: { 'cross-origin-resource-policy': 'same-origin' } }
     expect(await from('cross-site', 'document')).toMatchObject(served)
     expect(await from('same-origin', 'empty')).toMatchObject(served)
+    const proxied = await rig.ask('GET', path, { headers: { authorization: 'Bearer any' } })
+    expect(proxied.headers).not.toHaveProperty('cross-origin-resource-policy')
   },
 )
 
