@@ -16,6 +16,7 @@ const GROWING = ['Fault']
 const RECIPE = [
   'scripts/api-compatible.mjs',
   'scripts/declarations.mjs',
+  'scripts/releases.mjs',
   'node_modules/oxc-transform/package.json',
 ]
 // The files of the check lie here only in the compiler's eyes; what is outside of it is read from the disk.
