@@ -2,6 +2,8 @@
 import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
+import { BaseSequencer } from 'vitest/node'
+import type { TestSpecification } from 'vitest/node'
 import { fastExports } from './scripts/fast-exports.mjs'
 import { sampleSizes, seedVariables, testFiles } from './scripts/tiers.mjs'
 
@@ -23,12 +25,24 @@ const collectorFlags = [
   '--min-semi-space-size=32',
   '--max-semi-space-size=32',
   '--single-threaded-gc',
+  '--heap-growing-percent=300',
+  '--no-flush-bytecode',
 ]
 
 /** Short tests spend up to a third of their processor time in the optimizing compiler, much of it on inlining. */
 const compilerFlags: Readonly<Record<string, string[]>> = {
   quick: ['--no-turbo-inlining'],
   long: ['--max-inlined-bytecode-size-cumulative=200'],
+}
+
+const scripts = fileURLToPath(new URL('scripts/', import.meta.url))
+
+/** The tests of `scripts` leave a compiler and its syntax trees in their worker, which slows every later garbage collection. */
+class ScriptsLast extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ moduleId }: TestSpecification): number => Number(moduleId.startsWith(scripts))
+    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b))
+  }
 }
 
 const redisForSuite = fileURLToPath(
@@ -55,6 +69,7 @@ export default defineConfig({
     tags: [{ name: 'soak', skip: tier === 'quick' || tier === 'long' }],
     setupFiles: [
       'scripts/seed-properties.mjs',
+      'scripts/disable-async-hooks.mjs',
       ...(process.env.TEST_TIMES ? ['scripts/file-times.mjs'] : []),
     ],
     // It is published as TypeScript.
@@ -65,6 +80,7 @@ export default defineConfig({
     maxWorkers: availableParallelism() + (tier === undefined ? 0 : 1),
     // Files share their worker and the modules it has loaded: loading them anew for each takes a third of the time.
     isolate: false,
+    sequence: { sequencer: ScriptsLast },
     execArgv: [...collectorFlags, ...(compilerFlags[tier ?? ''] ?? [])],
     // Saves the transformation of every source at each start. A mutant must not enter the cache.
     experimental: { fsModuleCache: mutant === undefined },

@@ -1,13 +1,16 @@
-// Vitest keeps the exports of a module as getters in a hash table, so each use of an import is a lookup and a call that
-// V8 cannot inline. V8 gives a fixed layout to the prototype of an object that is enumerated, and then inlines both.
-// What a module exports does not change.
+// Vitest keeps the exports of a module as getters in a hash table, so each use of an import is a lookup and a call, and
+// `export *` adds another of each. Once a module has run, its constant exports become plain properties. V8 then gives
+// the table a fixed layout, as it does for the prototype of any object that is enumerated.
 
-const FOOTER = '\n;for (const _ in Object.create(__vite_ssr_exports__)) break\n'
+const TO_VALUES = `
+;for (const [name, value] of Object.entries(__vite_ssr_exports__))
+  if (value !== undefined) Object.defineProperty(__vite_ssr_exports__, name, { value, writable: true })`
+const TO_FIXED_LAYOUT = '\n;for (const _ in Object.create(__vite_ssr_exports__)) break\n'
 
 /** A plugin for vitest that makes imports between source files cheap to use. */
 export function fastExports() {
   return {
-    name: 'quorate-fast-exports',
+    name: 'quorate-constant-exports',
     enforce: /** @type {const} */ ('post'),
     /**
      * @param {string} code
@@ -15,7 +18,8 @@ export function fastExports() {
      */
     transform(code, path) {
       if (!path.endsWith('.ts') || path.includes('/node_modules/')) return undefined
-      return { code: code + FOOTER, map: null }
+      const hasVariables = /^export (?:let|var) /m.test(code)
+      return { code: code + (hasVariables ? '' : TO_VALUES) + TO_FIXED_LAYOUT, map: null }
     },
   }
 }

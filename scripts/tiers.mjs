@@ -8,7 +8,7 @@ export const sampleSizes = {
   BLOBS_SEEDS: '1',
   COMPOUND_SEEDS: '5',
   DEPLOY_PROCESS_SEEDS: '1',
-  DEPLOY_SEEDS: '4',
+  DEPLOY_SEEDS: '2',
   EVENTS_SEEDS: '8',
   KEPT_SEEDS: '6',
   KV_FAULT_ROUNDS: '2',

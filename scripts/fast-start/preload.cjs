@@ -4,7 +4,6 @@
 const { readFileSync, writeFileSync } = require('node:fs')
 const Module = require('node:module')
 const { join } = require('node:path')
-const { setFlagsFromString } = require('node:v8')
 const { Script } = require('node:vm')
 
 const home = join(__dirname, '..', '..', 'packages', 'quorate')
@@ -12,8 +11,18 @@ const command = join(home, 'dist', 'cli.js')
 const script = join(home, 'node_modules', '.cache', 'cli.cjs')
 const bytecode = `${script}.bytecode`
 
-/** A host optimizes its code early, which pays off only after it has run for longer than a test. */
-const LATE_OPTIMIZATION = '--interrupt-budget=400000'
+/** On Node 20, a host optimizes its code early, which pays off only after it has run for longer than a test. */
+function optimizeLate() {
+  if (
+    !process.version.startsWith('v20.') ||
+    !['node', 'serve', 'demo'].includes(process.argv[2] ?? '')
+  )
+    return
+  const flag = '--interrupt-budget=400000'
+  require('node:v8').setFlagsFromString(flag)
+  // A host keeps the flags that it finds here.
+  process.execArgv.push(flag)
+}
 
 const requireAsCommand = Module.createRequire(command)
 
@@ -30,16 +39,11 @@ function runCommand() {
     cachedData: isRecording ? undefined : readFileSync(bytecode),
   })
   if (isRecording) process.once('exit', () => writeFileSync(bytecode, compiled.createCachedData()))
-  else if (
-    process.versions.node.startsWith('20.') &&
-    ['node', 'serve'].includes(process.argv[2] ?? '')
-  ) {
-    setFlagsFromString(LATE_OPTIMIZATION)
-    process.execArgv.push(LATE_OPTIMIZATION)
-  }
+  optimizeLate()
   compiled.runInThisContext()(requireAsCommand, importAsCommand)
 }
 
 if (process.argv[1] === command) Module.runMain = runCommand
+else optimizeLate()
 
 module.exports = { command, script }

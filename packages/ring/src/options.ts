@@ -11,7 +11,7 @@ export interface StrictOption {
    *
    * @defaultValue `false`
    */
-  readonly strict?: boolean | undefined
+  readonly strictOptions?: boolean | undefined
 }
 
 /** What other libraries call the options. */
@@ -37,7 +37,7 @@ export function checkPlacementOptions(
   options: StrictOption,
   own: readonly string[],
 ): void {
-  const known = ['members', 'zones', 'version', 'strict', ...own]
+  const known = ['members', 'zones', 'version', 'strictOptions', ...own]
   rejectMisspeltOptions(options, known, of, { synonyms: SYNONYMS, unrelated: UNRELATED })
-  if (options.strict === true) rejectUnknownOptions(options, known, of)
+  if (options.strictOptions === true) rejectUnknownOptions(options, known, of)
 }

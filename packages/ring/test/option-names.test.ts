@@ -27,9 +27,9 @@ describe.each(factories)('%s', (name) => {
     const settings = { port: 80, host: 'a', nodes: 3, zone: 'east', token: 'secret' }
     const described = members.map((id) => ({ id, url: `redis://${id}` }))
     expect(create({ ...settings, members: described }).fingerprint).toBe(
-      create({ strict: true }).fingerprint,
+      create({ strictOptions: true }).fingerprint,
     )
-    expect(() => create({ ...settings, strict: true })).toThrow('unknown option "port"')
+    expect(() => create({ ...settings, strictOptions: true })).toThrow('unknown option "port"')
   })
 
   it('refuses a malformed change with the remedy', () => {

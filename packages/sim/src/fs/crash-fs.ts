@@ -306,7 +306,9 @@ class MemoryFs implements CrashFs {
       inode.writers.set(sector, this.process)
       const copy = inode.bytes.slice(sector * SECTOR, Math.min((sector + 1) * SECTOR, inode.size))
       const before = inode.durable.subarray(sector * SECTOR, inode.durableSize)
-      const isVoid = copy.every((byte, at) => byte === (before[at] ?? 0))
+      let same = 0
+      while (same < copy.length && copy[same] === (same < before.length ? before[same] : 0)) same++
+      const isVoid = same === copy.length
       this.#effects.push({ kind: 'data', inode, sector, bytes: copy, isVoid })
     }
   }

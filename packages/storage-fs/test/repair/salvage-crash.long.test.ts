@@ -10,6 +10,9 @@ import { readMeta } from '../../src/format/meta-file.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
 import { ALGORITHM, opened } from '../support/samples.ts'
 
+/** Each salvage allocates one segment, which has 32 MiB by default. */
+const SALVAGE = { dryRun: false, segmentBytes: 2 ** 16 }
+
 /** A store with a vote in it that has been opened three times, and what its peers remember of it. */
 async function used(): Promise<{ readonly fs: CrashFs; readonly identity: StorageIdentity }> {
   const fs = crashFs()
@@ -61,11 +64,11 @@ describe.each([
     const { fs } = await used()
     for (const spoilOne of damage) spoilOne(fs)
     const whole = fs.afterCrash([])
-    salvageStoreOn(whole, '/data', { dryRun: false })
+    salvageStoreOn(whole, '/data', SALVAGE)
     const expected = await groupsOf(whole)
     const states: CrashFs[] = []
     fs.hook = () => void states.push(fs.afterCrash([]), fs.afterCrash(fs.effects))
-    salvageStoreOn(fs, '/data', { dryRun: false })
+    salvageStoreOn(fs, '/data', SALVAGE)
     const outcomes = new Set<string>()
     for (const state of states) {
       const names = state.readdir('/data').join()
@@ -75,7 +78,7 @@ describe.each([
       const started = await groupsOf(state)
       if (started !== expected && started !== 'STORAGE_CORRUPT')
         outcomes.add(`${names}: started with ${started}`)
-      salvageStoreOn(state, '/data', { dryRun: false })
+      salvageStoreOn(state, '/data', SALVAGE)
       const salvaged = await groupsOf(state)
       if (salvaged !== expected) outcomes.add(`${names}: salvaged with ${salvaged}`)
     }
@@ -90,7 +93,7 @@ it('can be made again however often it is interrupted', async () => {
   const interrupted = (from: CrashFs): readonly CrashFs[] => {
     const states: CrashFs[] = []
     from.hook = () => void states.push(from.afterCrash([]), from.afterCrash(from.effects))
-    salvageStoreOn(from, '/data', { dryRun: false })
+    salvageStoreOn(from, '/data', SALVAGE)
     return states
   }
   const hasNoLog = (state: CrashFs): boolean => !state.readdir('/data').includes('log')
@@ -99,14 +102,14 @@ it('can be made again however often it is interrupted', async () => {
   expect(twice.length).toBeGreaterThan(5)
   for (const state of twice) {
     expect(await groupsOf(state)).toBe('STORAGE_CORRUPT')
-    salvageStoreOn(state, '/data', { dryRun: false })
+    salvageStoreOn(state, '/data', SALVAGE)
     expect(await groupsOf(state)).toBe('1 groups')
     expect(state.readdir('/data')).not.toContain('log.tmp')
   }
 })
 
 it.each([
-  ['a salvage', (fs: CrashFs) => void salvageStoreOn(fs, '/data', { dryRun: false })],
+  ['a salvage', (fs: CrashFs) => void salvageStoreOn(fs, '/data', SALVAGE)],
   ['a cut', (fs: CrashFs) => void repairStoreOn(fs, '/data', 1e6)],
 ])('gives a store that peers take for a later start of the same: %s', async (_what, repair) => {
   const { fs, identity: before } = await used()

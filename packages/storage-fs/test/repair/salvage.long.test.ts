@@ -209,7 +209,7 @@ describe('a store whose headers are damaged', () => {
     for (const place of headers) {
       const fs = flipped([place])
       const planned = salvageStoreOn(fs, DIRECTORY, { dryRun: true })
-      const report = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+      const report = salvageStoreOn(fs, DIRECTORY, { dryRun: false, segmentBytes: 2 ** 20 })
       expect({ ...planned, kept: report.kept }).toEqual(report)
       // The last frame says that the log was closed in good order, and nothing else.
       const isLast = place === headers.at(-1)

@@ -11,6 +11,7 @@ import { fileURLToPath } from 'node:url'
 import type { Verification } from '@quorate/cluster'
 import { build } from 'esbuild'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { sampledCases } from '../simulation/sample.ts'
 import { freePorts } from '../support/processes.ts'
 import { Deployment, HOSTS, seedsOf } from './deployment.ts'
 import type { Driver } from './deployment.ts'
@@ -75,7 +76,8 @@ function nextResult(calls: Settle[]): Promise<unknown> {
   })
 }
 
-describe.each(['raft', 'paxos'])('%s', (algorithm) => {
+// CI covers Paxos in the simulated deployments.
+describe.each(sampledCases(['raft', 'paxos']))('%s', (algorithm) => {
   test.each(seedsOf('DEPLOY_PROCESS_SEEDS', 3))(
     'a deployment changes no acknowledged result, and a later rollback is refused (SOAK_SEED=%i)',
     { timeout: 300_000 },

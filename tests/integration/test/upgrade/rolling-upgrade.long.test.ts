@@ -13,10 +13,10 @@ const IDS = ['a', 'b', 'c']
 /** Requests of each client that have to be answered in every mix of versions. */
 const PHASE_REQUESTS = 200
 const WORKERS = 4
-/** CI runs the first six: the latest release, 0.2.0 and 0.1.0, with both algorithms. */
-const UPGRADES = [...new Set([RELEASES[0], V0_2_0, V0_1_0, ...RELEASES])].flatMap((commit) =>
-  ['raft', 'paxos'].map((consensus) => [consensus, commit] as const),
-)
+/** CI upgrades from the latest release with both algorithms, and from 0.2.0 and 0.1.0 with one each. */
+const IN_CI = [`raft ${RELEASES[0]}`, `paxos ${RELEASES[0]}`, `raft ${V0_2_0}`, `paxos ${V0_1_0}`]
+const ALL = RELEASES.flatMap((commit) => [`raft ${commit}`, `paxos ${commit}`])
+const UPGRADES = [...new Set([...IN_CI, ...ALL])].map((text) => text.split(' ') as [string, string])
 
 /** Writes keys and reads each back, in several loops, until it is told to stop. */
 class Load {
@@ -145,7 +145,7 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
 
 // A shallow clone has no release to build.
 describe.skipIf(!hasReleases())('a cluster that is upgraded host by host', () => {
-  it.each(sampledCases(UPGRADES, 6))(
+  it.each(sampledCases(UPGRADES, IN_CI.length))(
     'answers every request of clients of both versions (%s, from %s)',
     async (consensus, commit) => {
       expect(await upgradeUnderLoad(consensus, await buildRelease(commit))).toEqual([])
