@@ -16,7 +16,7 @@ const factories = [
 ] as const
 
 describe.each(factories)('%s', (name) => {
-  const create = (options: object) => ring[name]({ members, ...options })
+  const create = (options: object) => ({ ...ring })[name]({ members, ...options })
 
   it('refuses a misspelt option and names the intended one', () => {
     expect(() => create({ verison: 2 })).toThrow('is "version" meant?')
