@@ -14,12 +14,12 @@ export class ActiveCalls {
   /** Stops work that must still be able to make calls, such as consumers; `undefined` if there is none. */
   stopCallers: ((options?: AbortOptions) => Promise<unknown> | undefined) | undefined
   /** Ends work that outlives a call, such as consumers, when the store fails. */
-  onFailure: ((error: QuorateError) => void) | undefined
+  onFailure?: ((error: QuorateError) => void) | undefined
 
   /** Refuses new calls with `error`, because the store has failed. */
-  fail(error: QuorateError): void {
-    this.#failure = error
-    this.onFailure?.(error)
+  static fail(calls: ActiveCalls, error: QuorateError): void {
+    calls.#failure = error
+    calls.onFailure?.(error)
   }
 
   /** Throws the store's failure, or `CLOSED` once {@link drain} was called. */

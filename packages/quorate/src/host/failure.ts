@@ -1,7 +1,13 @@
 // What happens when a host cannot go on, because its disk has failed or its start was refused. Every part ends its calls with
 // the cause. The HTTP server keeps running until the host is closed, so that probes can report the failure.
 import type { HostIdentity } from '@quorate/cluster/internal'
-import { QuorateError, activeCalls, finishesWithin, isQuorateError } from '@quorate/core'
+import {
+  QuorateError,
+  ActiveCalls,
+  activeCalls,
+  finishesWithin,
+  isQuorateError,
+} from '@quorate/core'
 import type { Clock, Closeable } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
 
@@ -36,7 +42,8 @@ export class HostFailure {
     kv.identity.refused.then(this.fail, this.fail)
     const identity = kv.identity as HostIdentity
     this.#onFailure((error) => {
-      for (const part of [kv, ...others]) if (part !== undefined) activeCalls(part).fail(error)
+      for (const part of [kv, ...others])
+        if (part !== undefined) ActiveCalls.fail(activeCalls(part), error)
       identity.halt(error)
     })
   }

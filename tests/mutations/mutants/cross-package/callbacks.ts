@@ -23,8 +23,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'callbacks-command-of-any-type',
     file: 'packages/runtime/src/replica/replica.ts',
-    find: '!isBytes(command)',
-    replace: 'false',
+    find: 'if (!isBytes(command))',
+    replace: 'if (false)',
     breaks: 'A text as a command is committed as zeros.',
     killedBy: [
       { file: 'packages/runtime/test/api/wrong-types.test.ts', name: 'a text is refused' },

@@ -68,12 +68,12 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-order-key-read-late',
     file: 'packages/kv/src/placement/admin.ts',
-    find: `    const raw = rawKey(keyBytes(key))
+    find: `    const raw = rawKey(keyBytes(flatKey(key)))
     const at = hexOf(raw)
     if (await this.#wasDone(options)) return
 `,
     replace: `    if (await this.#wasDone(options)) return
-    const raw = rawKey(keyBytes(key))
+    const raw = rawKey(keyBytes(flatKey(key)))
     const at = hexOf(raw)
 `,
     breaks: 'A range is split at the key that was given.',
