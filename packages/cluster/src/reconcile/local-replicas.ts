@@ -1,5 +1,6 @@
 // Starts and drops this host's shard replicas to match the map. Each shard has one state, which decides the next action.
 // No replica is dropped before a quorum has confirmed the map.
+import { isQuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { isHolder, isSetShard, placementOf, shardName } from '../map/shards.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
@@ -32,6 +33,14 @@ const ACTIONS: Readonly<
   running: { here: 'none', elsewhere: 'drop' },
   stopped: { here: 'none', elsewhere: 'drop' },
   'drop-failed': { here: 'start', elsewhere: 'drop' },
+}
+
+/**
+ * Whether a replica could not start only because its predecessor is still closing, as during a disk pause. That must not
+ * count as a failed replica: a host with one gets no further replicas until it restarts, although this disk may recover.
+ */
+export function isStillClosing(state: ReplicaState | undefined, error: unknown): boolean {
+  return state === 'drop-failed' && isQuorateError(error, 'CONFLICT')
 }
 
 /** The shard replicas of one host. */
@@ -127,7 +136,8 @@ export abstract class LocalReplicas {
         if (['absent', 'running', 'stopped'].includes(next)) this.#states.delete(shard)
         else this.#states.set(shard, next)
       } catch (error) {
-        this.#states.set(shard, action === 'start' ? 'open-failed' : 'drop-failed')
+        const isOpenFailure = action === 'start' && !isStillClosing(this.stateOf(shard), error)
+        this.#states.set(shard, isOpenFailure ? 'open-failed' : 'drop-failed')
         const named = isSetShard(shard) ? shardName(this.follower.placement, shard) : shard
         logger.warn({ shard: named, error }, 'a replica does not match the shard map yet')
       }

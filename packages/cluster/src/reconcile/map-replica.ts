@@ -3,6 +3,7 @@ import { QuorateError } from '@quorate/core'
 import { isMapHost } from '../map/map-group.ts'
 import { isVoting } from '../sets/status.ts'
 import type { LocalMap, ReconcilerContext } from './context.ts'
+import { isStillClosing } from './local-replicas.ts'
 import type { MapFollower } from './map-follower.ts'
 
 /** This host's membership in the map's group. */
@@ -87,7 +88,8 @@ export class MapReplica {
         await change()
         this.#failure = undefined
       } catch (error) {
-        const failure = hold ? 'open-failed' : 'drop-failed'
+        const failure =
+          hold && !isStillClosing(this.#failure, error) ? 'open-failed' : 'drop-failed'
         const level = failure === this.#failure ? 'debug' : 'warn'
         this.#failure = failure
         const { logger } = this.#context.store.host

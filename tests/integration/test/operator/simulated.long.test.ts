@@ -17,6 +17,9 @@ describe.each(algorithms())('operating a %s cluster in the simulator', (algorith
 test('a host whose only replica was closing while its disk hung takes replicas again', () =>
   operateKeys(inSimulator, 'raft', withDiskFaults(scheduleOf(165, INCIDENTS))))
 
+test('a host whose replica of the map was closing during a disk pause takes the map again', () =>
+  operateKeys(inSimulator, 'raft', withDiskFaults(scheduleOf(329_221_461, INCIDENTS))))
+
 test('a host that rejoins with wrong peers before the first map snapshot gets the same map', () =>
   operateKeys(inSimulator, 'paxos', scheduleOf(29, INCIDENTS)))
 
