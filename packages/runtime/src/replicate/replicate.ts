@@ -12,7 +12,7 @@ import type {
   Replica,
 } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '../api/host.ts'
-import { RemovalWatch } from '../members/removal-watch.ts'
+import { RemovalWatch } from './removal-watch.ts'
 import { ProgramMachine } from '../program/machine.ts'
 import type { ProgramReplica } from '../program/program-replica.ts'
 import { programOf } from '../program/program.ts'

@@ -2,7 +2,7 @@
 // it, so a slow reader skips values and nothing is queued.
 import { checkSignal, offAbort, onAbort } from '@quorate/core'
 import type { AbortOptions, Epoch, NodeId, QuorateError, Unsubscribe } from '@quorate/core'
-import type { RemovalWatch } from '../members/removal-watch.ts'
+import type { RemovalWatch } from './removal-watch.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { ignore } from '../time/waiting.ts'
 
