@@ -92,6 +92,8 @@ tests:
         values: +Inf 1209720x48
       - series: quorate_tls_ca_expiry_timestamp_seconds{instance="a"}
         values: +Inf 2592120x48
+      - { series: 'quorate_tokens_expiring{instance="a"}', values: 0x8 2x40 }
+      - { series: 'quorate_tokens_expiring{instance="b"}', values: 0x8 2x40 }
     alert_rule_test:
       - { eval_time: 2m, alertname: QuorateGroupsUnavailable }
       - eval_time: 6m
@@ -128,6 +130,13 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations:
               summary: The CA of a expires within 30 days
+      - { eval_time: 2m, alertname: QuorateTokensExpire }
+      - eval_time: 6m
+        alertname: QuorateTokensExpire
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: 2 tokens expire soon; see quorate token list
   - interval: 1m
     input_series:
       - { series: 'kv_quota_used_bytes{instance="a"}', values: 85x9 100x5 }

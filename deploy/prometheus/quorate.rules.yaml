@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: 'The CA of {{ $labels.instance }} expires within 30 days'
 
+      - alert: QuorateTokensExpire
+        expr: max without (instance) (quorate_tokens_expiring) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} tokens expire soon; see quorate token list'
+
       - alert: QuorateUnderReplicated
         expr: kv_shards_under_replicated > 0
         for: 15m

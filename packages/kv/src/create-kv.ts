@@ -596,7 +596,7 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
     this.cluster?.readiness.add(() => usersObstacle(store.access))
     this.access = store.access
     this.#forUsers = { access: store.access, store: { ...context, router: store.router }, admin }
-    offerServiceAccess(this, this.#forUsers, () => responseBudget(store.host))
+    offerServiceAccess(this, this.#forUsers, () => responseBudget(store.host), store)
     activeCalls(this, context.calls)
     this.name = store.name
     this.host = store.host.id

@@ -6,7 +6,7 @@ import type { KvCaller, KvStore } from '@quorate/kv'
 import { ClientShares, TOO_MANY_CLIENTS } from './client-shares.ts'
 import { shownText, wrongCount } from './commands/arguments.ts'
 import { hasArity } from './commands/command.ts'
-import { credentialsIn, isOpenToAll } from './commands/connection.ts'
+import { WRONG, credentialsIn, isOpenToAll } from './commands/connection.ts'
 import { callOf } from './commands/session.ts'
 import type { Command, Queued, ServerState, Session, SessionCommand } from './commands/session.ts'
 import { enqueue } from './commands/transactions.ts'
@@ -20,6 +20,7 @@ import { failureOf, replyOf } from './store/failures.ts'
 import type { Endpoint } from './store/hosts.ts'
 import { Pipeline } from './store/pipeline.ts'
 import type { Watched } from './store/work.ts'
+import { expiryIn } from './users.ts'
 
 /** Most commands of one connection that are under way. */
 const IN_FLIGHT_MAX = 256
@@ -319,6 +320,8 @@ export class Client implements Session {
       }
       return reply
     } catch (error) {
+      const expiry = expiryIn(error)
+      if (expiry !== undefined) return new Failure(`${WRONG} (${expiry})`)
       return failureOf(error, this.server.lanes.context.logger)
     } finally {
       this.named = undefined
@@ -331,7 +334,10 @@ export class Client implements Session {
     const { name } = command
     if (!hasArity(command, args)) return wrongCount(name)
     if (isOpenToAll(name)) return undefined
-    if (!this.#isKnown) return new Failure('NOAUTH Authentication required.')
+    if (!this.#isKnown) {
+      const expiry = this.server.users.refuseSignedOut(this.caller, name)
+      return new Failure(`NOAUTH Authentication required.${expiry ? ` (${expiry})` : ''}`)
+    }
     if (command.kind === 'session') return undefined
     if (this.hasWrongDatabase)
       return new Failure(

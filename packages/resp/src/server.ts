@@ -19,6 +19,7 @@ import {
 import type { AbortOptions, Clock, Closeable, Lifecycle, Logger } from '@quorate/core'
 import { kvLimits, serviceAccess } from '@quorate/kv'
 import type { Consistency, KvStore, KvView } from '@quorate/kv'
+import { certificateGate, requiresCertificate } from './certificate-gate.ts'
 import { checkKey } from './certificate-key.ts'
 import { Client } from './client.ts'
 import { TOO_MANY_CLIENTS, clientPools } from './client-shares.ts'
@@ -275,10 +276,12 @@ class Listening implements RedisServer {
     this.#checkKey(options.tls)
     const sockets = { allowHalfOpen: true, noDelay: true }
     const accept = (socket: Socket): void => this.#accept(socket)
-    this.#server =
-      options.tls === undefined
-        ? createServer(sockets, accept)
-        : createSecureServer({ ...options.tls, ...sockets }, accept)
+    const tls = options.tls === undefined ? undefined : { ...options.tls, ...sockets }
+    if (tls === undefined) this.#server = createServer(sockets, accept)
+    else if (requiresCertificate(tls)) {
+      const gate = certificateGate(this.#clock, logger, accept)
+      this.#server = createSecureServer({ ...tls, rejectUnauthorized: false }, gate)
+    } else this.#server = createSecureServer(tls, accept)
     this.#server.on('connection', (socket: Socket) => {
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))

@@ -1,13 +1,18 @@
 // The users of a store among Redis clients: `AUTH` signs them in, and each command needs the rights for its keys. A
 // store that this process only has a client of checks them itself.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { Kv, KvAccess, KvCaller, KvNeed, KvRight, KvStore } from '@quorate/kv'
 import { keyNeed, prefixNeed } from '@quorate/kv'
 import { keysOf } from './commands/command.ts'
 import type { CommandShape, DataCommand } from './commands/command.ts'
 import type { Arguments } from './protocol/requests.ts'
 
-/** Authenticates a user, or returns `undefined` if the name or password is wrong. */
+/**
+ * Authenticates a user, or returns `undefined` if the name or password is wrong.
+ *
+ * To report an expiry, throw `UNAUTHORIZED` with `details: { reason: 'credential-expired' }`. The client gets the message
+ * with `WRONGPASS`.
+ */
 export type RedisSignIn = (
   user: string,
   password: string,
@@ -69,6 +74,11 @@ export class Users {
     return caller !== undefined && this.#access?.isValid(caller) === true
   }
 
+  /** Logs the refusal of a client whose sign-in is no longer valid; returns the explanation if its token has expired. */
+  refuseSignedOut(caller: KvCaller | undefined, operation: string): string | undefined {
+    return caller && expiryIn(this.#access?.refusal(caller, operation, []))
+  }
+
   /** The store with the rights of a user. */
   storeOf(caller: KvCaller | undefined): KvStore {
     return this.areNeeded && this.#kv.forCaller !== undefined
@@ -98,6 +108,13 @@ export class Users {
     const refusal = this.#access?.refusal(caller, operation, [prefixNeed(right, prefix)])
     if (refusal !== undefined) throw refusal
   }
+}
+
+/** The message of an error about expired credentials, encoded for a reply; `undefined` for anything else. */
+export function expiryIn(error: unknown): string | undefined {
+  return isQuorateError(error, 'UNAUTHORIZED') && error.details['reason'] === 'credential-expired'
+    ? Buffer.from(error.message).toString('latin1')
+    : undefined
 }
 
 /** The rights that a command needs for its keys. */

@@ -1,5 +1,6 @@
 // Connects a program to hosts over WebSocket; the browser's counterpart is in browser-dialer.ts.
 import dns from 'node:dns'
+import type { IncomingMessage } from 'node:http'
 import type { LookupFunction, Socket } from 'node:net'
 import type { SecureContextOptions } from 'node:tls'
 import {
@@ -19,6 +20,7 @@ import { addressLimit } from './dial.ts'
 import { FRAGMENTS_MAX, payloadBytesMax } from './paced-sender.ts'
 import { answerPings } from './pongs.ts'
 import { positive } from './positive.ts'
+import { refusalOf } from './refusal.ts'
 
 /** Options of {@link webSocketDialer}. */
 export interface WebSocketDialerOptions {
@@ -194,18 +196,14 @@ function opened(
       reject(error)
     }
     const onAbort = (): void => fail(abortError(signal as AbortSignal, `connecting to ${address}`))
-    const onError = (cause: Error): void => {
-      fail(new QuorateError('UNAVAILABLE', `${address}: ${cause.message}`, { cause }))
+    const onError = (cause: NodeJS.ErrnoException): void => {
+      // Node's message does not say whose certificate has expired.
+      const remedy =
+        cause.code === 'CERT_HAS_EXPIRED' ? ": renew the host's certificate or its CA" : ''
+      fail(new QuorateError('UNAVAILABLE', `${address}: ${cause.message}${remedy}`, { cause }))
     }
-    const onRefused = (_request: unknown, response: { statusCode?: number | undefined }): void => {
-      const status = response.statusCode
-      const code = status === 401 || status === 403 ? 'UNAUTHORIZED' : 'UNAVAILABLE'
-      fail(
-        new QuorateError(code, `${address} answered with status ${status}`, {
-          details: { status },
-        }),
-      )
-    }
+    const onRefused = (_request: unknown, response: IncomingMessage): void =>
+      fail(refusalOf(address, response))
     const onOpen = (): void => {
       settle()
       resolve(connected(socket as Socket))

@@ -49,6 +49,8 @@ export interface WebSocketListenerOptions extends ListenOptions {
    * Authenticates a client, for example by its certificate or headers.
    *
    * Return the `identity` of the connection, or `undefined` to refuse the client with status 401.
+   * To report an expiry, throw `UNAUTHORIZED` with `details: { reason: 'credential-expired' }`: a Node
+   * client then gets the message with its 401.
    * A browser adds its cookies, cached password and certificate for every page of `origins`.
    *
    * @defaultValue Every client is accepted, without an identity.

@@ -10,6 +10,7 @@ import { WebSocketServer, type WebSocket } from 'ws'
 import { ConnectionSlots, type Slot } from './connection-slots.ts'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
 import { answerPings } from './pongs.ts'
+import { expiryHeader } from './refusal.ts'
 import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
 
@@ -295,9 +296,10 @@ export class Listening {
     if (this.#gate.authenticate === undefined) return upgrade(undefined)
     stream.on('error', () => {})
     this.#identify(request, stream, upgrade).catch((error: unknown) => {
-      // Who it is cannot be found out now.
       const reason = error instanceof Error ? error.message : 'authenticate failed'
-      this.#reject(request, stream, 503, printable(reason))
+      const expiry = expiryHeader(error)
+      // After any other error the client is unidentified, not refused, and may retry.
+      this.#reject(request, stream, expiry === undefined ? 503 : 401, printable(reason), expiry)
     })
   }
 
@@ -342,12 +344,13 @@ export class Listening {
     stream: Duplex,
     status: number,
     reason: string | undefined,
+    headerLines = '',
   ): void {
     if (reason !== undefined) {
       this.#context.onRejected(reason, request.socket.remoteAddress ?? '')
     }
     const text = STATUS[status] ?? ''
-    const head = `HTTP/1.1 ${status} ${text}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`
+    const head = `HTTP/1.1 ${status} ${text}\r\n${headerLines}Connection: close\r\nContent-Length: 0\r\n\r\n`
     stream.on('error', () => {})
     stream.end(head, () => {
       stream.destroy()

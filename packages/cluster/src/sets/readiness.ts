@@ -16,6 +16,7 @@ export interface Obstacle {
   readonly code:
     | HealthReason['code']
     | 'CATCHING_UP'
+    | 'CERTIFICATE_EXPIRED'
     | 'DEFINITION_CONFLICT'
     | 'JOINING'
     | 'NO_QUORUM'

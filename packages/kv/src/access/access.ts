@@ -65,6 +65,14 @@ export interface KvAccess {
    */
   tokenOf(id: string): KvTokenOfUser | undefined
   /**
+   * Returns a token that has expired, with its user. Check the client's secret before you report the expiry.
+   *
+   * An expired token is forgotten when its user gets a new token.
+   */
+  expiredTokenOf?(id: string): KvTokenOfUser | undefined
+  /** Returns the tokens of the last known users, including expired tokens, for monitoring. */
+  tokens?(): readonly KvTokenOfUser[]
+  /**
    * Checks a caller's permissions, and writes a refusal to the audit log.
    *
    * @returns The error to report, or `undefined` if the operation is allowed or the store has no
@@ -80,7 +88,7 @@ export interface KvAccess {
   /** Writes to the audit log that a user changed the cluster outside the store's API. */
   allowed(caller: KvCaller | undefined, operation: string, subject: string): void
   /** Writes to the audit log that a client could not sign in. */
-  signInFailed(event: Pick<KvAuditEvent, 'user' | 'address'>): void
+  signInFailed(event: Pick<KvAuditEvent, 'user' | 'address' | 'subject' | 'reason'>): void
   /** Calls `listener` after users or permissions may have changed, until the returned function is called. */
   onChange(listener: () => void): Unsubscribe
 }
@@ -190,6 +198,15 @@ export class Access implements KvAccess {
     return this.#liveToken(id)
   }
 
+  expiredTokenOf(id: string): KvTokenOfUser | undefined {
+    const token = this.#tokens.get(id)
+    return token !== undefined && this.#time.hasPassed(token.expiresMs) === true ? token : undefined
+  }
+
+  tokens(): readonly KvTokenOfUser[] {
+    return [...this.#tokens.values()]
+  }
+
   #liveToken(id: string): KvTokenOfUser | undefined {
     const token = this.#tokens.get(id)
     return token !== undefined && this.#isLive(token) ? token : undefined
@@ -225,9 +242,7 @@ export class Access implements KvAccess {
       } catch (error) {
         return error as QuorateError
       }
-      if (record === undefined) {
-        return refuse(`the credentials of user ${user} are no longer valid: sign in again`)
-      }
+      if (record === undefined) return this.#refuseCredentials(caller, event)
       const { grants, password } = record
       const missing = missingOf(grants, needs)
       const isSelf =
@@ -274,13 +289,26 @@ export class Access implements KvAccess {
     return this.#recordOf(caller, this.#users, mayLive) !== undefined
   }
 
-  signInFailed(event: Pick<KvAuditEvent, 'user' | 'address'>): void {
+  signInFailed(event: Pick<KvAuditEvent, 'user' | 'address' | 'subject' | 'reason'>): void {
     this.#audit.refused({ ...event, operation: 'sign-in' })
   }
 
   onChange(listener: () => void): Unsubscribe {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
+  }
+
+  /** Refuses a caller whose credentials were valid at sign-in, and who may therefore learn of their expiry. */
+  #refuseCredentials({ user, credential = '' }: KvCaller, event: KvAuditEvent): QuorateError {
+    const token = this.expiredTokenOf(credential)
+    if (token?.user !== user) {
+      this.#audit.refused(event)
+      const message = `the credentials of user ${user} are no longer valid: sign in again`
+      return new QuorateError('UNAUTHORIZED', message)
+    }
+    const reason = `token ${token.id} of user ${user} has expired: create a new token`
+    this.#audit.refused({ ...event, reason })
+    return new QuorateError('UNAUTHORIZED', reason, { details: { reason: 'credential-expired' } })
   }
 
   #recordOf(

@@ -21,6 +21,8 @@ export interface KvAuditEvent {
   readonly subject?: string | undefined
   /** The permission and key range that were missing or granted. */
   readonly need?: KvNeed | undefined
+  /** Why the credentials were refused, if they have expired. */
+  readonly reason?: string | undefined
 }
 
 /** Writes the audit log of one host. */

@@ -34,6 +34,8 @@ export interface ServiceAccess {
   trusted(share?: PoolShare): KvView
   /** The store with the permissions of a user. */
   forCaller(caller: KvCaller | undefined, share: PoolShare): KvUserStore
+  /** Sets this host's `certificateExpiresMs` in the status. */
+  reportCertificate?(expiresMs: number | undefined): void
 }
 
 const registry = (): WeakMap<object, ServiceAccess> =>
@@ -49,6 +51,7 @@ export function offerServiceAccess(
   kv: object,
   context: UserStoreContext,
   budget: () => FairPool,
+  reported: { certificateExpiresMs: number | undefined },
 ): void {
   const { store } = context
   const queue = new FairQueue(Infinity, PAGES_MAX)
@@ -63,6 +66,7 @@ export function offerServiceAccess(
     },
     trusted: (share) => new LockingOperations(charging(share)),
     forCaller: (caller, share) => storeFor({ ...context, store: charging(share) }, caller),
+    reportCertificate: (expiresMs) => void (reported.certificateExpiresMs = expiresMs),
   })
 }
 

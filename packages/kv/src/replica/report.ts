@@ -55,6 +55,7 @@ export interface HostReport {
   readonly clockOffsetMs?: number | undefined
   /** Whether its disk is full or nearly full. */
   readonly spaceLow?: boolean | undefined
+  readonly certificateExpiresMs?: HostStatus['certificateExpiresMs']
   readonly progress?: HostStatus['progress']
 }
 
@@ -160,6 +161,9 @@ export function statusOf(parts: StatusParts): KvStatus {
       ...(report?.services === undefined ? {} : { services: report.services }),
       ...(report?.clockOffsetMs === undefined ? {} : { clockOffsetMs: report.clockOffsetMs }),
       ...(report?.spaceLow === true && { spaceLow: true }),
+      ...(report?.certificateExpiresMs !== undefined && {
+        certificateExpiresMs: report.certificateExpiresMs,
+      }),
       ...(report?.progress && { progress: report.progress }),
       ...(report?.onDisk === true && { onDisk: true }),
     }

@@ -20,6 +20,7 @@ export interface StoreReportsContext {
     readonly routes: RouteTable
     readonly quota: Quota
     readonly services: ReadonlyMap<string, string>
+    readonly certificateExpiresMs?: number | undefined
     readonly replicationFactor: number
   }
   readonly shards: ReadonlyMap<ShardId, ShardReplica>
@@ -74,6 +75,7 @@ export class StoreReports {
       replicas,
       clockOffsetMs,
       spaceLow,
+      certificateExpiresMs: this.#store.certificateExpiresMs,
       progress,
     }
   }

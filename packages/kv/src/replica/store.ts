@@ -125,6 +125,8 @@ export class Store implements PlacedStore {
   readonly pageBytesMax: number
   /** Where this host serves clients in other ways, by name. */
   readonly services: Map<string, string> = new Map()
+  /** When this host's certificate expires, for the status. */
+  certificateExpiresMs: number | undefined
   /** Hosts of the store that have sent requests here: they may know more of it than this host was given. */
   readonly callers: Set<NodeId> = new Set()
   readonly #shards = new Map<ShardId, ShardReplica>()

@@ -90,6 +90,10 @@ describe('the users of a host', () => {
     install(3)
     clock.advance(1)
     expect(state()).toEqual([undefined, false, 'UNAUTHORIZED'])
+    const reason = 'token t of user ada has expired: create a new token'
+    expect(access.refusal(as('ada', 't'), 'get', [])?.message).toBe(reason)
+    expect(lines.at(-1)).toMatchObject({ reason })
+    expect(access.refusal(as('root', 't'), 'get', [])?.message).not.toContain('expired')
   })
 
   test('have no token judged while the time of the majority is unknown', () => {

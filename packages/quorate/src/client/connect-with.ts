@@ -107,7 +107,8 @@ function prepare(
 }
 
 function withSignInRemedy(cause: unknown): never {
-  if (!isQuorateError(cause, 'UNAUTHORIZED')) throw cause
+  if (!isQuorateError(cause, 'UNAUTHORIZED') || cause.details['reason'] === 'credential-expired')
+    throw cause
   const message = `${cause.message}; pass a valid token, user and password, or client certificate`
   throw new QuorateError('UNAUTHORIZED', message, { cause })
 }

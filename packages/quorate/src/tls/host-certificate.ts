@@ -2,6 +2,7 @@
 // a wrong file would show only at the next restart of another host, and cost the quorum then.
 import { X509Certificate } from 'node:crypto'
 import { QuorateError } from '@quorate/core'
+import { chainToRoot, earliestExpiry, isIssuedBy, shownName } from './chain.ts'
 import type { Certificates } from './credentials.ts'
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
@@ -37,6 +38,11 @@ export function certificateProblems(tls: Certificates, host: HostName): readonly
   }
   if (issuersOf(chain, tls.ca).length === 0)
     problems.push('tls-ca lacks the CA that issued tls-cert')
+  else if (chainToRoot(own, certificatesOf(tls.ca), chain) === undefined)
+    problems.push('tls-ca lacks a chain to a root CA: append every CA above the issuer of tls-cert')
+  for (const { subject, validTo, raw } of hostChain(tls))
+    if (!raw.equals(own.raw) && Date.now() > Date.parse(validTo))
+      problems.push(`the CA ${shownName(subject)} expired on ${validTo}`)
   return problems
 }
 
@@ -53,14 +59,24 @@ export function checkReplacement(current: Certificates, next: Certificates, host
 
 /** When the host's certificate chain and its CA expire, in milliseconds since 1970; `Infinity` if there is none. */
 export function expiryOf(tls: Omit<Certificates, 'key'>): Record<'certMs' | 'caMs', number> {
-  const end = ({ validTo }: X509Certificate): number => Date.parse(validTo)
-  const chain = certificatesOf(tls.cert)
-  // During a rotation the file also has an old CA, or an old certificate of the same CA.
-  const issuers = issuersOf(chain, tls.ca)
   return {
-    certMs: Math.min(...chain.map(end)),
-    caMs: issuers.length === 0 ? Infinity : Math.max(...issuers.map(end)),
+    certMs: earliestExpiry(certificatesOf(tls.cert)),
+    caMs: earliestExpiry(hostChain(tls).slice(1)),
   }
+}
+
+/** The host's certificate, followed by the CAs that it depends on. Unused certificates in the files are left out. */
+export function hostChain(tls: Omit<Certificates, 'key'>): readonly X509Certificate[] {
+  const [own, ...intermediates] = certificatesOf(tls.cert)
+  if (own === undefined) return []
+  const trusted = certificatesOf(tls.ca)
+  const chain = chainToRoot(own, trusted, intermediates)
+  if (chain !== undefined) return chain
+  // Clients of a single host may trust a root that tls-ca lacks. Only the direct issuer is certain to be in their chain.
+  const issuers = [...trusted, ...intermediates]
+    .filter((issuer) => isIssuedBy(own, issuer))
+    .toSorted((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))
+  return [own, ...issuers.slice(0, 1)]
 }
 
 function issuersOf(chain: readonly X509Certificate[], ca: string): readonly X509Certificate[] {

@@ -5,6 +5,7 @@ import { isIP } from 'node:net'
 import 'reflect-metadata'
 import * as x509 from '@peculiar/x509'
 import { QuorateError } from '@quorate/core'
+import { chainToRoot, earliestExpiry, shownName } from './chain.ts'
 import { certificatesOf } from './host-certificate.ts'
 
 const DAY_MS = 86_400_000
@@ -36,6 +37,8 @@ export interface Subject {
 interface Issuer {
   readonly certificate: x509.X509Certificate
   readonly key: KeyObject
+  /** When the first CA of its chain expires. */
+  readonly expiresMs: number
 }
 
 /** Creates a CA. Its name is unique, so that two CAs can be trusted during a rotation. */
@@ -47,7 +50,7 @@ export function createCa(days: number): Promise<PemPair> {
 }
 
 /**
- * Issues a certificate with a new key. It expires no later than the CA.
+ * Issues a certificate with a new key. It expires no later than any CA of its chain.
  *
  * @throws QuorateError `INVALID_OPTIONS` if the CA cannot issue certificates
  */
@@ -81,7 +84,7 @@ async function create(
   const keys = generateKeyPairSync('ec', { namedCurve: 'P-256' })
   const publicKey = new x509.PublicKey(keys.publicKey.export({ type: 'spki', format: 'der' }))
   const subject = new x509.Name([{ CN: [{ utf8String: name }] }])
-  const caEndMs = issuer?.certificate.notAfter.getTime() ?? Infinity
+  const caEndMs = issuer?.expiresMs ?? Infinity
   const certificate = await x509.X509CertificateGenerator.create({
     // The first byte keeps the number positive and free of padding.
     serialNumber: `01${randomBytes(16).toString('hex')}`,
@@ -114,14 +117,29 @@ async function signerOf(
 function issuerOf(ca: PemPair): Issuer {
   const key = privateKeyOf(ca.key)
   // During a rotation, the file has several certificates.
-  const [newest] = certificatesOf(ca.cert)
+  const all = certificatesOf(ca.cert)
+  const [newest] = all
     .filter((certificate) => certificate.ca && certificate.checkPrivateKey(key))
     .toSorted((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))
   if (newest === undefined)
     throw invalid('ca.crt must contain the CA certificate of ca.key, in PEM format')
   if (Date.parse(newest.validTo) <= Date.now())
     throw invalid(`ca.crt expired on ${newest.validTo}: create a new CA in another directory`)
-  return { certificate: new x509.X509Certificate(newest.raw), key }
+  const chain = chainToRoot(newest, all)
+  if (chain === undefined)
+    throw invalid(
+      `ca.crt must contain a chain to a root CA: append the certificate of ${shownName(newest.issuer)} and of every CA above it`,
+    )
+  const expired = chain.find(({ validTo }) => Date.parse(validTo) <= Date.now())
+  if (expired !== undefined)
+    throw invalid(
+      `the CA ${shownName(expired.subject)} in ca.crt expired on ${expired.validTo}: replace it with its renewed certificate`,
+    )
+  return {
+    certificate: new x509.X509Certificate(newest.raw),
+    key,
+    expiresMs: earliestExpiry(chain),
+  }
 }
 
 function privateKeyOf(pem: string): KeyObject {

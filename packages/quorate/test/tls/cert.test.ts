@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { addCert } from '../../src/cli/host/cert.ts'
+import { certificateProblems, expiryOf } from '../../src/tls/host-certificate.ts'
 
 let dir: string
 const read = (name: string): string => readFileSync(join(dir, name), 'utf8')
@@ -71,6 +72,34 @@ it.each([
   writeFileSync(join(dir, 'ca.crt'), read('ca.crt') + read('own.crt'))
   await cert('client ada')
   expect(openssl('verify -purpose sslclient -CAfile own.crt ada.crt')).toContain('OK')
+})
+
+it('an intermediate CA needs its root, whose expiry counts until it is renewed', async () => {
+  const create = 'req -x509 -newkey ed25519 -nodes'
+  openssl(`${create} -days 2 -subj /CN=root -keyout root.key -out root.crt`)
+  openssl('req -x509 -days 20 -subj /CN=root -key root.key -out renewed.crt')
+  openssl(
+    `${create} -days 9 -subj /CN=middle -keyout ca.key -out ca.crt -CA root.crt -CAkey root.key`,
+  )
+  await expect(cert('client ada')).rejects.toThrow('append the certificate of "CN=root"')
+  const [middle, root, renewed] = [read('ca.crt'), read('root.crt'), read('renewed.crt')]
+  writeFileSync(join(dir, 'ca.crt'), middle + root + renewed)
+  await cert('host a db --cluster c')
+  writeFileSync(join(dir, 'ca.crt'), middle + root)
+  await cert('client ada')
+  const { validTo } = parsed('root.crt')
+  expect(parsed('ada.crt').validTo).toBe(validTo)
+
+  const own = { cert: read('a.crt'), key: read('a.key') }
+  const problems = (ca: string): string =>
+    certificateProblems({ ...own, ca }, { cluster: 'c', id: 'a' }).join()
+  expect(problems(middle)).toContain('lacks a chain to a root CA')
+  expect(problems(middle + root)).toBe('')
+  expect(expiryOf({ ...own, ca: middle + root }).caMs).toBe(Date.parse(validTo))
+  vi.spyOn(Date, 'now').mockReturnValue(Date.parse(validTo) + 1)
+  expect(problems(middle + root)).toContain('the CA "CN=root" expired')
+  expect(problems(middle + root + renewed) + problems(renewed + root + middle)).toBe('')
+  await expect(cert('client bob')).rejects.toThrow('"CN=root" in ca.crt expired')
 })
 
 it('refuses invalid names and addresses', async () => {

@@ -10,7 +10,8 @@ import type { Session, SessionCommand } from './session.ts'
 export const REDIS_VERSION = '7.0.15'
 const PONG = new Status('PONG')
 const NAME_BYTES_MAX = 256
-const WRONG = 'WRONGPASS invalid username-password pair or user is disabled.'
+/** The reply of Redis to refused credentials. Clients match its text. */
+export const WRONG = 'WRONGPASS invalid username-password pair or user is disabled.'
 
 /** Whether a command may come before the password. */
 export function isOpenToAll(name: string): boolean {

@@ -110,6 +110,14 @@ function quotaOf({ usedBytes = 0, quotaBytes }: KvStatus['hosts'][number]): stri
   return `${usage} (${percent < 100 ? 'nearly full' : 'full'})`
 }
 
+function certificateOf({ certificateExpiresMs }: KvStatus['hosts'][number]): string {
+  if (certificateExpiresMs === undefined) return ''
+  const date = new Date(certificateExpiresMs).toISOString().slice(0, 10)
+  return certificateExpiresMs > Date.now()
+    ? `certificate expires ${date}`
+    : `certificate expired ${date} (renew it)`
+}
+
 function clockOf({ clockOffsetMs = 0 }: KvStatus['hosts'][number]): string {
   if (Math.abs(clockOffsetMs) <= CLOCK_OFFSET_MS) return ''
   const seconds = (Math.abs(clockOffsetMs) / 1_000).toFixed(1)
@@ -232,7 +240,12 @@ export function statusLines(status: KvStatus): string[] {
     host.id,
     host.notStarted === undefined ? standing(host) : 'waiting to start',
     ...(host.reachable
-      ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), stateOf(host), clockOf(host)]
+      ? [
+          `leads ${host.leads}`,
+          counted(host.replicas, 'replica'),
+          stateOf(host),
+          [certificateOf(host), clockOf(host)].filter(Boolean).join(', '),
+        ]
       : []),
   ])
   const waits = status.hosts.flatMap(({ notStarted }) => notStarted ?? [])

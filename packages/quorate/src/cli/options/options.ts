@@ -110,7 +110,7 @@ export async function connected<Client>(
   const { authorization, ...tls } = await credentialsOf(options)
   const headers = authorization === undefined ? undefined : { authorization }
   return open(addresses, webSocketDialer({ tls, headers })).catch((error: unknown) => {
-    if (isQuorateError(error, 'UNAUTHORIZED'))
+    if (isQuorateError(error, 'UNAUTHORIZED') && error.details['reason'] !== 'credential-expired')
       throw notSignedIn(error, authorization, options.tlsCert)
     if (isTurnedAway(error)) throw turnedAway(error as Error)
     if (options.connect !== undefined || exitOf(error) !== 'unavailable') throw error
@@ -138,7 +138,7 @@ function notSignedIn(
   const withoutHeader =
     tlsCert === undefined
       ? 'sign in with --user or --token-file, or present a client certificate that names a user'
-      : `the certificate ${tlsCert} must name a user in its common name (CN); otherwise sign in with --user or --token-file`
+      : `the certificate ${tlsCert} must name a user in its common name (CN) if the cluster has users, and must be from the hosts' CA; a user can also sign in with --user or --token-file`
   const remedy =
     authorization === undefined
       ? withoutHeader

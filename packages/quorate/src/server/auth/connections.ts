@@ -24,7 +24,10 @@ export function connectionUsers(
   const by =
     (method: 'callerOf' | 'monitorOf'): ConnectionUsers['authenticate'] =>
     async (request) => {
-      if (!isAccepted(request)) return undefined
+      if (!isAccepted(request)) {
+        signIn.rejectExpiredCertificate(request)
+        return undefined
+      }
       if (!signIn.isNeeded) return ''
       const caller = await signIn[method](request)
       return caller && JSON.stringify(caller)

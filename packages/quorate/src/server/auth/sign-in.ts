@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import type { TLSSocket } from 'node:tls'
 import { isQuorateError } from '@quorate/core'
 import type { KvAccess, KvCaller, KvSecret } from '@quorate/kv'
+import { expiredCertificate, expiredToken } from './expired.ts'
 import { isCrossOrigin, presentedAuthorization } from './page-credentials.ts'
 import { PasswordChecks } from './passwords.ts'
 import { isSame, isTokenSecret, tokenParts } from './tokens.ts'
@@ -19,7 +20,7 @@ const RECOVERY_CHARACTERS_MIN = 32
 /** Who has signed in with the file of an operator: no user can have the name. */
 const RECOVERY = 'recovery token'
 
-type Users = NonNullable<KvAccess['lastKnown']>
+type Users = NonNullable<KvAccess['lastKnown']> & Pick<KvAccess, 'expiredTokenOf'>
 
 /** What users sign in with. */
 export interface SignInContext {
@@ -64,7 +65,8 @@ export class SignIn {
   /**
    * The user for which a request is made; `undefined`: it shows nothing, or what is wrong.
    *
-   * @throws QuorateError `UNAVAILABLE` where this host does not know the users, or has too much to check
+   * @throws QuorateError `UNAVAILABLE` where this host does not know the users, or has too much to check;
+   * `UNAUTHORIZED` for an expired token
    */
   async callerOf(
     request: IncomingMessage,
@@ -115,7 +117,11 @@ export class SignIn {
     return { user, credential: stored.id, address }
   }
 
-  /** Signs in with a token. */
+  /**
+   * Signs in with a token.
+   *
+   * @throws QuorateError `UNAUTHORIZED` if it has expired. Token ids are not secret, so that takes the right secret too.
+   */
   async byToken(
     text: string,
     address: string,
@@ -123,11 +129,31 @@ export class SignIn {
   ): Promise<KvCaller | undefined> {
     const parts = tokenParts(text)
     if (parts === undefined) return this.#byRecovery(text, address)
-    const token = users.tokenOf(parts.id)
+    const live = users.tokenOf(parts.id)
+    const token = live ?? users.expiredTokenOf?.(parts.id)
     if (token === undefined || !isTokenSecret(parts.secret, token)) {
       return this.#failed(token?.user ?? '', address)
     }
-    return { user: token.user, credential: token.id, address }
+    if (live !== undefined) return { user: token.user, credential: token.id, address }
+    const error = expiredToken(token)
+    this.#context.access.signInFailed({ user: token.user, address, reason: error.message })
+    throw error
+  }
+
+  /** Logs and throws `UNAUTHORIZED` if the client certificate of a request has expired, with or without users. */
+  rejectExpiredCertificate({ socket }: IncomingMessage): void {
+    const secure = socket as TLSSocket
+    if (String(secure.authorizationError) !== 'CERT_HAS_EXPIRED' || secure.destroyed) return
+    const certificate = secure.getPeerCertificate()
+    const error = expiredCertificate(certificate)
+    this.#context.access.signInFailed({
+      // An expired certificate may also be from an unknown CA, so its name is not logged as a user.
+      user: '',
+      subject: String(certificate.subject?.CN ?? ''),
+      address: socket.remoteAddress ?? '',
+      reason: error.message,
+    })
+    throw error
   }
 
   /** The user of a connection that stays open: an operator only as long as the file holds what it has shown. */

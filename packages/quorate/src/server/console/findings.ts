@@ -28,6 +28,7 @@ export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
   return [
     ...availability(view, status),
     ...slowHosts(status),
+    ...expiredCertificates(status),
     ...resources(status),
     ...stores(status),
     ...placement(view),
@@ -102,6 +103,16 @@ function* slowHosts({ hosts }: KvStatus): Found {
         'degraded',
         `Host ${id} is ${progress.verdict}: ${progress.reason}`,
         'Check its disk and its log. Restart no other host until it has recovered or is replaced.',
+      ]
+}
+
+function* expiredCertificates({ hosts }: KvStatus): Found {
+  for (const { id, certificateExpiresMs = Infinity } of hosts)
+    if (certificateExpiresMs <= Date.now())
+      yield [
+        'degraded',
+        `The certificate of host ${id} has expired`,
+        'Renew it before you restart any host.',
       ]
 }
 

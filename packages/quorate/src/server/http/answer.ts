@@ -4,6 +4,7 @@ import type { ServerResponse } from 'node:http'
 import { isQuorateError } from '@quorate/core'
 import { isQuotaExceeded } from '@quorate/kv'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { isExpiry } from '../auth/expired.ts'
 import { isCrossOrigin } from '../auth/page-credentials.ts'
 
 /** The headers of every answer. */
@@ -67,6 +68,8 @@ export function sendError(response: ServerResponse, error: unknown): void {
 
 function sendByCode(response: ServerResponse, error: unknown): void {
   const { code, message, retryable } = describe(error)
+  if (isExpiry(error) && error.details['credential'] === 'token')
+    return sendSignIn(response, message)
   if (isQuorateError(error, 'INVALID_ARGUMENT') && 'encoding' in error.details)
     return sendJson(
       response,
@@ -79,8 +82,10 @@ function sendByCode(response: ServerResponse, error: unknown): void {
 }
 
 /** Browsers ask for a name and password then, and send them from there on. */
-export function sendSignIn(response: ServerResponse): void {
-  const message = 'this cluster has users: sign in with a name and password, or a token'
+export function sendSignIn(
+  response: ServerResponse,
+  message = 'this cluster has users: sign in with a name and password, or a token',
+): void {
   // After a Basic challenge, a browser holds the console's request for a password prompt until it times out.
   const isConsole = response.req.headers['quorate-console'] !== undefined
   const mayPrompt = !isConsole && !isCrossOrigin(response.req)

@@ -136,7 +136,10 @@ class HttpSide {
     // Probes have no certificates, and learn nothing that was stored.
     if (reads && path === '/livez') return sendLiveness(response, monitor.failure?.())
     if (reads && path === '/readyz') return this.#sendReadiness(response, query)
-    if (access.callerOf(request) === undefined) throw refused()
+    if (access.callerOf(request) === undefined) {
+      signIn.rejectExpiredCertificate(request)
+      throw refused()
+    }
     // Without TLS, browsers do not mark the images and scripts of other pages. This makes them withhold the response.
     // A browser never adds a token by itself, but a proxy that publishes values does.
     const hasToken = /^bearer /i.test(request.headers.authorization ?? '')

@@ -13,6 +13,7 @@ import { expiryOf } from '../../tls/host-certificate.ts'
 import type { Activity } from './activity.ts'
 import { tapActivity } from './activity.ts'
 import { peersOf } from './availability.ts'
+import { expiringTokens } from './expiry.ts'
 import { readinessOf } from './readiness.ts'
 
 /** The measurements of a host process. */
@@ -51,7 +52,11 @@ export function hostMetrics(): HostMetrics {
   )
   const caExpiry = all.gauge(
     'quorate_tls_ca_expiry_timestamp_seconds',
-    'Unix time at which the CA that issued tls-cert expires; +Inf without TLS',
+    'Unix time at which the first CA above tls-cert expires; +Inf without TLS',
+  )
+  const tokens = all.gauge(
+    'quorate_tokens_expiring',
+    'tokens with less than 14 days and less than a quarter of their validity left',
   )
   const ready = all.gauge('quorate_ready', '1 while /readyz returns 200')
   const memory = all.gauge('process_resident_memory_bytes', 'resident memory of the process')
@@ -83,6 +88,7 @@ export function hostMetrics(): HostMetrics {
       quorum.set(replicas.filter((replica) => !reachesQuorum(host, replica)).length)
       unavailable.set(replicas.filter((replica) => !isAvailable(host, replica)).length)
       unreachable.set(peersOf(host, directory).filter((id) => !host.reachable(id)).length)
+      tokens.set(expiringTokens(kv.access, host.clock.wallNow()))
       ready.set(readinessOf(kv).evaluate().ready ? 1 : 0)
       heap.set(getHeapStatistics().used_heap_size)
       memory.set(process.memoryUsage.rss())

@@ -7,12 +7,13 @@ import type { Closeable } from '@quorate/core'
 import { webSocketListener } from '@quorate/transport-ws'
 import type { WebSocketListenerOptions } from '@quorate/transport-ws'
 import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
+import { isExpiry } from '../auth/expired.ts'
 import { ConnectionAccess } from '../permissions/connection-access.ts'
 import type { AccessContext } from '../permissions/connection-access.ts'
 import { storeNeeds } from './store-needs.ts'
 
 /** The identity of a page that has failed to sign in. It cannot see status 401, so its handshake is refused instead. */
-const REFUSED = JSON.stringify({ user: '', address: '' })
+const refusedPage = (refusal: string): string => JSON.stringify({ refusal, user: '', address: '' })
 
 interface StoresContext extends Omit<AccessContext, 'clock' | 'random'> {
   /** The server of clients, and whom it accepts. */
@@ -38,15 +39,20 @@ export async function serveCustomStores(
   })
   open.push(access)
   const authenticate = async (request: IncomingMessage): Promise<string | undefined> => {
-    const identity = await clients.authenticate?.(request)
-    return identity ?? (request.headers.origin === undefined ? undefined : REFUSED)
+    if (request.headers.origin === undefined) return clients.authenticate?.(request)
+    try {
+      const identity = await clients.authenticate?.(request)
+      return identity ?? refusedPage('the credentials are missing, wrong, expired or revoked')
+    } catch (error) {
+      if (isExpiry(error)) return refusedPage(error.message)
+      throw error
+    }
   }
   const authorize: ServeStoresOptions['authorize'] = async (action, connection) => {
-    if (connection.identity === REFUSED)
-      throw new QuorateError(
-        'UNAUTHORIZED',
-        'the credentials are missing, wrong, expired or revoked',
-      )
+    if (connection.identity?.startsWith('{"refusal":') === true) {
+      const { refusal } = JSON.parse(connection.identity) as { refusal: string }
+      throw new QuorateError('UNAUTHORIZED', refusal)
+    }
     await access.check(connection, `store-${action.operation}`, storeNeeds(action))
   }
   const listener = access.watch(

@@ -1,0 +1,113 @@
+// Reports the expiry of a host's certificates in its log, status and readiness, and counts tokens that expire soon.
+// Open connections outlive a certificate, so the host would otherwise look healthy until a restart locks it out.
+import type { Obstacle } from '@quorate/cluster/internal'
+import type { Closeable } from '@quorate/core'
+import type { Kv, KvAccess } from '@quorate/kv'
+import { serviceAccess } from '@quorate/kv'
+import type { Host } from '@quorate/runtime'
+import { shownName } from '../../tls/chain.ts'
+import type { Certificates } from '../../tls/credentials.ts'
+import { hostChain } from '../../tls/host-certificate.ts'
+import { readinessOf } from './readiness.ts'
+
+const CHECK_MS = 10_000
+const HOUR_MS = 3_600_000
+const DAY_MS = 24 * HOUR_MS
+/** As in the alert rules. A CA takes longer to replace. */
+const NOTICE_MS = 14 * DAY_MS
+const CA_NOTICE_MS = 30 * DAY_MS
+
+/** One certificate of the host's chain. */
+interface Deadline {
+  readonly name: string
+  readonly warnFromMs: number
+  readonly expiresMs: number
+}
+
+/** Follows the expiry of the certificates in use. */
+export interface CertificateWatch extends Pick<Closeable, 'close'> {
+  /** Switches to renewed certificates. */
+  replace(tls: Certificates): void
+}
+
+/** Warns daily before the expiry. Afterwards the host is not ready, and logs an error every hour. */
+export function watchCertificates(
+  { clock, logger }: Pick<Host, 'clock' | 'logger'>,
+  kv: Kv,
+  first: Certificates,
+): CertificateWatch {
+  let deadlines: readonly Deadline[] = []
+  let logged = { message: '', atMs: 0 }
+  const obstacle = (): Obstacle | undefined => {
+    const [next] = deadlines
+    if (next === undefined || clock.wallNow() < next.expiresMs) return undefined
+    const message = `${next.name} expired on ${new Date(next.expiresMs).toJSON()}: no client or peer can connect until it is renewed`
+    return { code: 'CERTIFICATE_EXPIRED', message }
+  }
+  const log = (level: 'warn' | 'error', message: string, intervalMs: number): void => {
+    if (message === logged.message && clock.now() - logged.atMs < intervalMs) return
+    logged = { message, atMs: clock.now() }
+    // The default logger of `openStore` prints only warnings that are alarms.
+    logger[level]({ alarm: 'certificate' }, message)
+  }
+  const check = (): void => {
+    const expired = obstacle()
+    if (expired !== undefined) return log('error', expired.message, HOUR_MS)
+    const due = deadlines.find(({ warnFromMs }) => clock.wallNow() >= warnFromMs)
+    if (due === undefined) return
+    log('warn', `${due.name} expires on ${new Date(due.expiresMs).toJSON()}: renew it`, DAY_MS)
+  }
+  const replace = (tls: Certificates): void => {
+    deadlines = deadlinesOf(tls)
+    serviceAccess(kv)?.reportCertificate?.(deadlines[0]?.expiresMs)
+    check()
+  }
+  replace(first)
+  const unregister = readinessOf(kv).add(obstacle)
+  // One long timer would miss a step of the wall clock.
+  let timer = clock.setTimer(CHECK_MS, function again() {
+    timer = clock.setTimer(CHECK_MS, again)
+    check()
+  })
+  return {
+    replace,
+    async close() {
+      timer.cancel()
+      unregister()
+    },
+  }
+}
+
+/** The number of valid tokens that are due for replacement. */
+export function expiringTokens(access: KvAccess, nowMs: number): number {
+  return (access.tokens?.() ?? []).filter(
+    ({ createdMs, expiresMs }) =>
+      nowMs >= warningStart(createdMs, expiresMs, NOTICE_MS) && nowMs < expiresMs,
+  ).length
+}
+
+/** The earliest first. A CA precedes a certificate that ends with it, because renewing that certificate would not help. */
+function deadlinesOf(tls: Certificates): readonly Deadline[] {
+  const chain = hostChain(tls)
+  return chain
+    .map(({ subject, validFrom, validTo, fingerprint256 }) => {
+      const isOwn = fingerprint256 === chain[0]?.fingerprint256
+      const expiresMs = Date.parse(validTo)
+      return {
+        name: isOwn ? "this host's certificate" : `the CA certificate ${shownName(subject)}`,
+        warnFromMs: warningStart(
+          Date.parse(validFrom),
+          expiresMs,
+          isOwn ? NOTICE_MS : CA_NOTICE_MS,
+        ),
+        expiresMs,
+      }
+    })
+    .toReversed()
+    .toSorted((a, b) => a.expiresMs - b.expiresMs)
+}
+
+/** Short-lived credentials are due only in the last quarter of their validity, or they would always be due. */
+function warningStart(createdMs: number, expiresMs: number, noticeMs: number): number {
+  return expiresMs - Math.min(noticeMs, (expiresMs - createdMs) / 4)
+}
