@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http'
 import { isQuorateError } from '@quorate/core'
 import { isQuotaExceeded } from '@quorate/kv'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { isExpiry } from '../auth/expired.ts'
+import { isExpiry } from '../permissions/expired.ts'
 import { isCrossOrigin } from '../auth/page-credentials.ts'
 
 /** The headers of every answer. */
