@@ -81,7 +81,7 @@ const layers = {
     'config recovery',
     'host output',
     'server/console',
-    'server/http server/redis',
+    'server/http',
     'server/monitor server/auth',
     'server/topics server/stores membership json',
     'tls net process state client compat server/permissions',

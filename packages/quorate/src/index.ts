@@ -17,8 +17,21 @@ export { connect, connectStore } from './client/connect.ts'
 export type { ConnectStoreOptions } from './client/connect-with.ts'
 export type { CommandContext, StoreClient, StoreDefinition } from '@quorate/cluster'
 export { openStore } from './host/open-store.ts'
-export type { OpenOptions, OpenedStore, RunningStore, Store } from './host/open-store.ts'
-export type { StoreHttpOptions, StoreOptions } from './host/options.ts'
+export type {
+  OpenOptions,
+  OpenedStore,
+  RunningStore,
+  ServingStore,
+  Store,
+} from './host/open-store.ts'
+export type {
+  StoreCertificates,
+  StoreHttpOptions,
+  StoreOptions,
+  StoreRedisOptions,
+  StoreReloadOptions,
+  StoreTlsOptions,
+} from './host/options.ts'
 export type { Kv } from './kv.ts'
 export type { RecoveredGroup } from './recovery/plan.ts'
 export { recoverStore, recoveryReport } from './recovery/recover-store.ts'

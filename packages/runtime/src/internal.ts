@@ -1,4 +1,5 @@
-// What `@quorate/cluster` builds custom stores from. It is not a public API, and may change in any release.
+// What `@quorate/cluster` and `quorate` build on. It is not a public API, and may change in any release.
+export { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from './host/default-timeouts.ts'
 export { proposerOf } from './lanes/envelope.ts'
 export type { ProgramEnvironment } from './program/context.ts'
 export { ProgramMachine } from './program/machine.ts'

@@ -2,7 +2,7 @@
 // with the option that is meant.
 import { checkZone } from '@quorate/cluster/internal'
 import { checkId, isId, QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard, isOrigin } from '../net/address.ts'
+import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard } from '../net/address.ts'
 import type { StoreOptions } from './options.ts'
 import { STORE_OPTIONS } from './options.ts'
 
@@ -29,7 +29,7 @@ export function invalid(message: string): QuorateError {
 }
 
 /**
- * Checks all options but those that the store's own record has to confirm.
+ * Checks all options but those of services, and those that the store's own record has to confirm.
  *
  * @throws QuorateError `INVALID_OPTIONS`, or `INVALID_ARGUMENT` for a name that cannot be one
  */
@@ -39,14 +39,15 @@ export function checkStoreOptions(options: StoreOptions): void {
   rejectUnknownOptions(options, Object.keys(STORE_OPTIONS), 'openStore')
   for (const call of ['host', 'kv'] as const) checkFurther(call, options[call])
   checkParts(options)
-  exclude(options, 'partitioner', ['shards', 'replicas', 'join'])
+  exclude(options, 'partitioner', ['shards', 'replicas', 'join', 'redisSlots'])
   if (
     options.shards !== undefined &&
     options.shards !== 'auto' &&
     typeof options.shards !== 'number'
   )
     throw invalid(`shards must be a number or 'auto', got ${shown(options.shards)}`)
-  exclude(options, 'transport', ['secret'])
+  exclude(options, 'transport', ['secret', 'secretFile'])
+  exclude(options, 'secret', ['secretFile'])
   const { data, storage, secret, rejoin, clients } = options
   if ((storage === undefined || data !== undefined) && (typeof data !== 'string' || data === ''))
     throw invalid(
@@ -70,28 +71,7 @@ export function checkStoreOptions(options: StoreOptions): void {
       throw invalid(`${name} must be true, false or an object of options, got ${shown(value)}`)
   }
   checkZone(options.zone)
-  checkHttp(options)
-  checkOrigins(options)
   checkPeers(options)
-}
-
-function checkOrigins({ storeOrigins = [] }: StoreOptions): void {
-  if (Array.isArray(storeOrigins) && storeOrigins.every(isOrigin)) return
-  throw invalid(
-    "storeOrigins must be an array of origins without a path, such as ['https://shop.example']",
-  )
-}
-
-function checkHttp({ http = false, clients }: StoreOptions): void {
-  if (http !== false && typeof clients === 'object')
-    throw invalid('http is served on the client port, so clients must be a port, not a listener')
-  if (typeof http === 'boolean') return
-  rejectUnknownOptions(http, ['bind', 'names'], 'the option http')
-  const { bind, names = [] } = http
-  if (bind !== undefined && (typeof bind !== 'string' || bind === ''))
-    throw invalid(`http.bind must be an address such as '0.0.0.0', got ${shown(bind)}`)
-  if (!Array.isArray(names) || names.some((name) => typeof name !== 'string'))
-    throw invalid(`http.names must be an array of strings, got ${shown(names)}`)
 }
 
 /**
@@ -114,7 +94,7 @@ export function idOf({ id, peers, transport }: StoreOptions): string {
 }
 
 function checkPeers(options: StoreOptions): void {
-  const { peers, join, joinToken, secret, transport } = options
+  const { peers, join, joinToken, secret = options.secretFile, tls, transport } = options
   if (peers === undefined) {
     if (join !== undefined)
       throw invalid(
@@ -134,13 +114,13 @@ function checkPeers(options: StoreOptions): void {
       throw invalid(
         `the address of ${name} in peers must be the URL where the others reach it, such as ws://10.0.0.1:7001, got ${shown(address)}`,
       )
-    if (transport === undefined && !address.startsWith('ws:'))
+    if (transport === undefined && tls === undefined && !address.startsWith('ws:'))
       throw invalid(
-        `the address of ${name} in peers needs certificates: pass transport: webSockets({ listen, peers, tls }) of quorate/transport-ws, got ${shown(address)}`,
+        `the address of ${name} in peers needs certificates: set tls, or pass transport: webSockets({ listen, peers, tls }), got ${shown(address)}`,
       )
     if (isWildcard(endpointOf(address)?.host ?? ''))
       throw invalid(
-        `the address of ${name} in peers must be where the others reach it, not ${new URL(address).hostname}: to bind every address pass transport: webSockets({ listen, peers })`,
+        `the address of ${name} in peers must be where the others reach it, not ${new URL(address).hostname}: to bind every address, set bind: '0.0.0.0'`,
       )
     const host = isWebSocketUrl(address) ? new URL(address).host : address
     const other = hosts.get(host)
@@ -202,6 +182,7 @@ function exclude(
   const given = others.find((name) => options[name] !== undefined)
   if (given === undefined) return
   const remedy: Partial<Record<keyof StoreOptions, string>> = {
+    ...(part === 'secret' && { secretFile: 'remove one of them' }),
     join: 'a store with a partitioner of its own grows by host.setPeer and kv.admin.join',
   }
   throw invalid(
@@ -209,7 +190,8 @@ function exclude(
   )
 }
 
-function isPlain(value: unknown): value is object {
+/** Whether a value can hold options. */
+export function isPlain(value: unknown): value is object {
   if (typeof value !== 'object' || value === null) return false
   return !Array.isArray(value) && !(value instanceof Map)
 }
@@ -224,7 +206,7 @@ function isListener(value: unknown): boolean {
 }
 
 /** A value as an error shows it. */
-function shown(value: unknown): string {
+export function shown(value: unknown): string {
   if (typeof value === 'function') return `the function ${value.name}`
   if (typeof value === 'object' && value !== null)
     return Array.isArray(value) ? 'an array' : `an object (${value.constructor?.name ?? 'Object'})`

@@ -11,9 +11,6 @@ import {
 import type { Clock, Closeable } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
 
-/** The default of the host option `closeTimeoutMs`. */
-const CLOSE_TIMEOUT_MS = 5_000
-
 /** The first permanent failure of a host. */
 export class HostFailure {
   /** Set once the host has failed. */
@@ -62,11 +59,7 @@ export class HostFailure {
    *
    * Closing continues in the background, and the directory stays locked meanwhile: a late write must not reach a reopened store.
    */
-  limitClose(
-    closing: Promise<void>,
-    clock: Clock,
-    timeoutMs: number = CLOSE_TIMEOUT_MS,
-  ): Promise<void> {
+  limitClose(closing: Promise<void>, clock: Clock, timeoutMs: number): Promise<void> {
     const overdue = this.failed.then(async (cause) => {
       if (await finishesWithin(clock, closing, timeoutMs)) return
       throw new QuorateError(

@@ -1,15 +1,13 @@
 // Composes the HTTP server of a host, for `quorate serve` and for `openStore({ http: true })`.
-import { endKeepAlive } from '../net/close-http.ts'
-import type { ClientAuth } from '../server/auth/access.ts'
-import { accessRule, clientTls } from '../server/auth/access.ts'
+import type { TlsOptions } from 'node:tls'
+import type { Access } from '../server/auth/access.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'
 import { openConsole } from '../server/console/console.ts'
 import type { Recorder } from '../server/console/recorder.ts'
 import { createHttp } from '../server/http/http.ts'
 import type { HostMetrics } from '../server/monitor/metrics.ts'
-import { markShuttingDown, readinessOf } from '../server/monitor/readiness.ts'
-import type { Certificates } from '../tls/credentials.ts'
-import type { HostParts } from './start-host.ts'
+import { readinessOf } from '../server/monitor/readiness.ts'
+import type { HostParts } from './host-parts.ts'
 
 interface HttpSettings {
   readonly signIn: SignIn
@@ -18,15 +16,15 @@ interface HttpSettings {
   readonly names: readonly string[]
   /** The storage's name on the dashboard. */
   readonly storage: string
-  readonly tls?: Certificates | undefined
-  readonly clientAuth?: ClientAuth | undefined
+  readonly tls: TlsOptions | undefined
+  readonly access: Access
 }
 
 /** The API, dashboard, probes and metrics. The server does not listen yet. */
 export function hostHttp(
   { host, kv, blobs, consensus, layout, directory, topics, stores, open, failure }: HostParts,
-  { signIn, measured, names, storage, tls, clientAuth = 'none' }: HttpSettings,
-): ReturnType<typeof createHttp> & { readonly recorder: Recorder; announceShutdown(): void } {
+  { signIn, measured, names, storage, tls, access }: HttpSettings,
+): ReturnType<typeof createHttp> & { readonly recorder: Recorder } {
   const choice = { consensus: layout?.plan.consensus ?? consensus.name, storage }
   const { close, recorder, ...forConsole } = openConsole({
     host,
@@ -42,7 +40,7 @@ export function hostHttp(
     stores: stores.hosted,
     directory,
     signIn,
-    access: accessRule(tls, clientAuth),
+    access,
     names: names.map((name) => name.toLowerCase()),
     ...forConsole,
     monitor: {
@@ -51,10 +49,5 @@ export function hostHttp(
       metrics: () => measured.text(host, kv, directory),
     },
   }
-  const server = createHttp(context, tls && clientTls(tls, clientAuth))
-  const announceShutdown = (): void => {
-    markShuttingDown(kv)
-    endKeepAlive(server)
-  }
-  return Object.assign(server, { recorder, announceShutdown })
+  return Object.assign(createHttp(context, tls), { recorder })
 }

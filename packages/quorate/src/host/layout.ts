@@ -19,7 +19,9 @@ import { askToJoin, JoinUnauthorized } from '../membership/join.ts'
 import { endpointOf } from '../net/address.ts'
 import { checkPort } from '../net/ports.ts'
 import { CommandEnd, exitOf } from '../process/exit-codes.ts'
+import type { Certificates } from '../tls/credentials.ts'
 import { idOf, invalid } from './checks.ts'
+import { clientEndpoint } from './endpoint.ts'
 import type { StartOptions } from './start-options.ts'
 import { isUsed, needsPairing } from './storage-pairing.ts'
 import { PROGRAM_WORDING } from './wording.ts'
@@ -51,7 +53,7 @@ export function tablePath(options: StartOptions): string | undefined {
  * @throws QuorateError `INVALID_OPTIONS` if options contradict it, `UNAVAILABLE` if no host of the store
  * responds to a new one, `STORAGE_CORRUPT` for a damaged address table
  */
-export async function layoutOf(options: StartOptions): Promise<Layout> {
+export async function layoutOf(options: StartOptions, tls?: Certificates): Promise<Layout> {
   const id = idOf(options)
   const { data, isVolatile = false, isInitialMember = false } = options
   const table = await readTable(options)
@@ -60,7 +62,7 @@ export async function layoutOf(options: StartOptions): Promise<Layout> {
   const canAsk = options.join !== undefined || options.askToJoin !== undefined
   const found =
     canAsk && (isEmpty || table === undefined || !isInitialMember)
-      ? await fromCluster(options, table, isEmpty)
+      ? await fromCluster(options, table, isEmpty, tls)
       : fromThisHost(options, table)
   checkNotRemoved(options, found)
   checkRecoverable(options, found, isEmpty)
@@ -107,12 +109,14 @@ async function fromCluster(
   options: StartOptions,
   table: HostFile | undefined,
   fresh: boolean,
+  tls: Certificates | undefined,
 ): Promise<Found> {
   const id = idOf(options)
   const { peers = {}, rejoin = false, isInitialMember = false } = options
   const request = { id, peer: peers[id] ?? '', fresh, rejoin, expected: expectedOf(options) }
   try {
-    const answer = await (options.askToJoin?.(request) ?? askAsProgram(options, request, table))
+    const answer = await (options.askToJoin?.(request, tls) ??
+      askAsProgram(options, request, table, tls))
     const { plan } = answer
     const hosts = withMissingHosts(answer, fresh ? undefined : table)
     if (!isInitialMember) return { plan, hosts, exists: true }
@@ -138,21 +142,25 @@ async function fromCluster(
 }
 
 async function askAsProgram(
-  { join: addresses = [], joinToken, clients, transport }: StartOptions,
+  options: StartOptions,
   request: JoinRequest,
   table: HostFile | undefined,
+  tls: Certificates | undefined,
 ): Promise<JoinAnswer> {
+  const { join: addresses = [], joinToken, transport } = options
   // The cluster reserves the name at the first request: a port that is in use is reported before.
   const endpoint = endpointOf(request.peer)
   if (table === undefined && endpoint !== undefined) {
-    const { host: bind, port } = endpoint
+    const { bind = endpoint.host } = options
+    const clients = clientEndpoint(options)
     const remedy = 'stop the program that uses it, or choose another one'
-    if (transport === undefined) await checkPort(port, bind, `${remedy} in peers`)
-    if (typeof clients === 'number') await checkPort(clients, bind, `${remedy} for clients`)
+    if (transport === undefined) await checkPort(endpoint.port, bind, `${remedy} in peers`)
+    if (clients.port !== undefined)
+      await checkPort(clients.port, clients.bind, `${remedy} for clients`)
   }
   const authorization = joinToken === undefined ? undefined : `Bearer ${joinToken.trim()}`
   try {
-    return await askToJoin([addresses].flat(), request, { authorization })
+    return await askToJoin([addresses].flat(), request, { ...tls, authorization })
   } catch (cause) {
     // Hosts, including released ones, respond with the names of flags.
     const message = (cause as Error).message
@@ -179,14 +187,16 @@ function initialOf(options: StartOptions): Omit<ClusterPlan, 'members'> {
       consensus: consensus?.name ?? 'raft',
       shards,
       replicas,
+      redisSlots: options.redisSlots || undefined,
     }
   )
 }
 
-function expectedOf({ expected, shards, replicas, host, consensus }: StartOptions): ExpectedPlan {
-  return (
-    expected ?? { shards, replicas, cluster: host?.cluster, consensus: consensus?.name ?? 'raft' }
-  )
+function expectedOf(options: StartOptions): ExpectedPlan {
+  const { expected, shards, replicas, host } = options
+  const consensus = options.consensus?.name ?? 'raft'
+  const redisSlots = options.redisSlots || undefined
+  return expected ?? { shards, replicas, cluster: host?.cluster, consensus, redisSlots }
 }
 
 /** A single host has one replica of each shard whatever the option says, so the option can still change. */

@@ -1,33 +1,24 @@
-// A store in one call: checks the options, starts the host, and serves programs elsewhere.
+// A store in one call: checks the options, starts the host, and returns the application's handle of it.
 import type { HostedBlobs } from '@quorate/blobs'
 import type { StoreClient, StoreDefinition } from '@quorate/cluster'
-import type { AbortOptions, CallOptions, Closeable, QuorateError } from '@quorate/core'
+import type { AbortOptions, CallOptions, Closeable } from '@quorate/core'
+import { QuorateError, abortError } from '@quorate/core'
 import type { Kv, KvServer } from '@quorate/kv'
-import { serveKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
-import { endpointOf, httpOrigin } from '../net/address.ts'
-import { warnOfOpenHosts } from '../server/auth/access.ts'
-import { recoveryFileOf } from '../server/auth/sign-in.ts'
-import type { HostMetrics } from '../server/monitor/metrics.ts'
-import { fanOutMetrics, hostMetrics } from '../server/monitor/metrics.ts'
-import { markShuttingDown, untilReady } from '../server/monitor/readiness.ts'
+import { httpOrigin, withScheme } from '../net/address.ts'
+import { untilReady } from '../server/monitor/readiness.ts'
 import { checkStoreOptions } from './checks.ts'
-import type { ClientPort } from './clients.ts'
-import { servePort } from './clients.ts'
 import { needsConversion, withConversionCode } from './conversion.ts'
-import { finishCalls } from './finish-calls.ts'
-import { hostHttp } from './http-server.ts'
-import type { StoreOptions } from './options.ts'
+import type { StoreOptions, StoreReloadOptions } from './options.ts'
+import { checkReloadOptions, checkServiceOptions } from './service-checks.ts'
 import { openShared } from './shared-stores.ts'
-import type { HostParts } from './start-host.ts'
+import { shutDown } from './shutdown.ts'
+import type { StartedHost } from './start-host.ts'
 import { startHost } from './start-host.ts'
-import { chosenStorage } from './storage-pairing.ts'
-
-const HTTP_PORT = 7_401
 
 /**
- * An embedded store. {@link openStore} returns a {@link RunningStore}, which adds `ready` and `failed`.
+ * An embedded store. {@link openStore} returns a {@link ServingStore}, which adds `ready`, `failed` and `reload`.
  *
  * `close` rejects new calls, and waits up to `host.drainTimeoutMs` for the calls in flight.
  *
@@ -120,6 +111,29 @@ export interface RunningStore extends Store {
   readonly failed: Promise<QuorateError>
 }
 
+/** A {@link RunningStore} that can renew its certificates and serve Redis clients. */
+export interface ServingStore extends RunningStore {
+  /** The address for Redis clients, such as `redis://127.0.0.1:6379`; `undefined` without the option `redis`. */
+  readonly redisAddress?: string | undefined
+  /**
+   * Renews the certificates and secrets of all ports, and keeps open connections.
+   *
+   * Reads the files of `tls` and `secretFile`, which also happens every ten seconds. If the store
+   * was opened with PEM data, pass the new data as `tls`.
+   *
+   * @example
+   * ```ts
+   * const tls = { caFile: 'ca.crt', certFile: 'a.crt', keyFile: 'a.key' }
+   * const store = await openStore({ data: './data', http: true, tls })
+   * process.on('SIGHUP', () => store.reload().catch(console.error))
+   * ```
+   *
+   * @throws `INVALID_OPTIONS` if the new credentials cannot be used. The previous ones stay in use.
+   * @throws `CLOSED` if the store is closed.
+   */
+  reload(options?: StoreReloadOptions): Promise<void>
+}
+
 /** {@link StoreOptions} with the types of `blobs` and `topics` inferred, for {@link OpenedStore}. */
 export type OpenOptions<Blobs, Topics> = StoreOptions &
   Partial<Record<'blobs', Blobs> & Record<'topics', Topics>>
@@ -156,57 +170,62 @@ export type OpenedStore<Blobs, Topics = undefined> = RunningStore &
  * the store in `data`. If only a later quorum shows the conflict, {@link RunningStore.failed} reports it.
  * @throws `STORAGE_LOCKED` if another process has the data directory open.
  * @throws `PORT_IN_USE` if the peer port or the client port is taken.
- * @throws `UNAVAILABLE` if no host in `join` responds.
+ * @throws `UNAVAILABLE` if no host in `join` responds, or this machine does not have the listen
+ * address yet. Try again later.
+ * @throws `ABORTED` if `signal` is aborted.
  * @throws The other errors of `createHost`, `createKv` and `serveKv`.
  */
 export function openStore<const Blobs = undefined, const Topics = undefined>(
   options: OpenOptions<Blobs, Topics>,
-): Promise<OpenedStore<Blobs, Topics>>
+): Promise<OpenedStore<Blobs, Topics> & ServingStore>
 /** Opens a store whose options are known only at run time. */
-export function openStore(options: StoreOptions): Promise<RunningStore>
-export async function openStore(options: StoreOptions): Promise<RunningStore> {
+export function openStore(options: StoreOptions): Promise<ServingStore>
+export async function openStore(options: StoreOptions): Promise<ServingStore> {
   checkStoreOptions(options)
-  return openShared(options, () => startStore(options)).catch(async (error: unknown) => {
+  checkServiceOptions(options)
+  if (options.signal?.aborted === true) throw abortError(options.signal, 'opening the store')
+  const start = async (): Promise<ServingStore> =>
+    storeOf(await startHost(withTlsAddresses(options)), options)
+  return openShared(options, start).catch(async (error: unknown) => {
     throw needsConversion(error) ? await withConversionCode(error, options) : error
   })
 }
 
-async function startStore(options: StoreOptions): Promise<RunningStore> {
-  const measured = options.http ? hostMetrics() : undefined
-  measured?.setCertificates(undefined)
-  const started = await startHost(withMetrics(options, measured), async (parts) => ({
-    blobs: parts.blobs,
-    topics: parts.topics,
-    stores: parts.stores,
-    failure: parts.failure,
-    ...(await serveClients(options, parts, measured)),
-  }))
-  const { host, kv, blobs, topics, server, clientAddress, failure } = started
-  const { peers, secret, transport } = options
-  if (peers !== undefined && secret === undefined && transport === undefined)
-    warnOfOpenHosts(kv.access, host.logger)
-  let closing: Promise<void> | undefined
-  const shutDown = async (how?: AbortOptions): Promise<void> => {
-    const hasFailed = failure.error !== undefined
-    markShuttingDown(kv)
-    await finishCalls(started, how, options.host?.drainTimeoutMs)
-    await started.close(how).catch((error: unknown) => {
-      // The cause was reported, and must not keep the application from opening the store again.
-      if (!hasFailed) throw error
-      host.logger.warn({ error }, 'a failed store did not close cleanly')
-    })
+/** With `tls`, a `ws://` address means `wss://`, so that nothing is sent in plain text. */
+function withTlsAddresses(options: StoreOptions): StoreOptions {
+  const { tls, peers, join, transport } = options
+  if (tls === undefined || peers === undefined) return options
+  const secure = (address: string): string => withScheme(address, 'wss:')
+  const secured = Object.entries(peers).map(([id, address]) => [id, secure(address)] as const)
+  return {
+    ...options,
+    peers: transport === undefined ? Object.fromEntries(secured) : peers,
+    join: join && [join].flat().map(secure),
   }
-  const close = (how?: AbortOptions): Promise<void> => (closing ??= shutDown(how))
+}
+
+/** The handle of a started host, for an application or for `quorate serve`. */
+export function storeOf(started: StartedHost, options: StoreOptions): ServingStore {
+  const { host, kv, blobs, topics, clients, redisAddress, credentials, failure } = started
+  const clientAddress = clients?.address
+  let closing: Promise<void> | undefined
+  const close = (how?: AbortOptions): Promise<void> => (closing ??= shutDown(started, options, how))
   return {
     host,
     kv,
-    server,
+    server: clients?.server,
     clientAddress,
-    httpAddress: measured && clientAddress && httpOrigin(clientAddress),
+    httpAddress: options.http ? clientAddress && httpOrigin(clientAddress) : undefined,
+    redisAddress,
     blobs,
     topics,
     use: (definition) => started.stores.use(definition),
     ready: (within) => untilReady(kv, host.clock, within),
+    async reload(next = {}) {
+      checkReloadOptions(next)
+      if (host.status !== 'open') throw new QuorateError('CLOSED', 'the store is closed')
+      await credentials.reload(host, next.tls)
+    },
     failed: failure.failed,
     get status() {
       const isEnding = closing !== undefined || failure.error !== undefined
@@ -215,42 +234,4 @@ async function startStore(options: StoreOptions): Promise<RunningStore> {
     close,
     [Symbol.asyncDispose]: () => close(),
   }
-}
-
-function withMetrics(options: StoreOptions, measured: HostMetrics | undefined): StoreOptions {
-  if (measured === undefined) return options
-  const own = options.host?.metrics
-  const metrics = own === undefined ? measured.metrics : fanOutMetrics(measured.metrics, own)
-  return { ...options, host: { ...options.host, metrics } }
-}
-
-/** @param measured - present if the store serves HTTP */
-async function serveClients(
-  options: StoreOptions,
-  parts: HostParts,
-  measured: HostMetrics | undefined,
-): Promise<Pick<Store, 'server' | 'clientAddress'>> {
-  const { kv, directory, open } = parts
-  const { id, cluster } = parts.host
-  const { clients = measured && HTTP_PORT, data, peers } = options
-  if (clients === undefined) return { server: undefined, clientAddress: undefined }
-  if (typeof clients === 'object') {
-    const server = await serveKv({ kv, listener: clients })
-    open.push(parts.failure.closeEarly(server))
-    return { server, clientAddress: undefined }
-  }
-  const own = endpointOf(peers?.[id] ?? '')
-  const http = typeof options.http === 'object' ? options.http : {}
-  const name = own?.host ?? http.bind ?? '127.0.0.1'
-  const { bind = name, names = [] } = http
-  const storage = chosenStorage(options)
-  const httpOf: ClientPort['httpOf'] =
-    measured &&
-    ((signIn) => hostHttp(parts, { signIn, measured, names: [...names, name], storage }))
-  const recoveryFile = data === undefined ? undefined : recoveryFileOf(data, id)
-  const isShared = own !== undefined
-  const port = { port: clients, bind, name, httpOf, cluster, recoveryFile, directory, isShared }
-  const pages = { origins: options.storeOrigins, hosts: [...names, name] }
-  const { server, address } = await servePort(parts, { ...port, pages })
-  return { server, clientAddress: address }
 }

@@ -18,11 +18,55 @@ export interface StoreHttpOptions {
   /**
    * Listen address of the client port, such as `0.0.0.0`.
    *
-   * @defaultValue this host's address in `peers`, or `127.0.0.1`
+   * @defaultValue the option `bind`
    */
   readonly bind?: string | undefined
   /** Host names that requests may use, besides IP addresses, `localhost` and this host's name in `peers`. */
   readonly names?: readonly string[] | undefined
+}
+
+/** The certificates of a host, as PEM data. */
+export interface StoreCertificates {
+  /** The CA certificates of hosts and clients. */
+  readonly ca: string | Uint8Array
+  /** This host's certificate, followed by any intermediate certificates. */
+  readonly cert: string | Uint8Array
+  /** The unencrypted private key of `cert`. */
+  readonly key: string | Uint8Array
+}
+
+/**
+ * The option `tls` of `openStore`: either three files, or `ca`, `cert` and `key` as PEM data.
+ *
+ * Files are reloaded every ten seconds. Renew PEM data with `store.reload({ tls })`.
+ */
+export interface StoreTlsOptions extends Partial<StoreCertificates> {
+  /** Path of the CA certificates of hosts and clients. */
+  readonly caFile?: string | undefined
+  /** Path of this host's certificate. */
+  readonly certFile?: string | undefined
+  /** Path of the certificate's private key. */
+  readonly keyFile?: string | undefined
+  /**
+   * Whether clients must present a certificate from the CA. Probes never need one.
+   *
+   * @defaultValue `'certificate'`
+   */
+  readonly clientAuth?: 'certificate' | 'none' | undefined
+}
+
+/** Options of `store.reload`. */
+export interface StoreReloadOptions {
+  /** New certificates, for a store that was opened with PEM data. */
+  readonly tls?: StoreCertificates | undefined
+}
+
+/** The option `redis` of `openStore`. */
+export interface StoreRedisOptions {
+  /** The Redis port; 0 chooses a free port. */
+  readonly port: number
+  /** The Redis password, required on a non-loopback address without client certificates. */
+  readonly password?: string | undefined
 }
 
 /**
@@ -95,10 +139,38 @@ export interface StoreOptions {
    */
   readonly secret?: string | Uint8Array | undefined
   /**
+   * Path of a file with the shared secret, in place of `secret`.
+   *
+   * The file is reloaded every ten seconds. During a rotation it has one secret per line, the
+   * preferred secret first.
+   */
+  readonly secretFile?: string | undefined
+  /**
+   * Certificates for mutual TLS on the peer port, the client port and the Redis port.
+   *
+   * The certificate must name `id` and `host.cluster`, which defaults to `quorate`. Addresses in
+   * `peers` and `join` are dialed as `wss://`. A custom `transport` needs its own certificates.
+   *
+   * @defaultValue no TLS
+   */
+  readonly tls?: StoreTlsOptions | undefined
+  /**
+   * Listen address of all ports, such as `0.0.0.0` in a container.
+   *
+   * @defaultValue this host's address in `peers`, or `127.0.0.1`
+   */
+  readonly bind?: string | undefined
+  /**
+   * The DNS name or IP address that clients connect to.
+   *
+   * @defaultValue this host's address in `peers`, or `bind`
+   */
+  readonly advertise?: string | undefined
+  /**
    * Client port, or a listener for clients.
    *
-   * A port is bound to this host's address in `peers`, or else to loopback, and also accepts hosts
-   * that `join`. A listener, such as `webSocketListener({ port, tls })`, accepts only clients.
+   * A port serves keys, topics, custom stores and hosts that `join`. A listener, such as
+   * `webSocketListener({ port, origins })`, serves only keys.
    *
    * @defaultValue none; 7401 with `http`
    */
@@ -111,6 +183,40 @@ export interface StoreOptions {
    * @defaultValue `false`
    */
   readonly http?: boolean | StoreHttpOptions | undefined
+  /**
+   * Maximum number of client connections from one IP address. Raise it behind a proxy.
+   *
+   * @defaultValue 1000
+   */
+  readonly connectionsPerAddressMax?: number | undefined
+  /**
+   * How long a sign-in lasts before the client must authenticate again, in milliseconds.
+   *
+   * @defaultValue 12 hours
+   */
+  readonly signInTtlMs?: number | undefined
+  /**
+   * How long `close` keeps serving while `/readyz` fails, so that load balancers can react.
+   *
+   * @defaultValue 0
+   */
+  readonly shutdownDelayMs?: number | undefined
+  /**
+   * Serves Redis clients, with the certificates and users of the client port.
+   *
+   * @defaultValue no Redis port
+   */
+  readonly redis?: StoreRedisOptions | undefined
+  /**
+   * Shards keys by Redis slot, so that cluster clients reach leaders directly.
+   *
+   * The option is fixed when the store is created, and needs a number of `shards`.
+   *
+   * @defaultValue `false`
+   */
+  readonly redisSlots?: boolean | undefined
+  /** Aborts an `openStore` that waits for the cluster. It has no effect on an open store. */
+  readonly signal?: AbortSignal | undefined
   /**
    * Enables the blob store `store.blobs`, with its blocks under `data`.
    *
@@ -243,8 +349,18 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   join: true,
   joinToken: true,
   secret: true,
+  secretFile: true,
+  tls: true,
+  bind: true,
+  advertise: true,
   clients: true,
   http: true,
+  connectionsPerAddressMax: true,
+  signInTtlMs: true,
+  shutdownDelayMs: true,
+  redis: true,
+  redisSlots: true,
+  signal: true,
   blobs: true,
   topics: true,
   stores: true,

@@ -9,8 +9,9 @@ import { fsStorage } from '@quorate/storage-fs'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSockets } from '@quorate/transport-ws'
 import { presentHosts } from '../membership/host-table.ts'
-import { boundTo, endpointOf, isLoopback } from '../net/address.ts'
+import { boundTo, endpointOf, isLoopback, withScheme } from '../net/address.ts'
 import { idOf, invalid } from './checks.ts'
+import type { LiveCredentials } from './credentials.ts'
 import { errorLogger } from './error-logger.ts'
 import type { Layout } from './layout.ts'
 import type { StartOptions } from './start-options.ts'
@@ -44,7 +45,11 @@ const DATABASE_SNAPSHOTS = { everyBytes: 16_777_216 }
  * @param layout - `undefined` with a partitioner of the caller
  * @throws QuorateError `INVALID_OPTIONS`, `INVALID_MEMBERSHIP` for values out of range
  */
-export function planStore(options: StartOptions, layout: Layout | undefined): StorePlan {
+export function planStore(
+  options: StartOptions,
+  layout: Layout | undefined,
+  credentials?: LiveCredentials,
+): StorePlan {
   // Only with a partitioner of the caller there is no layout.
   const { parts, rejoin, partitioner = ringOf(layout as Layout) } = options
   const { consensus = (layout && parts?.consensus(layout.plan.consensus)) ?? raft() } = options
@@ -60,7 +65,7 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
       id: idOf(options),
       logger: options.host?.logger ?? errorLogger(idOf(options)),
       storage: options.storage ?? storageOf(options, layout),
-      transport: options.transport ?? transportOf(options, layout),
+      transport: options.transport ?? transportOf(options, layout, credentials),
       rejoin,
     },
     kv: {
@@ -128,23 +133,35 @@ function storageOf(options: StartOptions, layout: Layout | undefined): HostStora
   return options.parts?.storage({ directory, onDamage }) ?? fsStorage(directory, { onDamage })
 }
 
-function transportOf(options: StartOptions, layout: Layout | undefined): Transport {
-  const { parts, peers, route, secret } = options
+function transportOf(
+  options: StartOptions,
+  layout: Layout | undefined,
+  credentials: LiveCredentials | undefined,
+): Transport {
+  const { peers, route, ports, bind } = options
   const id = idOf(options)
-  const recorded = presentHosts(layout?.hosts ?? []).filter((entry) => entry.id !== id)
-  if (parts !== undefined)
-    return parts.transport(
-      Object.fromEntries(recorded.map((entry) => [entry.id, route?.(entry) ?? entry.peer])),
-    )
   const own = peers?.[id]
   if (own === undefined) return memoryNetwork().transport()
-  const listen = { ...boundTo(own), path: new URL(own).pathname }
-  // This transport has no certificates: a host that is recorded with them is added later, without its address.
-  const known = recorded.filter(({ peer }) => !peer.startsWith('wss:'))
-  const addresses = {
-    ...peers,
-    ...Object.fromEntries(known.map((entry) => [entry.id, entry.peer])),
-  }
-  const others = Object.entries(addresses).filter(([name]) => name !== id)
-  return webSockets({ listen, peers: Object.fromEntries(others), secret, backoff: PEER_BACKOFF })
+  const { tls, secret = options.secret } = credentials?.current ?? {}
+  // Recorded addresses may be older than the certificates, so `tls` decides the scheme. But a program that has only
+  // forgotten `tls` must not dial in plain text: its `wss://` peers are added later, without their addresses.
+  const dialsAll = tls !== undefined || options.ignoresPeerSchemes === true
+  const recorded = presentHosts(layout?.hosts ?? [])
+    .filter(({ peer }) => dialsAll || !peer.startsWith('wss:'))
+    .map((entry) => [entry.id, route?.(entry) ?? entry.peer] as const)
+  // The settings of `serve` are shared by all hosts, and may still list a host that has left.
+  const listed = options.parts === undefined ? Object.entries(peers ?? {}) : []
+  const others = [...listed, ...recorded]
+    .filter(([name]) => name !== id)
+    .map(([name, address]) => [name, withScheme(address, tls ? 'wss:' : 'ws:')] as const)
+  const listen = ports ? { port: ports.peerPort } : { ...boundTo(own), path: new URL(own).pathname }
+  const transport = webSockets({
+    listen: bind === undefined ? listen : { ...listen, host: bind },
+    peers: Object.fromEntries(others),
+    tls,
+    secret,
+    backoff: PEER_BACKOFF,
+  })
+  credentials?.onChange((next) => transport.reload(next))
+  return transport
 }

@@ -31,7 +31,8 @@ export async function openShared<S extends Closeable>(
   open: () => Promise<S>,
 ): Promise<S> {
   if (given.data === undefined) return open()
-  const options = { ...given, data: resolve(given.data), id: given.id ?? 'a' }
+  // Each caller has its own signal.
+  const options = { ...given, signal: undefined, data: resolve(given.data), id: given.id ?? 'a' }
   const directory = resolve(options.data, options.id)
   for (;;) {
     const existing = stores.get(directory)

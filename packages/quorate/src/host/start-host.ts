@@ -1,12 +1,10 @@
 // The one way in which a host starts, for `openStore` and for the commands: layout, host, store, address table and
-// client ports, opened in this order and closed in reverse, also if a later one fails to open.
+// services, opened in this order and closed in reverse, also if a later one fails to open.
 import { join } from 'node:path'
-import type { HostedBlobs } from '@quorate/blobs'
 import { startBlobs } from '@quorate/blobs'
-import type { AbortOptions, Closeable, ConsensusFactory } from '@quorate/core'
+import type { Closeable } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
-import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
 import type { HostDirectory } from '../membership/host-directory.ts'
@@ -18,18 +16,20 @@ import { logOutages } from '../server/monitor/outage-log.ts'
 import { readinessOf } from '../server/monitor/readiness.ts'
 import { CATALOG_GROUP } from '../server/topics/names.ts'
 import { areTopicsMigrated } from '../compat/topic-migration.ts'
-import type { StartStep } from './after-decision.ts'
 import { afterDecision } from './after-decision.ts'
 import { metadataStore, planBlobs } from './blobs.ts'
+import { loadCredentials } from './credentials.ts'
 import { HostFailure } from './failure.ts'
+import type { HostParts } from './host-parts.ts'
 import type { Layout } from './layout.ts'
 import { checkAutoShards, checkNotEmptied, checkStored, layoutOf, tablePath } from './layout.ts'
 import { checkDirectory, checkNewStore } from './new-store.ts'
 import { planStore } from './plan.ts'
+import type { Services } from './services.ts'
+import { planServices } from './services.ts'
 import type { StartOptions } from './start-options.ts'
 import { stateOf } from './state.ts'
 import { checkPairing, checkStorageChoice, pairStorage } from './storage-pairing.ts'
-import type { HostStores } from './stores.ts'
 import { planStores } from './stores.ts'
 import { planTopics } from './topics.ts'
 
@@ -37,58 +37,32 @@ const FOLLOW_MS = 1_000
 const JOIN_TIMEOUT_MS = 60_000
 const REMOVED = { code: 'REMOVED', message: 'this host has left the cluster: stop it' } as const
 
-/** The parts of a host that clients are served from. */
-export interface HostParts {
-  readonly host: Host
-  readonly kv: HostedKv
-  readonly blobs: HostedBlobs | undefined
-  readonly topics: Log | undefined
-  readonly stores: HostStores
-  readonly consensus: ConsensusFactory
-  /** `undefined` with a partitioner of the caller. */
-  readonly layout: Layout | undefined
-  /** Admits hosts; `undefined` if none can join. */
-  readonly directory: HostDirectory | undefined
-  readonly failure: HostFailure
-  /** What is added here is closed with the host, last first. */
-  readonly open: Pick<Closeable, 'close'>[]
-  /** Runs a step once the store has started its replicas, which may be after the start has resolved. */
-  readonly whenStarted: (step: StartStep) => Promise<void>
-}
-
-/** A running host. */
-export interface StartedHost extends Pick<Closeable, 'close'> {
-  readonly host: Host
-  readonly kv: HostedKv
-  /** Resolves with the cause once the host has stopped serving permanently. */
-  readonly failed: Promise<unknown>
-}
+/** A running host, which `shutDown` stops. */
+export type StartedHost = HostParts & Services
 
 /**
  * Starts a host. A host that joins for the first time waits until it may get replicas, or `signal` is aborted.
  *
- * @param serve - opens the client ports; its result becomes part of the returned object
  * @throws QuorateError as `openStore` does
  */
-export async function startHost<Served extends object>(
-  options: StartOptions,
-  serve: (parts: HostParts) => Promise<Served>,
-  { signal }: AbortOptions = {},
-): Promise<StartedHost & Served> {
+export async function startHost(options: StartOptions): Promise<StartedHost> {
+  const { signal } = options
+  const credentials = await loadCredentials(options)
+  const services = planServices(options)
   const blobOptions = planBlobs(options)
   const openTopics = planTopics(options)
   const stores = await planStores(options)
   await checkStorageChoice(options)
   const state = await stateOf(options)
-  const layout = options.partitioner === undefined ? await layoutOf(options) : undefined
+  const layout =
+    options.partitioner === undefined ? await layoutOf(options, credentials.current.tls) : undefined
   await checkDirectory(options, layout)
-  const plan = planStore({ ...options, kv: state.kv }, layout)
+  const plan = planStore({ ...options, kv: state.kv }, layout, credentials)
   const open: HostParts['open'] = []
   const failure = new HostFailure()
   const { fail } = failure
-  const failed = failure.failed.then(() => failure.cause)
   try {
-    const host = await createHost(plan.host)
+    const host = await createHost({ ...plan.host, metrics: services.metrics })
     open.push(host, state)
     host.on('replicaFailed', ({ error }) => {
       // The store recovers from a full volume by itself.
@@ -127,6 +101,7 @@ export async function startHost<Served extends object>(
       consensus: plan.kv.consensus,
       layout,
       failure,
+      credentials,
       open,
       whenStarted,
     }
@@ -134,14 +109,11 @@ export async function startHost<Served extends object>(
     open.push(logOutages(host, directory))
     readinessOf(kv).add(() => (hasLeft(host, directory) ? REMOVED : undefined))
     await stores.checkDefinitions(host, kv, signal)
-    const served = await serve({ ...parts, directory })
+    const served = await services.start({ ...parts, directory })
     if (layout?.placing === 'wait') await joinPlacement(kv, host, JOIN_TIMEOUT_MS, signal)
     else if (layout?.placing === 'background' || (directory && isJoining(kv)))
       open.push(joinInBackground(host, kv))
-    let closing: Promise<void> | undefined
-    const close: StartedHost['close'] = (how) =>
-      (closing ??= failure.limitClose(closeAll(open, how), host.clock, plan.host.closeTimeoutMs))
-    return { ...served, host, kv, failed, close }
+    return { ...parts, directory, ...served }
   } catch (error) {
     // The first failure is the one to report; what closing adds has the same cause.
     await closeAll(open).catch(() => undefined)
@@ -154,7 +126,7 @@ function isJoining({ identity }: HostedKv): boolean {
   return ['new', 'joining'].includes(identity.status().state)
 }
 
-/** Passes the address table to the transport, unless a factory has made the transport from it or its peers are fixed. */
+/** Passes the address table to the transport, unless the command has made the transport from it or its peers are fixed. */
 function setPeers(host: Host, { peers, parts, transport }: StartOptions, { hosts }: Layout): void {
   if (peers === undefined || parts !== undefined || transport?.supports?.dynamicPeers === false)
     return

@@ -1,7 +1,11 @@
 // What a host starts with: the options of `openStore`, and what only the command sets.
-import type { ConsensusFactory, HostStorage, Transport } from '@quorate/core'
+import type { Server } from 'node:net'
+import type { ConsensusFactory, HostStorage } from '@quorate/core'
+import type { Kv } from '@quorate/kv'
 import type { JoinAnswer, JoinRequest } from '../membership/host-directory.ts'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from '../membership/host-table.ts'
+import type { Recorder } from '../server/console/recorder.ts'
+import type { Certificates } from '../tls/credentials.ts'
 import type { StoreOptions } from './options.ts'
 import type { Wording } from './wording.ts'
 
@@ -18,8 +22,6 @@ export interface StorageChoice {
 export interface PartFactories {
   consensus(name: string): ConsensusFactory
   storage(choice: StorageChoice): HostStorage
-  /** @param peers - the addresses of the other hosts */
-  transport(peers: Readonly<Record<string, string>>): Transport
 }
 
 /** Options of `startHost`. */
@@ -37,13 +39,23 @@ export interface StartOptions extends StoreOptions {
   /** Whether the storage ends with the process although `data` is set. */
   readonly isVolatile?: boolean | undefined
   /** Sends the request to join. Default: over HTTP to the addresses in `join`, if that is set. */
-  readonly askToJoin?: ((request: JoinRequest) => Promise<JoinAnswer>) | undefined
+  readonly askToJoin?:
+    | ((request: JoinRequest, tls?: Certificates) => Promise<JoinAnswer>)
+    | undefined
   /** Whether `peers` lists the initial members although the host can ask to join: it must, after it was removed. */
   readonly isInitialMember?: boolean | undefined
   /** The address to dial for a host. Default: that of its entry. */
   readonly route?: ((entry: HostEntry) => string) | undefined
   /** The hosts that may have topics of release 0.1.0. */
   readonly formerTopicHosts?: ((plan: ClusterPlan) => readonly string[]) | undefined
-  /** The ports to record, so that a host that chose free ones gets them again. */
+  /** Whether a host without TLS dials `wss://` peers as `ws://`. Default: it does not dial them. */
+  readonly ignoresPeerSchemes?: boolean | undefined
+  /** The path in the client address. Default: none. */
+  readonly clientPath?: string | undefined
+  /** Gives the demo control of the HTTP server. */
+  readonly beforeListening?:
+    | ((kv: Kv, http: Server & { readonly recorder: Recorder }) => void)
+    | undefined
+  /** The ports to record, so that a host that chose free ones gets them again. `peerPort` is bound in place of the port in `peers`. */
   readonly ports?: Pick<HostFile, 'peerPort' | 'clientPort'> | undefined
 }

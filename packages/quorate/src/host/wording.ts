@@ -7,12 +7,21 @@ export interface Wording {
   option(name: string, value?: string | number | boolean): string
   /** The codes for options that contradict the stored data, if not `INVALID_OPTIONS`. */
   readonly mismatchCodes: Readonly<Partial<Record<string, ErrorCode>>>
+  /** The options that enable TLS. */
+  readonly tls: string
+  /** The option for the Redis password. */
+  readonly redisPassword: string
+  /** What to choose if the client port is in use. */
+  readonly otherClientPort: string
 }
 
 /** For callers of `openStore`. */
 export const PROGRAM_WORDING: Wording = {
   option: (name, value) => (value === undefined ? name : `${name}: ${value}`),
   mismatchCodes: {},
+  tls: 'tls',
+  redisPassword: 'redis.password',
+  otherClientPort: 'another client port',
 }
 
 /** For the command line. */
@@ -23,4 +32,7 @@ export const FLAG_WORDING: Wording = {
     return value === undefined || value === true ? flag : `${flag} ${value}`
   },
   mismatchCodes: { cluster: 'CLUSTER_MISMATCH', consensus: 'STORAGE_ALGORITHM_MISMATCH' },
+  tls: 'tls-cert, tls-key and tls-ca',
+  redisPassword: 'redis-password-file',
+  otherClientPort: 'another one with --client-port',
 }

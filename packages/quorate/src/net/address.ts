@@ -45,6 +45,11 @@ export function boundTo(url: string): { readonly host: string; readonly port: nu
   return { host: hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(port || usual) }
 }
 
+/** Replaces the scheme of a WebSocket URL. */
+export function withScheme(address: string, scheme: 'ws:' | 'wss:'): string {
+  return address.replace(/^wss?:/, scheme)
+}
+
 /** The HTTP origin of a host whose address for clients is `client`. */
 export function httpOrigin(client: string): string {
   return new URL(client.replace(/^ws/, 'http')).origin

@@ -1,11 +1,7 @@
-// The certificates and secrets of a host or a client: read from files, checked for what is missing, and
-// read again while a host runs, so that they can be replaced without a restart.
+// The certificates and secrets of a host or a client: read from files, and checked for what is missing.
 import { readFile } from 'node:fs/promises'
-import type { Logger } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { textByMark } from './byte-order-mark.ts'
-
-const RELOAD_MS = 10_000
 
 /** Where certificates are. */
 export interface CertificateFiles {
@@ -100,49 +96,4 @@ export async function readCredential(
 
 function invalid(message: string): QuorateError {
   return new QuorateError('INVALID_OPTIONS', message)
-}
-
-/** Credentials that follow their files. */
-export interface FollowedCredentials {
-  /** Reads the files now. Where they cannot be used, the previous credentials stay. */
-  reload(): Promise<void>
-  /** Reads them no more. */
-  close(): Promise<void>
-}
-
-/** Reads the files again and again, and passes on what has changed. */
-export function followCredentials(
-  files: CredentialFiles,
-  first: Credentials,
-  use: (next: Credentials, current: Credentials) => void,
-  logger: Logger,
-): FollowedCredentials {
-  let current = first
-  let reported = ''
-  let lane: Promise<void> = Promise.resolve()
-  const look = async (): Promise<void> => {
-    try {
-      const next = await readCredentials(files)
-      if (JSON.stringify(next) === JSON.stringify(current)) return
-      use(next, current)
-      current = next
-      reported = ''
-      logger.info({}, 'certificates or secrets were replaced')
-    } catch (error) {
-      // Files are replaced one after the other: the next look finds them whole.
-      const { message } = error as Error
-      if (message !== reported) logger.error({ error }, 'the previous credentials stay in use')
-      reported = message
-    }
-  }
-  const reload = (): Promise<void> => (lane = lane.then(look))
-  const hasFiles = Object.values(files).some((path) => path !== undefined)
-  const timer = hasFiles ? setInterval(() => void reload(), RELOAD_MS).unref() : undefined
-  return {
-    reload,
-    async close() {
-      clearInterval(timer)
-      await lane
-    },
-  }
 }

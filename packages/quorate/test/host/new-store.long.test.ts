@@ -100,7 +100,7 @@ describe('a directory with data', () => {
 
   it('refuses memory storage, and a composed host on the parent of its log', async () => {
     await create({ data })
-    const inMemory = startHost({ data, isVolatile: true }, () => Promise.resolve({}))
+    const inMemory = startHost({ data, isVolatile: true })
     await expect(inMemory).rejects.toMatchObject(refusal('omit storage: memory'))
     const parts = { id: 'a', storage: fsStorage(data), transport: memoryNetwork().transport() }
     await expect(createHost(parts)).rejects.toMatchObject(refusal(join(data, 'a')))

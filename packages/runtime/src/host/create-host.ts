@@ -38,6 +38,7 @@ import {
 import { Calls } from '../rpc/calls.ts'
 import { chunkWindows } from '../snapshot/chunk-windows.ts'
 import { coreLimitsOf } from './core-limits.ts'
+import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from './default-timeouts.ts'
 import type { FrameRecord } from '../rpc/frame.ts'
 import { FRAME_VERSION, readRecord } from '../rpc/frame.ts'
 import { answerForward, FORWARD_SERVICE } from '../replica/forwarding.ts'
@@ -279,8 +280,8 @@ class RunningHost implements Host {
       liveness: new Liveness({ clock, calls, peers, replicas }),
       reportSlowRequest: slowRequestLog(clock, logger),
       storage: options.storage,
-      drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', 1_000),
-      closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', 5_000),
+      drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', DRAIN_TIMEOUT_MS),
+      closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', CLOSE_TIMEOUT_MS),
       memberChanges: new MemberChanges(forMembers, this.#addresses),
       missingAddresses: (group, voters) =>
         this.#guards.ownerOf(group) === undefined ? this.#addresses.unknownAmong(voters) : [],

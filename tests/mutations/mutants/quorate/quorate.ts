@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'quorate-connections-setting-unused',
-    file: 'packages/quorate/src/cli/host/client-ports.ts',
+    file: 'packages/quorate/src/host/client-port.ts',
     find: 'userOf, connectionsPerAddressMax }',
     replace: 'userOf, connectionsPerAddressMax: 1000 }',
     breaks: 'More clients than the default can come through one proxy.',

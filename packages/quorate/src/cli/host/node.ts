@@ -1,5 +1,4 @@
 // node: one host of a real cluster, in the foreground.
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { InvalidArgumentError, Option } from 'commander'
 import { checkZone } from '@quorate/cluster/internal'
@@ -263,8 +262,9 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
     if (isQuorateError(error, 'ABORTED')) return
     throw needsConversion(error) ? await withHostCommands(error, options, isGiven) : error
   }
-  reload = () => void host.reload()
-  const { clientAddress, dashboard, redis } = host
+  // The host logs why it keeps its previous credentials.
+  reload = () => void host.reload().catch(() => {})
+  const { clientAddress, dashboard, redisAddress: redis } = host
   if (options.peers === undefined)
     await addToClusterFile(options.data, { id: options.id, client: clientAddress }).catch(
       (error: unknown) => logger.warn({ error }, 'commands need --connect to reach this host'),
@@ -278,29 +278,17 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
   // After the start, because a changed flag invalidates Node's cache of compiled modules.
   tuneV8()
   process.send?.({ type: 'ready', clientAddress, dashboard })
-  const failure = await Promise.race([
-    stopped.then(() => delayShutdown(host, options)),
-    host.failed,
-  ])
-  const closing = closeHost(host)
-  if (failure === undefined) return closing
+  const failure = await Promise.race([stopped.then(() => closeHost(host, options)), host.failed])
+  if (failure === undefined) return
   // What fails now fails for the same reason.
-  await closing.catch(() => undefined)
+  await closeHost(host, options).catch(() => undefined)
   throw await host.failed
 }
 
-/** Load balancers send requests until their next probe fails. */
-async function delayShutdown(host: RunningHost, { shutdownDelay = 0 }: NodeOptions): Promise<void> {
-  host.announceShutdown()
-  if (shutdownDelay === 0) return
-  host.host.logger.info({ delayMs: shutdownDelay }, 'this host stops after its shutdown delay')
-  await sleep(shutdownDelay, undefined, { ref: false })
-}
-
 /** Once the storage is closed, a socket that is still open must not keep the process. */
-async function closeHost(host: RunningHost): Promise<void> {
+async function closeHost(host: RunningHost, { shutdownDelay = 0 }: NodeOptions): Promise<void> {
   try {
-    await host.close({ signal: AbortSignal.timeout(5_000) })
+    await host.close({ signal: AbortSignal.timeout(shutdownDelay + 5_000) })
   } finally {
     setTimeout(() => process.exit(), 1_000).unref()
   }

@@ -2,15 +2,19 @@
 import { checkId } from '@quorate/core'
 import type { NodeOptions } from '../../config/host-options.ts'
 import { sampleSeats } from '../../dev/demo/sample-seats.ts'
+import { serveOrders } from '../../dev/supervisor/host-orders.ts'
+import { COMMAND_PATH } from '../../host/client-port.ts'
 import type { StartOptions } from '../../host/start-options.ts'
 import { FLAG_WORDING } from '../../host/wording.ts'
 import type { JoinAnswer, JoinRequest } from '../../membership/host-directory.ts'
 import { hostFilePath, readHostFile } from '../../membership/host-table.ts'
 import { askToJoin } from '../../membership/join.ts'
 import { isWildcard, urlHost } from '../../net/address.ts'
+import { connectionGate } from '../../net/connection-gate.ts'
 import { checkPort, freePort } from '../../net/ports.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { readCredentials } from '../../tls/credentials.ts'
+import type { Certificates } from '../../tls/credentials.ts'
+import { readCredential } from '../../tls/credentials.ts'
 import { authorizationOf } from '../options/authorization.ts'
 import { clientAddresses, readClusterFile } from '../options/cluster-file.ts'
 import { loadStores } from './load-stores.ts'
@@ -53,14 +57,49 @@ export async function translateFlags(
     storageName: flags.storage,
     isVolatile: flags.storage === 'memory',
     isInitialMember: flags.peers !== undefined,
-    askToJoin: flags.join === undefined ? undefined : (request) => ask(flags, request),
+    askToJoin: flags.join === undefined ? undefined : (request, tls) => ask(flags, request, tls),
     route: peerProxy === undefined ? undefined : (other) => `${peerProxy}/${id}/${other.id}`,
     topics: flags.topics === true &&
       flags.topicHosts?.includes(id) !== false && { replicasMax: flags.topicHosts?.length },
     formerTopicHosts: ({ members }) => flags.topicHosts ?? members,
     quotaBytes: flags.quotaBytes === 0 ? Infinity : flags.quotaBytes,
     kv: kvOptions(flags),
+    ...(await serviceOptions(flags, ports)),
   }
+}
+
+async function serviceOptions(
+  flags: NodeOptions,
+  ports: Ports,
+): Promise<Omit<StartOptions, 'ports'>> {
+  const { bind, advertise = bind, clientAuth, demoGate } = flags
+  const files = { caFile: flags.tlsCa, certFile: flags.tlsCert, keyFile: flags.tlsKey }
+  const hasTls = Object.values(files).some((path) => path !== undefined)
+  return {
+    bind,
+    advertise,
+    tls: hasTls ? { ...files, clientAuth } : undefined,
+    secretFile: flags.secretFile,
+    ignoresPeerSchemes: true,
+    clients: ports.clientPort,
+    clientPath: COMMAND_PATH,
+    http: { names: flags.httpNames },
+    storeOrigins: flags.storeOrigins,
+    connectionsPerAddressMax: flags.connectionsPerAddress,
+    signInTtlMs: flags.signInTtl,
+    shutdownDelayMs: flags.shutdownDelay,
+    redis: await redisOptions(flags),
+    beforeListening(kv, http) {
+      if (demoGate !== undefined)
+        serveOrders(kv, http.recorder, connectionGate(http, demoGate === 'open'))
+    },
+  }
+}
+
+async function redisOptions(flags: NodeOptions): Promise<StartOptions['redis']> {
+  if (flags.redis === undefined) return undefined
+  const text = await readCredential('redis-password-file', flags.redisPasswordFile)
+  return { port: flags.redis, password: text?.replace(/\r?\n$/, '') }
 }
 
 /** A host that joins from the directory of a demo must be able to take over all of its shards. */
@@ -124,8 +163,11 @@ function ownAddress({ bind, advertise, tlsCert }: NodeOptions, port: number): st
   return `${tlsCert === undefined ? 'ws' : 'wss'}://${urlHost(advertise ?? bind)}:${port}`
 }
 
-async function ask(flags: NodeOptions, request: JoinRequest): Promise<JoinAnswer> {
-  const { tls } = await readCredentials(flags)
+async function ask(
+  flags: NodeOptions,
+  request: JoinRequest,
+  tls?: Certificates,
+): Promise<JoinAnswer> {
   const authorization = await authorizationOf({ tokenFile: flags.tokenFile })
   const addresses = await clientAddresses(flags.join === true ? undefined : flags.join, flags.data)
   return askToJoin(addresses, request, { ...tls, authorization })

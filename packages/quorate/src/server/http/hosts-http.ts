@@ -2,6 +2,9 @@
 // The command's hosts and those of `openStore` answer them in the same way.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
+import type { Server as SecureServer } from 'node:https'
+import { createServer as createSecureServer } from 'node:https'
+import type { TlsOptions } from 'node:tls'
 import { checkId, QuorateError, isQuorateError } from '@quorate/core'
 import { HOSTS_PATH } from '../../membership/join.ts'
 import { sendError, sendJson, sendSignIn } from './answer.ts'
@@ -9,40 +12,52 @@ import { Bodies, bodyText } from './body.ts'
 import { rawUrl } from './url-bytes.ts'
 import type { KvAccess, KvCaller } from '@quorate/kv'
 import type { SignIn } from '../auth/sign-in.ts'
-import { checkAdmin } from '../auth/access.ts'
+import type { Access } from '../auth/access.ts'
+import { checkAdmin, refused } from '../auth/access.ts'
 import { isPeerAddress, isWebSocketUrl } from '../../net/address.ts'
 import type { HostDirectory, JoinRequest } from '../../membership/host-directory.ts'
 
 /** Most bytes of such a request, and of a write from the dashboard. */
 const BODY_BYTES_MAX = 65_536
+const HEADERS_TIMEOUT_MS = 5_000
 
 /** The part of a directory that answers. */
 export type Admission = Pick<HostDirectory, 'hosts' | 'answers' | 'join' | 'forget'>
 
+interface JoinContext {
+  readonly directory: Admission | undefined
+  /** Who may connect at all. */
+  readonly access: Access
+  readonly users: KvAccess
+  readonly signIn: SignIn
+  readonly tls: TlsOptions | undefined
+}
+
 /** A server that only admits hosts and removes them, where there is a directory: without the dashboard. */
-export function createJoinHttp(
-  directory: Admission | undefined,
-  access: KvAccess,
-  signIn: SignIn,
-): Server {
+export function createJoinHttp(context: JoinContext): Server | SecureServer {
+  const { directory, access, users, signIn, tls } = context
   const bodies = new Bodies()
   const answer = async (
     admission: Admission,
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<void> => {
+    if (access.callerOf(request) === undefined) throw refused()
     const caller = signIn.isNeeded ? await signIn.callerOf(request) : undefined
     if (signIn.isNeeded && caller === undefined) return sendSignIn(response)
-    checkAdmin(access, caller, 'hosts')
-    await changeHosts({ directory: admission, access, caller }, bodies, request, response)
+    checkAdmin(users, caller, 'hosts')
+    await changeHosts({ directory: admission, access: users, caller }, bodies, request, response)
   }
-  return createServer((request, response) => {
+  const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
     if (directory !== undefined && rawUrl(request.url ?? '/').path === HOSTS_PATH) {
       answer(directory, request, response).catch((error: unknown) => sendError(response, error))
       return
     }
     response.writeHead(426, { connection: 'close', 'content-length': 0 }).end()
-  })
+  }
+  const server = tls === undefined ? createServer(onRequest) : createSecureServer(tls, onRequest)
+  server.headersTimeout = HEADERS_TIMEOUT_MS
+  return server
 }
 
 /** What the members of a cluster are changed with. */

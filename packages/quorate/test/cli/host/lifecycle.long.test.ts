@@ -45,7 +45,7 @@ afterEach(async () => {
 })
 
 async function start(n: number, ...flags: string[]): Promise<void> {
-  const own = `--id quorate-${n} --bind 127.0.0.1 --peer-port ${ports[n]} --client-port ${ports[n + 4]} --shards 1`
+  const own = `--id quorate-${n} --bind 127.0.0.1 --peer-port ${ports[n]} --client-port ${ports[n + 4]} --shards 1 --shutdown-delay 0`
   const command = withServe(new Command('serve')).exitOverride()
   command.parse([...own.split(' '), '--data', volume(n), ...flags], { from: 'user' })
   await resolveSettings(command, join(root, 'quorate.yaml'), {})

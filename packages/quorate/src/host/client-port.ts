@@ -1,0 +1,96 @@
+// The client port: keys, topics and custom stores over WebSocket, the requests of joining hosts, and optionally HTTP.
+import type { KvServer } from '@quorate/kv'
+import { serveKv } from '@quorate/kv'
+import { webSocketListener } from '@quorate/transport-ws'
+import { STORES_PATH } from '../client/addresses.ts'
+import { urlHost } from '../net/address.ts'
+import { endKeepAlive, gracefulClose } from '../net/close-http.ts'
+import { listen } from '../net/ports.ts'
+import { refuseOtherUpgrades } from '../net/upgrade-paths.ts'
+import { accessRule, clientTls } from '../server/auth/access.ts'
+import { connectionUsers } from '../server/auth/connections.ts'
+import type { SignIn } from '../server/auth/sign-in.ts'
+import { createJoinHttp } from '../server/http/hosts-http.ts'
+import type { HostMetrics } from '../server/monitor/metrics.ts'
+import { serveCustomStores } from '../server/stores/serve-stores.ts'
+import { TOPICS_PATH } from '../server/topics/names.ts'
+import { serveTopics } from '../server/topics/serve-topics.ts'
+import { clientEndpoint } from './endpoint.ts'
+import { hostHttp } from './http-server.ts'
+import type { HostParts } from './host-parts.ts'
+import type { StartOptions } from './start-options.ts'
+import { chosenStorage } from './storage-pairing.ts'
+import { PROGRAM_WORDING } from './wording.ts'
+
+/** Where the CLI looks for keys on every host. */
+export const COMMAND_PATH = '/client'
+
+/** An open client port. */
+export interface ClientPort {
+  readonly server: KvServer
+  /** Where clients connect; `undefined` with a listener of the caller. */
+  readonly address?: string
+  readonly port?: number
+  /** Makes HTTP clients reconnect after their next response, and so move to another host. */
+  endKeepAlive?(): void
+}
+
+/**
+ * Opens the port, if the options ask for one. It closes with the host.
+ *
+ * @param measured - present if the host serves HTTP
+ * @throws QuorateError `PORT_IN_USE`, `UNAVAILABLE`, `INVALID_OPTIONS`
+ */
+export async function openClientPort(
+  parts: HostParts,
+  options: StartOptions,
+  signIn: SignIn,
+  measured: HostMetrics | undefined,
+): Promise<ClientPort | undefined> {
+  const { host, kv, topics, stores, credentials, directory, failure, open } = parts
+  const { connectionsPerAddressMax, signInTtlMs, clientPath, wording = PROGRAM_WORDING } = options
+  if (typeof options.clients === 'object') {
+    const server = await serveKv({ kv, listener: options.clients, signInTtlMs })
+    open.push(failure.closeEarly(server))
+    return { server }
+  }
+  const { port, bind, name, names, isAdvertised, clientAuth } = clientEndpoint(options)
+  if (port === undefined) return undefined
+
+  const { tls } = credentials.current
+  const access = accessRule(tls, clientAuth)
+  const guards = { signIn, access, tls: tls && clientTls(tls, clientAuth) }
+  const full =
+    measured && hostHttp(parts, { ...guards, measured, names, storage: chosenStorage(options) })
+  const http = full ?? createJoinHttp({ ...guards, directory, users: kv.access })
+  credentials.onChange((next) => {
+    if (next.tls && 'setSecureContext' in http)
+      http.setSecureContext(clientTls(next.tls, clientAuth))
+  })
+  const path = clientPath ?? '/'
+  http.on('upgrade', (request: { url?: string }) => {
+    if (request.url === COMMAND_PATH) request.url = path
+  })
+  refuseOtherUpgrades(http, [path, topics && TOPICS_PATH, STORES_PATH])
+  open.push(full === undefined ? gracefulClose(http, 0) : gracefulClose(http))
+  if (full !== undefined) options.beforeListening?.(kv, full)
+  const remedy = `stop the program that uses it, or choose ${wording.otherClientPort}`
+  const bound = await listen(http, port, bind, remedy)
+  const address = `${tls ? 'wss' : 'ws'}://${urlHost(name)}:${bound}${clientPath ?? ''}`
+
+  const users = connectionUsers(signIn, (request) => access.callerOf(request) !== undefined)
+  const { authenticate, authenticateForStatus, userOf, callerOf } = users
+  const clients = { server: http, authenticate, userOf, connectionsPerAddressMax }
+  const listener = webSocketListener({ ...clients, path, authenticate: authenticateForStatus })
+  const advertise = isAdvertised ? address : undefined
+  const server = await serveKv({ kv, listener, callerOf, advertise, signInTtlMs })
+  const first = open.push(server) - 1
+  const context = { host, kv, clients, callerOf, advertise, signInTtlMs: signIn.ttlMs }
+  if (topics !== undefined) await serveTopics(topics, context, open)
+  const pages = { origins: options.storeOrigins, hosts: names }
+  if (kv.cluster !== undefined)
+    await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
+  // The clients of a failed host must move to another host.
+  open.push(...open.splice(first).map((service) => failure.closeEarly(service)))
+  return { server, address, port: bound, endKeepAlive: () => endKeepAlive(http) }
+}
