@@ -17,6 +17,13 @@ export interface AtomicallyOptions extends CallOptions {
    */
   readonly lifetimes?: boolean | undefined
   /**
+   * Refuses the commit if a helper that was reading when the function returned has not finished 2 s later. Such a helper may
+   * still write, and its write would not be applied. Leave it off if slow read-only helpers outlive the function.
+   *
+   * @defaultValue `false`
+   */
+  readonly strictHelpers?: boolean | undefined
+  /**
    * Awaited before each request of the commit protocol, so that tests can stop a caller there. A client with this
    * option coordinates its commit itself.
    *
@@ -31,7 +38,7 @@ export interface AtomicallyOptions extends CallOptions {
 }
 
 /** Options of `transact`. */
-export interface TransactOptions extends Omit<AtomicallyOptions, 'lifetimes'> {
+export interface TransactOptions extends Omit<AtomicallyOptions, 'lifetimes' | 'strictHelpers'> {
   /**
    * Rejects with `CROSS_SHARD` if the keys are in several shards, so all writes get one version.
    *

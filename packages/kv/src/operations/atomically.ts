@@ -28,7 +28,7 @@ export function runAtomically<In, Out, T>(
     throw new TypeError(`atomically must be given a function, got ${typeof run}`)
   const bypassing = bypassingWritesOf(context.router)
   const suspicion = { hasEnclosedWrite: false }
-  const grace: Grace = {}
+  const grace: Grace = { isStrict: options.strictHelpers === true }
   return untilCommitted<T>(context, options, async (attempt) => {
     const reads = new ReadSet(attempt, options.lifetimes === true)
     const calls = new UnawaitedCalls()

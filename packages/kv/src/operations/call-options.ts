@@ -32,6 +32,7 @@ export const ATOMICALLY: OptionNames<AtomicallyOptions> = {
   ...CALL,
   onPhase: true,
   lifetimes: true,
+  strictHelpers: true,
 }
 export const TRANSACT: OptionNames<TransactOptions> = { ...CALL, onPhase: true, singleShard: true }
 export const READ: OptionNames<ReadOptions> = { ...CALL, consistency: true, lifetimes: true }

@@ -16,6 +16,8 @@ const warnedOfRead = new WeakSet<object>()
 /** The end of the wait for helpers. Attempts share it, since a retry waits with its keys reserved. */
 export interface Grace {
   untilMs?: number
+  /** Whether a helper that outlasts the wait fails the transaction. */
+  readonly isStrict: boolean
 }
 
 /** The calls of one attempt's `tx`. */
@@ -89,7 +91,7 @@ export class UnawaitedCalls {
    * Lets the code that still waits for reads run to its end, and then refuses further calls. Only running that code shows
    * whether it writes. It may never end, so work other than reads is awaited only within the grace period.
    *
-   * @throws QuorateError `INVALID_ARGUMENT` if that code writes or has an unhandled error
+   * @throws QuorateError `INVALID_ARGUMENT` if that code writes, has an unhandled error, or outlasts a strict grace period
    */
   async finish(attempt: Attempt, grace: Grace): Promise<void> {
     const { clock, routes } = attempt.router
@@ -109,7 +111,8 @@ export class UnawaitedCalls {
           await resumed.observe(() => runAll(this.#deliveries))
         } else if (isPending && isWithin(grace, attempt)) {
           await withinDeadline(attempt, () => sleep(clock, backoffMs(++polls, 1, POLL_MS_MAX)))
-        } else break
+        } else if (isPending && grace.isStrict) throw missingAwait()
+        else break
       }
     } catch (error) {
       this.end('refused')

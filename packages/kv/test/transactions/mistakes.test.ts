@@ -203,6 +203,23 @@ describe('a helper that is still running', () => {
     await fleet.pass(3_000)
     expect(codes).toEqual(['QUORATE_LATE_WRITE'])
   })
+
+  test('and outlasts the wait fails the transaction with strictHelpers', async () => {
+    const { fleet, accounts } = await openBank()
+    const withdraw = (helperMs: number): Promise<void> =>
+      accounts.atomically(
+        async (tx) => {
+          await add(tx, 'a', -1)
+          void tx.get('z').then(() => sleep(fleet.clock, helperMs))
+        },
+        { strictHelpers: true },
+      )
+    await fleet.run(withdraw(100))
+    await expect(fleet.run(withdraw(3_000))).rejects.toMatchObject({
+      details: { reason: 'missing-await' },
+    })
+    expect(await fleet.run(balances(accounts))).toEqual([99, 100])
+  })
 })
 
 describe('a write that bypasses tx', () => {
