@@ -1,6 +1,7 @@
 // Checks of what a log holds while nothing goes wrong: batches apply in the order that the
 // contract gives, and everything comes back as it was.
 import type { Entry } from '@quorate/core'
+import { equalBytes } from '@quorate/core'
 import type { StorageCheck } from './harness.ts'
 import { entries, entry, expectCode, expectEqual, expectThat, withLab } from './lab.ts'
 
@@ -269,8 +270,8 @@ export const logChecks: readonly StorageCheck[] = [
         const { tail, hardState } = await lab.state('g')
         expectThat(tail.length === 5001, () => `${tail.length} entries are left of 5001`)
         const first = tail[0]?.payload ?? new Uint8Array(0)
-        const same = first.length === 3_000_001 && first.every((byte) => byte === first[0])
-        expectThat(same && first[0] === large.payload[0], 'the large entry is another one')
+        const expected = entry(1, 1, 3_000_001).payload
+        expectThat(equalBytes(first, expected), 'the large entry is another one')
         expectEqual(tail.slice(1), many, 'the many')
         expectEqual(hardState, new Uint8Array(2000).fill(9), 'the hard state')
       }),

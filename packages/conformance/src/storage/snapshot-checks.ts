@@ -17,7 +17,9 @@ const position = { index: 3, epoch: 1, membership: MEMBERSHIP }
 
 /** Bytes that differ everywhere. */
 function content(bytes: number): Uint8Array {
-  return Uint8Array.from({ length: bytes }, (_, at) => (at * 31 + (at >>> 8)) & 0xff)
+  const result = new Uint8Array(bytes)
+  for (let at = 0; at < bytes; at++) result[at] = at * 31 + (at >>> 8)
+  return result
 }
 
 function announced(bytes: Uint8Array, id: string) {

@@ -302,9 +302,12 @@ class MemoryFs implements CrashFs {
     this.resize(inode, Math.max(inode.size, end))
     inode.bytes.set(bytes, position)
     if (!this.tracks) return
-    for (let sector = Math.floor(position / SECTOR); sector * SECTOR < end; sector++) {
+    const first = Math.floor(position / SECTOR)
+    const until = Math.min(Math.ceil(end / SECTOR) * SECTOR, inode.size)
+    const sectors = inode.bytes.slice(first * SECTOR, until)
+    for (let sector = first; sector * SECTOR < end; sector++) {
       inode.writers.set(sector, this.process)
-      const copy = inode.bytes.slice(sector * SECTOR, Math.min((sector + 1) * SECTOR, inode.size))
+      const copy = sectors.subarray((sector - first) * SECTOR, (sector - first + 1) * SECTOR)
       const before = inode.durable.subarray(sector * SECTOR, inode.durableSize)
       let same = 0
       while (same < copy.length && copy[same] === (same < before.length ? before[same] : 0)) same++

@@ -13,6 +13,8 @@ export class Inode {
   size = 0
   durable: Uint8Array = this.bytes
   durableSize = 0
+  /** Whether `bytes` or the copy of a tree may refer to `durable`, which must then not change in place. */
+  isDurableShared = true
   entries: Map<string, Inode> = new Map()
   durableEntries: Map<string, Inode> = new Map()
   /** Which process wrote a sector last. */
@@ -52,8 +54,10 @@ export function applyNames(entries: Map<string, Inode>, changes: readonly NameCh
 
 /** What was written since becomes durable, and nothing that a failed sync has left behind. */
 export function settleFile(inode: Inode, effects: readonly InodeEffect[]): void {
-  const bytes = new Uint8Array(Math.max(inode.size, inode.durableSize))
-  bytes.set(inode.durable.subarray(0, inode.durableSize))
+  const length = Math.max(inode.size, inode.durableSize)
+  const isInPlace = !inode.isDurableShared && inode.durable.length === length
+  const bytes = isInPlace ? inode.durable.fill(0, inode.durableSize) : new Uint8Array(length)
+  if (!isInPlace) bytes.set(inode.durable.subarray(0, inode.durableSize))
   let size = inode.durableSize
   for (const effect of effects) {
     if (effect.kind === 'size') {
@@ -67,6 +71,7 @@ export function settleFile(inode: Inode, effects: readonly InodeEffect[]): void 
   }
   inode.durable = bytes
   inode.durableSize = size
+  inode.isDurableShared = false
 }
 
 /** A copy of a tree as it is after a crash, where of all effects only these survived. */
@@ -133,6 +138,7 @@ function restoreContent(
       bytes.set(effect.bytes, effect.sector * SECTOR)
     }
   }
+  inode.isDurableShared ||= !owned
   made.bytes = bytes
   made.durable = bytes
   made.size = size
