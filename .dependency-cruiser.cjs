@@ -275,6 +275,7 @@ module.exports = {
     exclude: {
       path: ['/dist/', '/testdata/', '^packages/create-quorate/templates/', '/\\.[^/]+\\.ts$'],
     },
+    skipAnalysisNotInRules: true,
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.base.json' },
     enhancedResolveOptions: {

@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
+import { otherNodes } from './other-nodes.mjs'
 import { quoted } from './pack.mjs'
 import { root } from './setup.mjs'
 
@@ -150,7 +151,10 @@ export function pnpmTool(parent) {
   const bin = join(parent, 'bin')
   mkdirSync(bin)
   const pnpm = quoted(join(root, 'node_modules', 'pnpm', 'bin', 'pnpm.cjs'))
-  writeFileSync(join(bin, 'pnpm'), `#!/bin/sh\nexec node ${pnpm} "$@"\n`, { mode: 0o755 })
+  // Most of a small installation is the compilation of pnpm itself, which newer Nodes can cache.
+  const node = quoted([...otherNodes().values()].at(-1) ?? 'node')
+  const command = `NODE_COMPILE_CACHE=${quoted(join(parent, 'compiled'))} exec ${node} ${pnpm} "$@"`
+  writeFileSync(join(bin, 'pnpm'), `#!/bin/sh\n${command}\n`, { mode: 0o755 })
   return bin
 }
 

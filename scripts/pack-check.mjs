@@ -4,6 +4,8 @@ import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { publint } from 'publint'
+import { formatMessage } from 'publint/utils'
 import { consumerProblems } from './pack-consumer.mjs'
 import { packForCheck, tarballOf } from './pack.mjs'
 import { main, root } from './setup.mjs'
@@ -51,31 +53,32 @@ const filesOf = {
   ],
 }
 
-/** @type {Record<string, (tarball: string, name: string) => [command: string, args: string[]]>} */
-const commands = {
-  publint: (tarball) => ['publint', [tarball, '--strict']],
-  attw: (tarball, name) => [
-    'attw',
-    [
-      tarball,
-      '--profile',
-      'esm-only',
-      '--no-emoji',
-      ...(name === 'quorate' ? ['--ignore-rules', 'false-cjs'] : []),
-    ],
-  ],
+/**
+ * What publint objects to, except for the types for `require`.
+ * @param {string} tarball
+ * @param {string} name
+ */
+async function manifestComplaint(tarball, name) {
+  const pack = { tarball: new Uint8Array(readFileSync(tarball)).buffer }
+  const { messages, pkg } = await publint({ pack, strict: true, level: 'warning' })
+  const problems = messages
+    .map((message) => formatMessage(message, pkg, { color: false }) ?? message.code)
+    .filter((text) => name !== 'quorate' || !text.includes(typesForRequire))
+  return problems.length === 0 ? undefined : problems.join('\n')
 }
 
 /**
- * Whether publint objects to nothing but the types for `require`.
- * @param {string} output
+ * What attw objects to.
+ * @param {string} tarball
+ * @param {string} name
  */
-function isIntended(output) {
-  const problems = output.split('\n').filter((line) => /^\d+\. /.test(line))
-  return problems.length > 0 && problems.every((line) => line.includes(typesForRequire))
+function typesComplaint(tarball, name) {
+  const ignored = name === 'quorate' ? ['--ignore-rules', 'false-cjs'] : []
+  const args = [tarball, '--profile', 'esm-only', '--no-emoji', ...ignored]
+  return complaint('attw', args, join(root, 'packages', name))
 }
 
-await main(() => {
+await main(async () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-pack-'))
   /** @type {string[]} */
   const failures = []
@@ -111,12 +114,9 @@ await main(() => {
       }
       for (const tool of tools) {
         if (tool === 'attw' && !isImported) continue
-        const [command, args] = /** @type {NonNullable<typeof commands[string]>} */ (
-          commands[tool ?? '']
-        )(tarball, name)
-        const output = complaint(command, args, source)
-        const isFine = output === undefined || (name === 'quorate' && isIntended(output))
-        if (!isFine) failures.push(`${name}: ${tool}\n${output}`)
+        const output =
+          tool === 'attw' ? typesComplaint(tarball, name) : await manifestComplaint(tarball, name)
+        if (output !== undefined) failures.push(`${name}: ${tool}\n${output}`)
       }
     }
     if (asked.includes('consumer'))

@@ -7,6 +7,9 @@ import { join } from 'node:path'
 import { documents, examplesOf, linkLibraries } from './readme-code.mjs'
 import { root } from './setup.mjs'
 
+const tscOf = (/** @type {string} */ name) => join(root, 'node_modules', name, 'bin', 'tsc')
+const nativeCompiler = [tscOf('typescript-7'), '--singleThreaded']
+
 const compilerOptions = {
   strict: true,
   skipLibCheck: false,
@@ -82,8 +85,8 @@ export function programProblems(folder, entries) {
     const text = JSON.stringify({ compilerOptions: { ...compilerOptions, ...options }, files })
     writeFileSync(join(folder, config), text)
     // The native compiler is much faster, but has no `node10`.
-    const compiler = name === 'node10' ? 'typescript' : 'typescript-7'
-    return [join(root, 'node_modules', compiler, 'bin', 'tsc'), '-p', config, '--pretty', 'false']
+    const compiler = name === 'node10' ? [tscOf('typescript')] : nativeCompiler
+    return [...compiler, '-p', config, '--pretty', 'false']
   })
   return [['all.mjs'], ['all.cjs'], ...compiled].flatMap((args) => {
     const result = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
@@ -113,7 +116,7 @@ function exampleProblems(folder) {
   }
   const options = { ...compilerOptions, module: 'nodenext', skipLibCheck: true }
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions: options }))
-  const args = [join(root, 'node_modules', 'typescript-7', 'bin', 'tsc'), '--pretty', 'false']
+  const args = [...nativeCompiler, '--pretty', 'false']
   const result = spawnSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })
   return result.status === 0 ? [] : [`README examples\n${result.stdout}${result.stderr}`]
 }

@@ -213,10 +213,14 @@ function typecheck(folder) {
   }
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(options))
   const tsc = join(root, 'node_modules', 'typescript-7', 'bin', 'tsc')
-  const result = spawnSync(process.execPath, [tsc, '-p', folder, '--pretty', 'false'], {
-    cwd: folder,
-    encoding: 'utf8',
-  })
+  const result = spawnSync(
+    process.execPath,
+    [tsc, '-p', folder, '--singleThreaded', '--pretty', 'false'],
+    {
+      cwd: folder,
+      encoding: 'utf8',
+    },
+  )
   return result.status === 0 ? '' : result.stdout
 }
 

@@ -1,5 +1,5 @@
 // `npm run typecheck`: checks every tsconfig.json of the workspace. Projects with equal options become one program,
-// because packages import each other's sources and would otherwise check them once per importer.
+// because packages import each other's sources and would otherwise check them once per importer. Arguments go to the compiler.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -38,10 +38,14 @@ await main(() => {
       const compilerOptions = { types, rootDir: root }
       const merged = { extends: config, compilerOptions, files, include: [] }
       writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(merged))
-      const { status } = spawnSync(process.execPath, [tsc, '-p', folder], {
-        cwd: root,
-        stdio: 'inherit',
-      })
+      const { status } = spawnSync(
+        process.execPath,
+        [tsc, '-p', folder, ...process.argv.slice(2)],
+        {
+          cwd: root,
+          stdio: 'inherit',
+        },
+      )
       if (status !== 0) process.exitCode = 1
     }
   } finally {

@@ -24,6 +24,18 @@ function staticReference(markdown: MarkdownRenderer): void {
   }
 }
 
+/** Each page of the manual is rendered again for the search, and many reference pages share signatures. */
+function highlightOnce({ options }: MarkdownRenderer): void {
+  const { highlight } = options
+  const known = new Map<string, string>()
+  options.highlight = (...block) => {
+    const key = block.join('\0')
+    const html = known.get(key) ?? highlight?.(...block) ?? ''
+    known.set(key, html)
+    return html
+  }
+}
+
 export default defineConfig({
   title: 'Quorate',
   description: 'Consensus and partitioning for TypeScript, in parts that can be swapped',
@@ -49,6 +61,7 @@ export default defineConfig({
           .replaceAll(' ', '-'),
     },
     config(markdown) {
+      highlightOnce(markdown)
       packageLinks(markdown)
       symbolLinks(markdown, symbolResolver(catalog.symbols))
       staticReference(markdown)

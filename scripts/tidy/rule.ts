@@ -23,15 +23,19 @@ export interface FileRule {
   check(file: SourceFile): Problem[]
 }
 
-const programs = new WeakMap<SourceFile, ts.SourceFile>()
+interface Parsed {
+  readonly tree: ts.SourceFile
+  readonly all: readonly ts.Node[]
+}
 
-/** The syntax tree of a file, parsed once however many rules look at it. */
-function parse(file: SourceFile): ts.SourceFile {
-  const known = programs.get(file)
-  if (known !== undefined) return known
+let latest: (Parsed & { readonly file: SourceFile }) | undefined
+
+/** The syntax tree of a file, and its nodes. All rules look at one file before the next, so only one tree is kept. */
+function parse(file: SourceFile): Parsed {
+  if (latest?.file === file) return latest
   const tree = ts.createSourceFile(file.path, file.text, ts.ScriptTarget.ES2023, true)
-  programs.set(file, tree)
-  return tree
+  latest = { file, tree, all: nodes(tree) }
+  return latest
 }
 
 /** Every node of a tree, parents first. */
@@ -58,9 +62,9 @@ export function syntaxRule(
     name,
     applies,
     check(file) {
-      const tree = parse(file)
+      const { tree, all } = parse(file)
       const problems: Problem[] = []
-      for (const node of nodes(tree)) {
+      for (const node of all) {
         const message = visit(node, file)
         if (message === undefined) continue
         problems.push({ rule: name, path: file.path, line: lineOf(tree, node), message })

@@ -38,11 +38,11 @@ function on(machine: string, text: string): string {
 }
 
 function envOf(machine: string): NodeJS.ProcessEnv {
-  const { PATH = '', HOME } = process.env
+  const { PATH = '', HOME, NODE_OPTIONS } = process.env
   // Each machine has all of its addresses to itself, which this one has not.
   const bind = `${NETWORK}${'abcd'.indexOf(machine) + 1}`
   const path = `${join(directory, 'bin')}:${PATH}`
-  return { PATH: path, HOME, TERM: 'xterm', QUORATE_BIND: bind, ...environment }
+  return { PATH: path, HOME, NODE_OPTIONS, TERM: 'xterm', QUORATE_BIND: bind, ...environment }
 }
 
 /** Types commands into a terminal, and the password whenever it is asked for; resolves with all that is shown. */

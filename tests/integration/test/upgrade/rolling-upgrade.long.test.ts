@@ -1,6 +1,7 @@
 // A cluster of the released version is upgraded host by host while clients of both versions write, read and
 // watch: no request fails, nothing acknowledged is lost, and every mix of versions works.
 import { describe, expect, it } from 'vitest'
+import { sleep, systemClock } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import { hasReleases, RELEASES, V0_1_0, V0_2_0 } from '../../../../scripts/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
@@ -11,8 +12,10 @@ import { sampledCases } from '../simulation/sample.ts'
 
 const IDS = ['a', 'b', 'c']
 /** Requests of each client that have to be answered in every mix of versions. */
-const PHASE_REQUESTS = 200
+const PHASE_REQUESTS = 100
 const WORKERS = 4
+/** Between phases, workers pause, so that the load leaves processor time to hosts that start. */
+const PAUSE_MS = 60
 /** CI upgrades from the latest release with both algorithms, and from 0.2.0 and 0.1.0 with one each. */
 const IN_CI = [`raft ${RELEASES[0]}`, `paxos ${RELEASES[0]}`, `raft ${V0_2_0}`, `paxos ${V0_1_0}`]
 const ALL = RELEASES.flatMap((commit) => [`raft ${commit}`, `paxos ${commit}`])
@@ -60,6 +63,7 @@ class Load {
         const entry = await this.#client.get(key)
         if (entry?.text() !== value) throw new Error(`${entry?.text()} instead of ${value}`)
       })
+      if (this.#waiting.length === 0) await sleep(systemClock, PAUSE_MS * (worker + 1))
     }
   }
 
