@@ -202,9 +202,12 @@ describe('the repository keeps the rules', () => {
     expect(problems.map(describeProblem)).toEqual([])
   }
 
-  it.each(fileRules)('$name', (rule) => {
+  it.each(fileRules)('$name applies to a file', (rule) => {
     expect(files.some((file) => rule.applies(file.path))).toBe(true)
-    expectNone(check(files, [rule]))
+  })
+
+  it('rules about single files', () => {
+    expectNone(check(files, fileRules))
   })
 
   it('manifests, dependencies and versions', () => {
