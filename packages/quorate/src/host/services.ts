@@ -4,6 +4,7 @@ import type { Metrics } from '@quorate/core'
 import { isLoopback } from '../net/address.ts'
 import { warnOfOpenHosts } from '../server/auth/access.ts'
 import { SignIn, recoveryFileOf } from '../server/auth/sign-in.ts'
+import { watchCertificates } from '../server/monitor/expiry.ts'
 import { fanOutMetrics, hostMetrics } from '../server/monitor/metrics.ts'
 import { certificateProblems } from '../tls/host-certificate.ts'
 import { checkKeyPair } from '../tls/key-pair.ts'
@@ -51,12 +52,18 @@ export function planServices(options: StartOptions): ServicePlan {
         logger.info({ shard, leader, term }, news)
       })
       measured?.setCertificates(credentials.current.tls)
-      credentials.onChange(({ tls }) => measured?.setCertificates(tls))
+      const expiry = credentials.current.tls && watchCertificates(host, kv, credentials.current.tls)
+      if (expiry !== undefined) open.push(expiry)
 
       const recoveryFile = data === undefined ? undefined : recoveryFileOf(data, id)
       const signIn = new SignIn({ access: kv.access, cluster, recoveryFile, ttlMs })
       const clients = await openClientPort(parts, options, signIn, measured)
       const redisAddress = await openRedis?.(parts, signIn)
+      // After the ports, so that a renewal that a port refuses is not reported.
+      credentials.onChange(({ tls }) => {
+        measured?.setCertificates(tls)
+        if (tls !== undefined) expiry?.replace(tls)
+      })
       // Last, so that no port misses a renewal while it opens.
       open.push(credentials.follow(host))
       const fields = { cluster, clientAddress: clients?.address, peerPort: options.ports?.peerPort }

@@ -79,7 +79,7 @@ async function addToken(leftMs: number, ageMs = 90 * DAY_MS): Promise<string> {
 const redis = (pair: Partial<PemPair>) =>
   connectTls({
     host: '127.0.0.1',
-    port: Number(new URL(host.redis ?? '').port),
+    port: Number(new URL(host.redisAddress ?? '').port),
     ca: ca.cert,
     ...pair,
   })

@@ -1,15 +1,21 @@
 // A host's certificate before and after its expiry: log, status and readiness.
+import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
+import { get } from 'node:https'
+import { json } from 'node:stream/consumers'
 import { expect, it, onTestFinished } from 'vitest'
 import type { Clock } from '@quorate/core'
 import { silentLogger, systemClock } from '@quorate/core'
 import { memoryStorage } from '@quorate/storage-memory'
+import { webSocketDialer } from '@quorate/transport-ws'
 import { statusLines } from '../../src/cli/cluster/status.ts'
-import { openStore } from '../../src/index.ts'
+import { connect, openStore } from '../../src/index.ts'
+import { askHost } from '../../src/membership/ask-host.ts'
 import { watchCertificates } from '../../src/server/monitor/expiry.ts'
 import type { Certificates } from '../../src/tls/credentials.ts'
 import { expiryOf } from '../../src/tls/host-certificate.ts'
 import { createCa, issue } from '../../src/tls/issue.ts'
-import { DAY_MS } from './dated.ts'
+import { DAY_MS, daysAgo } from './dated.ts'
 
 const SUBJECT = { name: 'a', host: { cluster: 'playground', addresses: ['127.0.0.1'] } }
 
@@ -70,3 +76,41 @@ it.each([
     expect(loggedOn(2)).toBe('')
   },
 )
+
+it('a store with an expired certificate fails its probe and tells clients, until a reload', async () => {
+  const ca = await daysAgo(9, () => createCa(100))
+  const expired = { ...(await daysAgo(3, () => issue(ca, SUBJECT, 1))), ca: ca.cert }
+  const tls = { ...(await issue(ca, SUBJECT, 50)), ca: ca.cert }
+  await using store = await openStore({
+    id: 'a',
+    storage: memoryStorage(),
+    shards: 1,
+    tls: expired,
+    http: true,
+    clients: 0,
+    host: { cluster: 'playground', logger: silentLogger },
+  })
+  const address = store.clientAddress ?? ''
+  // Like a Kubernetes probe, this request does not verify the host.
+  const probe = get(`${store.httpAddress}/readyz`, { rejectUnauthorized: false, agent: false })
+  const [response] = (await once(probe, 'response')) as [IncomingMessage]
+  expect(await json(response)).toMatchObject({
+    ready: false,
+    reasons: expect.arrayContaining([
+      expect.objectContaining({ code: 'CERTIFICATE_EXPIRED' }),
+    ]) as unknown,
+  })
+  expect(statusLines(await store.kv.status()).join()).toContain('certificate expired')
+  await expect(
+    webSocketDialer({ tls }).dial(address, { onFrame() {}, onClose() {} }),
+  ).rejects.toThrow("renew the host's certificate")
+
+  await store.reload({ tls })
+  await store.ready()
+  expect((await askHost(address, 'GET', '/readyz', undefined, tls)).status).toBe(200)
+  await using client = await connect(address, { tls })
+  expect((await client.status()).hosts[0]?.certificateExpiresMs).toBe(expiryOf(tls).certMs)
+  await expect(connect(address, { tls: expired })).rejects.toThrow(
+    'the client certificate expired on',
+  )
+})

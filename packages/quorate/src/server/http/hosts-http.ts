@@ -42,7 +42,10 @@ export function createJoinHttp(context: JoinContext): Server | SecureServer {
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<void> => {
-    if (access.callerOf(request) === undefined) throw refused()
+    if (access.callerOf(request) === undefined) {
+      signIn.rejectExpiredCertificate(request)
+      throw refused()
+    }
     const caller = signIn.isNeeded ? await signIn.callerOf(request) : undefined
     if (signIn.isNeeded && caller === undefined) return sendSignIn(response)
     checkAdmin(users, caller, 'hosts')
