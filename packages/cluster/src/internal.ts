@@ -44,6 +44,11 @@ export type {
   TimedRequest,
 } from './rpc/index.ts'
 
+// The connection server of all stores.
+export { ConnectionServer } from './rpc/server/connection-server.ts'
+export type { ServedClient } from './rpc/server/served-client.ts'
+export type { ServedCall, ServerLimits, Session } from './rpc/server/session.ts'
+
 // Streams: pushed subscriptions with flow control.
 export { StreamClient } from './streams/stream-client.ts'
 export { StreamServer } from './streams/stream-server.ts'

@@ -1,45 +1,60 @@
 // The memory of remote calls and subscribers: calls wait for the budget, and readers report outdated results.
 import { encodeUtf8, systemClock } from '@quorate/core'
-import type { Clock } from '@quorate/core'
 import { expect, test, vi } from 'vitest'
 import { watchResults } from '../../src/store/queries/watch-results.ts'
 import type { Subscriber } from '../../src/store/queries/watch-results.ts'
 import { CallBudget } from '../../src/store/remote/call-budget.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+import { outcomeOf, pass, settled } from '../support/outcome.ts'
 
-/** Each timer advances the time, and fires at once. */
-function jumpingClock(): Clock {
-  let nowMs = 0
-  const setTimer: Clock['setTimer'] = (delayMs, run) => {
-    nowMs += delayMs
-    queueMicrotask(run)
-    return { cancel() {} }
+/** A budget of 1,000 bytes, whose calls run until the test ends them. A call takes six times its length. */
+function budgeted() {
+  const clock = new ManualClock()
+  const budget = new CallBudget(clock, 1_000)
+  const call = (length: number, connection = new AbortController()) => {
+    const state = { leftMs: 0, end: (): void => {} }
+    const json = encodeUtf8('1'.repeat(length))
+    const result = budget.run(
+      { user: 'ada', json, timeoutMs: 10_000, disconnection: () => connection.signal },
+      (leftMs) => new Promise<void>((end) => void Object.assign(state, { leftMs, end })),
+    )
+    return Object.assign(state, { outcome: outcomeOf(result) })
   }
-  return { ...systemClock(), now: () => nowMs, setTimer }
+  return { clock, call }
 }
 
-test('a call that exceeds the budget waits, and is refused before its deadline', async () => {
-  const budget = new CallBudget(jumpingClock(), 1_000)
-  const large = {
-    user: 'ada',
-    json: encodeUtf8('{},'.repeat(20)),
-    timeoutMs: 10_000,
-    isAbandoned: () => false,
-  }
-  const start = vi.fn<(timeoutMs: number) => Promise<number>>(async (timeoutMs) => timeoutMs)
-  const { waiting, abandoned } = await budget.run(large, async () => {
-    await expect(budget.run(large, start)).rejects.toMatchObject({
-      code: 'LIMIT_EXCEEDED',
-      retryable: true,
-    })
-    expect(start).not.toHaveBeenCalled()
-    expect(await budget.run({ ...large, json: encodeUtf8('[]') }, start)).toBe(10_000)
-    return {
-      abandoned: budget.run({ ...large, isAbandoned: () => true }, start),
-      waiting: budget.run(large, start),
-    }
-  })
-  await expect(abandoned).rejects.toThrow('no memory left')
-  expect(await waiting).toBeLessThan(10_000)
+test('calls that exceed the budget start in order as soon as they fit, and small calls pass large ones', async () => {
+  const { clock, call } = budgeted()
+  const [large, small] = [call(500), call(40)]
+  const waiting = [call(500), call(500), call(40)]
+  await pass(clock, 1_000)
+  small.end()
+  await settled()
+  expect(waiting.map(({ leftMs }) => leftMs)).toEqual([0, 0, 9_000])
+  large.end()
+  await settled()
+  expect(waiting.map(({ leftMs }) => leftMs)).toEqual([9_000, 0, 9_000])
+  expect([large.leftMs, small.leftMs, clock.pending]).toEqual([10_000, 10_000, 1])
+})
+
+test('a waiting call is refused before its deadline or when its caller disconnects, and never starts', async () => {
+  const { clock, call } = budgeted()
+  const connection = new AbortController()
+  const running = call(500)
+  const waiting = [call(500), call(500, connection)]
+  connection.abort()
+  waiting.push(call(500, connection))
+  await pass(clock, 7_999)
+  expect(waiting.map(({ outcome }) => outcome.state)).toEqual([
+    'waits',
+    'LIMIT_EXCEEDED',
+    'LIMIT_EXCEEDED',
+  ])
+  await pass(clock, 1)
+  expect(waiting[0]?.outcome.error).toMatchObject({ code: 'LIMIT_EXCEEDED', retryable: true })
+  running.end()
+  await settled()
+  expect([...waiting, call(500)].map(({ leftMs }) => leftMs)).toEqual([0, 0, 0, 10_000])
 })
 
 test('a response is reported as outdated once, and only while its reader is busy with it', async () => {

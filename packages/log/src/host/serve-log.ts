@@ -1,33 +1,17 @@
-// Accepts remote clients, and passes their requests to the broker within limits on pending ones.
-import type {
-  ClientListener,
-  Closeable,
-  Connection,
-  ConnectionHandlers,
-  MaybePromise,
-} from '@quorate/core'
-import {
-  QuorateError,
-  fairPool,
-  rejectUnknownOptions,
-  requirePart,
-  responseBudget,
-} from '@quorate/core'
+// Serves a log to remote clients: the options and limits of the topic server.
+import type { ServerLimits } from '@quorate/cluster/internal'
+import { ConnectionServer } from '@quorate/cluster/internal'
+import type { ClientListener, Closeable, Connection, MaybePromise } from '@quorate/core'
+import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
 import type { Log } from '../log.ts'
-import { numbered, pack, packFailure, unnumbered } from '../wire/message.ts'
-import { HINT_CALL } from '../wire/requests.ts'
 import type { LogAction } from './actions.ts'
-import type { RemoteClient } from './broker.ts'
 import { brokers } from './create-log.ts'
+import type { LogCall } from './log-session.ts'
+import { LogSession } from './log-session.ts'
 
-/** Most bytes of pending requests of one connection, and of all. */
-const CONNECTION_BYTES_MAX = 16_777_216
-const SERVER_BYTES_MAX = 134_217_728
-/** What a pending request counts besides its bytes. */
-const REQUEST_BYTES = 4_096
-
-/** Most dropped replies of one connection that its client has not learnt of. */
-const UNREPORTED_MAX = 65_536
+const LIMITS: ServerLimits = {
+  requestPool: { bytesMax: 134_217_728, connectionBytes: 16_777_216, overheadBytes: 4_096 },
+}
 
 /** Options of {@link serveLog}. */
 export interface ServeLogOptions {
@@ -79,58 +63,18 @@ export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
   const broker = brokers.get(log)
   if (broker === undefined)
     throw new QuorateError('INVALID_OPTIONS', 'the log of serveLog must be a result of createLog')
-  const busy = packFailure(
-    new QuorateError('LIMIT_EXCEEDED', 'the host has too many pending requests', {
-      retryable: true,
-    }),
-  )
-  const dropped = packFailure(
-    new QuorateError('OUTCOME_UNKNOWN', 'the client does not read its replies fast enough'),
-  )
-  const { host } = broker.context
-  const requests = fairPool(SERVER_BYTES_MAX, host.clock)
-  const accept = (connection: Connection): ConnectionHandlers => {
-    const user = connection.userName ?? connection.identity
-    const pending = requests.open(user)
-    const client: RemoteClient = {
-      user,
-      authorize: authorize && ((action) => authorize(action, connection)),
-      hint: (leader) => void connection.send(numbered(HINT_CALL, pack(leader))),
-    }
-    const answer = async (request: Uint8Array): Promise<Uint8Array> => {
-      const cost = request.length + REQUEST_BYTES
-      if (pending.amount >= CONNECTION_BYTES_MAX || !pending.request(cost)) return busy
-      const reply = await broker.answer(request, client).catch(packFailure)
-      pending.set(pending.amount - cost)
-      return reply
-    }
-    /** The calls whose replies were dropped. Without a report, the client would take this host for stalled. */
-    const unreported: number[] = []
-    const report = (): void => {
-      for (let head = unreported.at(-1); head !== undefined; head = unreported.at(-1)) {
-        const frame = numbered(head, dropped)
-        if (connection.mustWait?.(frame.length, report) === true) return
-        unreported.pop()
-        connection.send(frame)
-      }
-    }
-    return {
-      onFrame(frame) {
-        const call = unnumbered(frame)
-        if (call === undefined) return connection.close('a malformed frame')
-        answer(call.body)
-          .then((reply) => {
-            if (connection.send(numbered(call.head, reply)) !== 'dropped') return
-            if (unreported.push(call.head) <= UNREPORTED_MAX) report()
-            else connection.close('replies are not read fast enough')
-          })
-          .catch(() => connection.close('a reply could not be sent'))
-      },
-      onClose() {},
-    }
-  }
-  const { clock, limits, logger, metrics } = host
-  await listener.start({ clock, limits, logger, metrics, responses: responseBudget(host) }, accept)
+  const server = new ConnectionServer<LogCall>({
+    host: broker.context.host,
+    listener,
+    limits: LIMITS,
+    open: (client) =>
+      new LogSession(
+        broker,
+        client,
+        authorize && ((action) => authorize(action, client.connection)),
+      ),
+  })
+  await server.start()
   broker.advertised = advertise ?? broker.advertised
   return listener
 }

@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'remote-stores-result-after-revocation',
-    file: 'packages/cluster/src/store/remote/served-connection.ts',
+    file: 'packages/cluster/src/store/remote/store-session.ts',
     find: "this.#authorize('watch')",
     replace: "this.#authorize('describe')",
     breaks: 'A subscription gets no result after a revocation.',

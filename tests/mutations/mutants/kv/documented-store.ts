@@ -152,9 +152,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'documented-store-kv-in-flight-bytes-leak',
-    file: 'packages/kv/src/server/serve.ts',
-    find: 'this.#inFlightBytes -= bytes',
-    replace: 'if (reply.ok) this.#inFlightBytes -= bytes',
+    file: 'packages/kv/src/server/kv-session.ts',
+    find: 'this.#respond(call, reply)\n    this.#client.release(call)',
+    replace: 'this.#respond(call, reply)\n    if (reply.ok) this.#client.release(call)',
     breaks: 'The bytes of requests that end in an error count against a connection for ever.',
     killedBy: [
       {

@@ -7,9 +7,9 @@ const FRAMES = 'packages/kv/test/client/small-frames.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'full-connections-answers-do-not-wait',
-    file: 'packages/kv/src/server/serve.ts',
-    find: 'this.#connection.mustWait?.(frame.length,',
-    replace: 'this.#connection.mustWait?.(-Infinity,',
+    file: 'packages/cluster/src/rpc/server/response-queue.ts',
+    find: 'connection.mustWait?.(frame.length,',
+    replace: 'connection.mustWait?.(-Infinity,',
     breaks: 'A burst of answers ends the connection of a healthy client.',
     killedBy: [{ file: BURSTS, name: 'WebSocket' }],
   },
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-reads-are-kept',
-    file: 'packages/kv/src/server/serve.ts',
+    file: 'packages/kv/src/server/kv-session.ts',
     find: "const isRead = request.kind === 'query' ||",
     replace: "const isRead = request.kind === 'map' ||",
     breaks: 'A host keeps the answers to all reads of a slow client.',
@@ -31,19 +31,24 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-no-total-limit',
-    file: 'packages/kv/src/server/serve.ts',
-    find: '() => this.drop(TOO_SLOW))',
+    file: 'packages/cluster/src/rpc/server/response-queue.ts',
+    find: 'context.onOverflow)',
     replace: 'undefined)',
     breaks: 'Clients that do not read fill the memory of a host.',
     killedBy: [{ file: SERVE, name: 'holds most' }],
   },
   {
-    id: 'full-connections-log-drops-report',
-    file: 'packages/log/src/host/serve-log.ts',
-    find: 'if (connection.mustWait?.(frame.length, report) === true) return',
+    id: 'full-connections-postponed-reads-leak',
+    file: 'packages/cluster/src/rpc/server/served-client.ts',
+    find: 'for (const call of this.#postponed.keys()) this.#admission.release(call)',
     replace: '',
-    breaks: 'A client of a log takes a host for stalled after a burst of replies.',
-    killedBy: [{ file: 'packages/log/test/full-connection.test.ts', name: 'dropped reply' }],
+    breaks: 'The postponed reads of closed connections fill the request pool permanently.',
+    killedBy: [
+      {
+        file: 'tests/integration/test/capacity/connection-guards.long.test.ts',
+        name: 'closed connection',
+      },
+    ],
   },
   {
     id: 'full-connections-answer-not-shortened',
@@ -95,7 +100,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-listener-limit-unknown',
-    file: 'packages/kv/src/server/serve.ts',
+    file: 'packages/kv/src/server/kv-session.ts',
     find: 'Math.min(store.commandBytesMax, fitting)',
     replace: 'Math.max(store.commandBytesMax, fitting)',
     breaks: 'Clients send frames that their listener refuses, until their time is over.',

@@ -211,7 +211,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-answers-exceed-frame',
-    file: 'packages/kv/src/server/serve.ts',
+    file: 'packages/kv/src/server/kv-session.ts',
     find: 'bytes > this.#server.store.commandBytesMax',
     replace: 'bytes < 0',
     breaks: 'Answers that together exceed a frame end the connection of a client.',

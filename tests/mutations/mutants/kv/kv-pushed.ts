@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-pushed-claimed-origin',
-    file: 'packages/kv/src/server/serve.ts',
+    file: 'packages/kv/src/server/kv-session.ts',
     find: '{ ...request, origin }',
     replace: '{ origin, ...request }',
     breaks: 'A client cannot choose the user of its stream.',

@@ -146,9 +146,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-in-flight-bytes-leak',
-    file: 'packages/kv/src/server/serve.ts',
-    find: 'this.#inFlightBytes -= bytes',
-    replace: 'if (reply.ok) this.#inFlightBytes -= bytes',
+    file: 'packages/kv/src/server/kv-session.ts',
+    find: 'this.#respond(call, reply)\n    this.#client.release(call)',
+    replace: 'this.#respond(call, reply)\n    if (reply.ok) this.#client.release(call)',
     breaks:
       'Refused requests count for `inFlightBytesMax` for ever, until a connection is refused everything.',
     killedBy: [

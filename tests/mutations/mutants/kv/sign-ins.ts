@@ -30,9 +30,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'sign-ins-endless',
-    file: 'packages/kv/src/server/serve.ts',
-    find: 'if (this.#server.store.access.isOn) this.leave()',
-    replace: 'if (!this.#server.store.access.isOn) this.leave()',
+    file: 'packages/kv/src/server/kv-session.ts',
+    find: 'if (this.#server.store.access.isOn) this.signOut()',
+    replace: 'if (!this.#server.store.access.isOn) this.signOut()',
     breaks: 'A sign-in ends after its time.',
     killedBy: [
       {

@@ -1,7 +1,7 @@
 // Bounds the heap that the remote calls of a host take while they run. Parsed JSON can be thirty times the size of its text,
 // so a limit on request bytes is not enough. A call that does not fit waits unparsed, outside the heap.
-import { QuorateError, backoffMs, fairPool, memoryLimits, sleep, spareBytes } from '@quorate/core'
-import type { Clock, FairPool } from '@quorate/core'
+import { QuorateError, fairPool, memoryLimits, offAbort, onAbort, spareBytes } from '@quorate/core'
+import type { Clock, FairPool, PoolShare } from '@quorate/core'
 
 /** The text is copied for the session, the batch and the leader's queue, with up to two bytes per character. */
 const TEXT_FACTOR = 6
@@ -10,7 +10,6 @@ const MEMBER_BYTES = 16
 const [BRACE, BRACKET, COMMA] = [0x7b, 0x5b, 0x2c]
 /** A call stops waiting while it still has this long to run, or half of its timeout. */
 const RUN_MS = 2_000
-const PAUSE_MS = { min: 10, max: 100 }
 
 const budgets = new WeakMap<object, CallBudget>()
 
@@ -19,9 +18,12 @@ interface PendingCall {
   readonly user: string | undefined
   readonly json: Uint8Array
   readonly timeoutMs: number
-  /** Whether the caller has disconnected. */
-  isAbandoned(): boolean
+  /** Returns a signal that aborts when the caller disconnects. Called only if the call must wait. */
+  disconnection(): AbortSignal
 }
+
+/** Starts a waiting call if it fits, and returns whether it did. */
+type TryStart = () => boolean
 
 /** The budget that all stores and protocols of a host share: an eighth of its spare memory. */
 export function callBudgetOf(host: { readonly clock: Clock }): CallBudget {
@@ -34,6 +36,11 @@ export function callBudgetOf(host: { readonly clock: Clock }): CallBudget {
 export class CallBudget {
   readonly #clock: Clock
   readonly #pool: FairPool
+  /**
+   * Waiting calls in order of arrival, with a queue per user and power of two of the size. Only the head of each queue is
+   * tried, which keeps a release cheap, and yet no call waits behind another user's call or a much larger one.
+   */
+  readonly #queues = new Map<string, Set<TryStart>>()
 
   constructor(clock: Clock, bytesMax: number) {
     this.#clock = clock
@@ -49,23 +56,57 @@ export class CallBudget {
     const share = this.#pool.open(call.user)
     // The largest call fits any budget, and leaves a part of it to small calls.
     const bytes = Math.min(heapBytesOf(call.json), Math.floor(0.75 * this.#pool.capacity))
-    const untilMs = this.#clock.now() + call.timeoutMs
     // Commands share a batch only if their timeouts are equal, so a call that does not wait keeps its own.
-    let leftMs = call.timeoutMs
-    for (let waits = 0; !share.request(bytes); waits++) {
-      await sleep(this.#clock, backoffMs(waits, PAUSE_MS.min, PAUSE_MS.max))
-      leftMs = Math.ceil(untilMs - this.#clock.now())
-      if (leftMs > Math.min(RUN_MS, call.timeoutMs / 2) && !call.isAbandoned()) continue
-      const message =
-        'the host has no memory left for calls: retry, or send fewer large calls at once'
-      throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
-    }
+    const leftMs = share.request(bytes) ? call.timeoutMs : await this.#wait(call, share, bytes)
     try {
       return await start(leftMs)
     } finally {
       share.close()
+      if (this.#queues.size > 0) for (const queue of this.#queues.values()) startFitting(queue)
     }
   }
+
+  /** Resolves with the call's remaining time once `share` holds `bytes`. */
+  #wait(call: PendingCall, share: PoolShare, bytes: number): Promise<number> {
+    const signal = call.disconnection()
+    if (signal.aborted) return Promise.reject(noMemory())
+    const untilMs = this.#clock.now() + call.timeoutMs
+    const key = `${Math.clz32(bytes)}/${share.user}`
+    const queue = this.#queues.get(key) ?? new Set()
+    this.#queues.set(key, queue)
+    return new Promise((resolve, reject) => {
+      const dequeue = (): void => {
+        timer.cancel()
+        offAbort(signal, refuse)
+        queue.delete(tryStart)
+        if (queue.size === 0) this.#queues.delete(key)
+      }
+      const refuse = (): void => {
+        dequeue()
+        reject(noMemory())
+      }
+      const tryStart = (): boolean => {
+        if (!share.request(bytes)) return false
+        dequeue()
+        // After a pause of the process, the deadline can have passed before the timer has fired.
+        resolve(Math.max(1, Math.ceil(untilMs - this.#clock.now())))
+        return true
+      }
+      const waitMs = call.timeoutMs - Math.min(RUN_MS, call.timeoutMs / 2)
+      const timer = this.#clock.setTimer(waitMs, refuse)
+      onAbort(signal, refuse)
+      queue.add(tryStart)
+    })
+  }
+}
+
+function startFitting(queue: ReadonlySet<TryStart>): void {
+  for (const tryStart of queue) if (!tryStart()) return
+}
+
+function noMemory(): QuorateError {
+  const message = 'the host has no memory left for calls: retry, or send fewer large calls at once'
+  return new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
 }
 
 /** An estimate. Punctuation within strings counts too, which only makes a call wait sooner. */

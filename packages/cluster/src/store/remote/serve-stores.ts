@@ -1,13 +1,5 @@
 // Serves the custom stores of a host to remote clients, and tells them the addresses of the other hosts.
-import {
-  QuorateError,
-  checkOptionNames,
-  decodeUtf8,
-  encodeUtf8,
-  fairPool,
-  requirePart,
-  responseBudget,
-} from '@quorate/core'
+import { QuorateError, checkOptionNames, decodeUtf8, encodeUtf8, requirePart } from '@quorate/core'
 import type {
   AbortOptions,
   ClientListener,
@@ -19,15 +11,19 @@ import type {
 } from '@quorate/core'
 import type { Cluster } from '../../api/cluster.ts'
 import { FrameBuilder } from '../../rpc/frames.ts'
+import { ConnectionServer } from '../../rpc/server/connection-server.ts'
+import type { ServerLimits } from '../../rpc/server/session.ts'
 import { StreamServer } from '../../streams/stream-server.ts'
 import type { HostedStore } from '../hosted-store.ts'
 import { gatewayOf } from './gateway.ts'
 import type { HostAddresses } from './protocol.ts'
-import { ServedConnection } from './served-connection.ts'
-import type { ServerContext, StoreAction, Watcher } from './served-connection.ts'
+import { StoreSession } from './store-session.ts'
+import type { ServerContext, StoreAction, StoreCall, Watcher } from './store-session.ts'
 import { SubscriptionStream } from './subscription-stream.ts'
 
-const PENDING_BYTES_MAX = 67_108_864
+const LIMITS: ServerLimits = {
+  requestPool: { bytesMax: 67_108_864, connectionBytes: 16_777_216, overheadBytes: 2_048 },
+}
 /** How long a peer may take to report its address, and how long the reports are reused. */
 const ADDRESS_MS = 500
 
@@ -88,28 +84,30 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
  * ```
  */
 export async function serveStores(options: ServeStoresOptions): Promise<Closeable> {
-  const server = contextOf(options)
+  const context = contextOf(options)
   const { listener, advertise, cluster } = options
-  const { host } = server
-  const { clock, limits, logger, metrics } = host
+  const { host } = context
   const stopAdvertising =
     advertise === undefined
       ? undefined
       : host.serve(serviceOf(cluster as Cluster), () => encodeUtf8(advertise))
   let connections = 0
+  const server = new ConnectionServer<StoreCall>({
+    host,
+    listener,
+    limits: LIMITS,
+    open: (client) => new StoreSession(context, client, `${++connections}`),
+  })
   try {
-    await listener.start(
-      { clock, limits, logger, metrics, responses: responseBudget(host) },
-      (connection) => new ServedConnection(server, connection, `${++connections}`),
-    )
+    await server.start()
   } catch (error) {
     stopAdvertising?.()
     throw error
   }
   const close = (how?: AbortOptions): Promise<void> => {
     stopAdvertising?.()
-    server.streams.close()
-    return listener.close(how)
+    context.streams.close()
+    return server.close(how)
   }
   return {
     get status() {
@@ -141,7 +139,6 @@ function contextOf(options: ServeStoresOptions): ServerContext {
     host,
     authorize,
     gateways: new Map(stores.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
-    requests: fairPool(PENDING_BYTES_MAX, host.clock),
     frames: new FrameBuilder(),
     streams: new StreamServer<Watcher>({
       clock: host.clock,

@@ -52,6 +52,11 @@ export function withinBudget<T>(
   json: Uint8Array,
   start: (timeoutMs: number) => Promise<T>,
 ): Promise<T> {
-  const isAbandoned = (): boolean => response.destroyed
-  return budget.run({ user: caller?.user, json, timeoutMs: timeoutOf(query), isAbandoned }, start)
+  const disconnection = (): AbortSignal => {
+    const closed = new AbortController()
+    if (response.destroyed) closed.abort()
+    else response.once('close', () => closed.abort())
+    return closed.signal
+  }
+  return budget.run({ user: caller?.user, json, timeoutMs: timeoutOf(query), disconnection }, start)
 }

@@ -1,0 +1,81 @@
+// The host's side of the topic protocol: passes the requests of one remote client to the broker.
+import type { ServedCall, ServedClient, Session } from '@quorate/cluster/internal'
+import { QuorateError } from '@quorate/core'
+import { numbered, pack, packFailure, unnumbered } from '../wire/message.ts'
+import { ATTEMPT_MS, HINT_CALL, readRequest } from '../wire/requests.ts'
+import type { Authorize } from './actions.ts'
+import { OPERATIONS } from './actions.ts'
+import type { Broker, RemoteClient } from './broker.ts'
+
+/** A request in flight. */
+export interface LogCall extends ServedCall {
+  readonly id: number
+  readonly request: Uint8Array
+}
+
+/** One topic client. A frame holds one request or one response. */
+export class LogSession implements Session<LogCall> {
+  readonly user: string | undefined
+  readonly #broker: Broker
+  readonly #client: ServedClient<LogCall>
+  readonly #sender: RemoteClient
+
+  constructor(broker: Broker, client: ServedClient<LogCall>, authorize: Authorize | undefined) {
+    this.user = client.connection.userName ?? client.connection.identity
+    this.#broker = broker
+    this.#client = client
+    this.#sender = {
+      user: this.user,
+      authorize,
+      hint: (leader) => client.send(numbered(HINT_CALL, pack(leader))),
+    }
+  }
+
+  onFrame(frame: Uint8Array): void {
+    const message = unnumbered(frame)
+    if (message === undefined)
+      throw new QuorateError('MALFORMED', 'malformed frame: a request without a number')
+    // Clients of 0.1.0 and 0.2.0 send no hello, so any first request counts as the handshake.
+    if (!this.#client.isGreeted) this.#client.completeHandshake()
+    const { head: id, body: request } = message
+    // Requests carry no timeout. A postponed read must fail well before its client takes this host for stalled.
+    const untilMs = this.#broker.context.host.clock.now() + ATTEMPT_MS
+    const call = { id, request, bytes: request.length, weight: 1, isPoll: false, untilMs }
+    const refusal = this.#client.admit(call)
+    if (refusal === undefined) this.#run(call)
+    else this.#client.send(numbered(id, packFailure(refusal)))
+  }
+
+  rerun(call: LogCall): void {
+    this.#run(call)
+  }
+
+  fail(call: LogCall, error: unknown): void {
+    try {
+      this.#client.send(numbered(call.id, packFailure(error)))
+    } catch {
+      // The details of an error from `authorize` may not be JSON.
+      this.#client.end('a response could not be sent')
+    }
+    this.#client.release(call)
+  }
+
+  #run(call: LogCall): void {
+    this.#broker
+      .answer(call.request, this.#sender)
+      .then((response) => this.#succeed(call, response))
+      .catch((error: unknown) => this.fail(call, error))
+  }
+
+  #succeed(call: LogCall, response: Uint8Array): void {
+    if (this.#client.isBacklogged && isRead(call))
+      return this.#client.postpone(call, response.length)
+    this.#client.send(numbered(call.id, response))
+    this.#client.release(call)
+  }
+}
+
+function isRead({ request }: LogCall): boolean {
+  const operation = OPERATIONS[readRequest(request).head.op]
+  return operation === 'read' || operation === 'describe'
+}
