@@ -17,7 +17,7 @@ export function defaultQuotaBytes(limits: MemoryLimits): number {
   return Math.max(QUOTA_BYTES_MIN, Math.floor(spareBytes(limits) / 3 / MIB) * MIB)
 }
 
-/** How much log each of a store's shards keeps in memory. Small entries take several times their bytes on the heap. */
+/** How much log each of a store's shards keeps in memory. */
 export function logWindowBytes({ heapBytes }: MemoryLimits, shards: number): number {
   return Math.max(
     LOG_WINDOW_BYTES_MIN,

@@ -4,8 +4,13 @@ import { assert } from '../assert.ts'
 import type { Entry, EpochRun } from '../entry.ts'
 import type { Epoch, LogIndex } from '../ids.ts'
 
-// What an entry weighs in memory besides its payload, so that empty ones count as well.
+// What an entry adds to `windowBytes` besides its payload, so that empty entries count in flow control.
 const ENTRY_OVERHEAD_BYTES = 64
+// An entry's object, typed array and buffer take about this much more. Applied entries stay until the cache is full,
+// so without this charge a cache of small entries would permanently take several times its limit.
+const ENTRY_OBJECTS_BYTES = 256
+// This many entries are free of that charge, so that a tiny cache still serves a follower that is slightly behind.
+const UNCHARGED_ENTRIES = 64
 
 const NO_ENTRIES: readonly Entry[] = []
 
@@ -236,9 +241,12 @@ export class ReplicaLog {
 
   /** Frees memory above the limit: first applied entries, then durable ones if necessary. */
   trim(applying: LogIndex): void {
-    if (this.#windowBytes <= this.#bytesMax) return
-    this.#evict(Math.min(this.#stable, applying), this.#bytesMax)
-    this.#evict(this.#stable, 2 * this.#bytesMax)
+    const bytesMax = this.#bytesMax
+    if (this.#memoryBytes() <= bytesMax) return
+    const applied = Math.min(this.#stable, applying)
+    while (this.#memoryBytes() > bytesMax && this.#windowFirst <= applied) this.#evictOne()
+    while (this.#windowBytes > 2 * bytesMax && this.#windowFirst <= this.#stable) this.#evictOne()
+    this.#shrink()
   }
 
   /** Returns an independent copy. */
@@ -253,9 +261,8 @@ export class ReplicaLog {
     return copy
   }
 
-  #evict(upTo: LogIndex, bytes: number): void {
-    while (this.#windowBytes > bytes && this.#windowFirst <= upTo) this.#evictOne()
-    this.#shrink()
+  #memoryBytes(): number {
+    return this.#windowBytes + Math.max(0, this.#count() - UNCHARGED_ENTRIES) * ENTRY_OBJECTS_BYTES
   }
 
   #evictTo(index: LogIndex): void {
@@ -317,8 +324,9 @@ export class ReplicaLog {
  *
  * @param runs The epochs from `firstIndex − 1` on.
  * @param tail The newest entries, ending at `lastIndex`.
- * @param bytesMax Cache size, including 64 bytes of overhead per entry. Durable, unapplied entries
- *   may use twice as much. Entries are never evicted before they are durable.
+ * @param bytesMax Cache size, including up to 320 bytes of overhead per entry. Durable, unapplied
+ *   entries may use twice as much, with 64 bytes each. Entries are never evicted before they are
+ *   durable.
  */
 export function replicaLog(
   firstIndex: LogIndex,
