@@ -169,9 +169,14 @@ export function timedQuery(query: Uint8Array, timeMs: number): Uint8Array {
   return timed.finish()
 }
 
+/** Whether {@link timedQuery} made these bytes. */
+export function isTimed(bytes: Uint8Array): boolean {
+  return bytes[0] === TIMED_VERSION
+}
+
 /** Reads what {@link timedQuery} made, and any other question as one without a time. */
 export function readTimed(bytes: Uint8Array): { readonly goneMs: number; readonly query: KvQuery } {
-  if (bytes[0] !== TIMED_VERSION) return { goneMs: 0, query: decodeQuery(bytes) }
+  if (!isTimed(bytes)) return { goneMs: 0, query: decodeQuery(bytes) }
   const reader = new ByteReader(bytes)
   reader.uint8()
   const goneMs = reader.uint53()
