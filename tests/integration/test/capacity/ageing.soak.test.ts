@@ -1,0 +1,103 @@
+// Memory and disk use level off under a long mixed load on a fixed set of data.
+//
+// AGEING_CALLS sets the length. Caches and sessions take a million calls to fill, so a much shorter run fails.
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { build } from 'esbuild'
+import { expect, onTestFinished, test } from 'vitest'
+import { freePorts } from '../support/processes.ts'
+import { directoryBytes, sizing } from '../support/sizing.ts'
+import type { AgeingSample, AgeingSettings } from './ageing-process.ts'
+
+const CALLS = Number(process.env['AGEING_CALLS'] ?? 2_000_000)
+const SEED = Number(process.env['SOAK_SEED'] ?? 1)
+const SAMPLES = 2 * Math.ceil(CALLS / 100_000)
+const IDS = ['a', 'b', 'c']
+const MIB = 1_048_576
+/** Most objects of a call die before a young generation of this size is full. Helper threads only wait on busy cores. */
+const NODE_FLAGS = [
+  '--expose-gc',
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--single-threaded-gc',
+  '--no-flush-bytecode',
+]
+
+type Size = 'heap' | 'buffers' | 'resident' | 'disk'
+type Sample = AgeingSample & { readonly disk: number }
+
+function peakMiB(samples: readonly Sample[], size: Size): number {
+  return Math.round(Math.max(...samples.map((sample) => sample[size])) / MIB)
+}
+
+function print(sample: Sample): void {
+  const { calls, cpuSeconds, failures } = sample
+  const sizes = (['heap', 'buffers', 'resident', 'disk'] as const).map(
+    (size) => `${size} ${Math.round(sample[size] / MIB)}`,
+  )
+  process.stdout.write(
+    `${calls} calls: ${sizes.join(', ')} MiB; CPU ${Math.round(cpuSeconds)} s; failed ${JSON.stringify(failures)}\n`,
+  )
+}
+
+/** Runs the load in a process of its own, whose memory holds nothing of the test runner. */
+async function run(root: string): Promise<readonly Sample[]> {
+  const [program, data] = [join(root, 'ageing.mjs'), join(root, 'data')]
+  mkdirSync(data)
+  await build({
+    entryPoints: [join(import.meta.dirname, 'ageing-process.ts')],
+    outfile: program,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    target: 'node20',
+    conditions: ['@quorate/source'],
+    external: ['classic-level'],
+    banner: { js: "const require = (await import('node:module')).createRequire(import.meta.url);" },
+  })
+  const ports = await freePorts(IDS.length)
+  const settings: AgeingSettings = {
+    data,
+    peers: Object.fromEntries(IDS.map((id, at) => [id, `ws://127.0.0.1:${ports[at]}`])),
+    seed: SEED,
+    samples: SAMPLES,
+    callsPerSample: Math.ceil(CALLS / SAMPLES),
+  }
+  const child = fork(program, [JSON.stringify(settings)], { execArgv: NODE_FLAGS })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  const samples: Sample[] = []
+  child.on('message', (message: AgeingSample) => {
+    const sample = { ...message, disk: directoryBytes(data) }
+    samples.push(sample)
+    print(sample)
+  })
+  expect(await once(child, 'close')).toEqual([0, null])
+  return samples
+}
+
+test(
+  `memory and disk use level off within ${CALLS} mixed calls (seed ${SEED})`,
+  { timeout: 600_000 + 10 * CALLS },
+  async () => {
+    const root = mkdtempSync(join(tmpdir(), 'quorate-ageing-'))
+    onTestFinished(() => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
+    const samples = await run(root)
+    expect(samples).toHaveLength(SAMPLES)
+
+    // A busy machine may time out a few calls.
+    const failed = Object.values(samples.at(-1)!.failures).reduce((sum, count) => sum + count, 0)
+    expect.soft(failed, 'failed calls').toBeLessThan(CALLS / 100)
+
+    // Snapshots empty the log caches, so sizes rise and fall. Compare the peaks of the two halves of the run.
+    const [early, late] = [samples.slice(0, SAMPLES / 2), samples.slice(SAMPLES / 2)]
+    const growth = (size: Size): number => peakMiB(late, size) / peakMiB(early, size)
+    expect.soft(growth('heap'), 'growth of the heap').toBeLessThan(1.15)
+    expect.soft(growth('buffers'), 'growth of buffers').toBeLessThan(1.1)
+    expect.soft(growth('resident'), 'growth of resident memory').toBeLessThan(1.2)
+    const volumeMiB = sizing('recommended volume', { data: MIB }) / MIB
+    expect.soft(peakMiB(samples, 'disk') / IDS.length, 'disk per host').toBeLessThan(volumeMiB)
+  },
+)
