@@ -98,7 +98,7 @@ async function connected() {
 }
 
 test.each([
-  [false, 'ok', [1, 2]],
+  [false, 'ok', [1, 1]],
   [true, 'OUTCOME_UNKNOWN', [1]],
 ])('a write on a lost connection, with once: %s, ends as %s', async (once, code, received) => {
   const { host, write } = await connected()
@@ -106,7 +106,7 @@ test.each([
   await pass(1)
   host.disconnect()
   await pass(500)
-  host.respond(2)
+  host.respond(1)
   expect([await outcome, host.received]).toEqual([code, received])
 })
 

@@ -30,6 +30,8 @@ export interface ConnectionLimits {
 export interface ClientSocket {
   /** Bytes that the system has not accepted yet. */
   readonly bufferedAmount: number
+  /** Bytes read from the network. A browser does not reveal them. */
+  readonly receivedBytes?: number
   /**
    * Sends one binary message. `written` runs when there may be room for more, and again later for as
    * long as it returns true.
@@ -69,6 +71,10 @@ export class ClientConnection implements Connection {
   /** The memory of unsent messages, in its queue and in the socket. */
   get heldBytes(): number {
     return this.#queue.heldBytes + this.#socket.bufferedAmount
+  }
+
+  get receivedBytes(): number | undefined {
+    return this.#socket.receivedBytes
   }
 
   send(frame: Uint8Array): SendOutcome {

@@ -41,6 +41,9 @@ export function nodeConnection(
       get bufferedAmount() {
         return ws.bufferedAmount
       },
+      get receivedBytes() {
+        return socket.bytesRead
+      },
       send(message, written) {
         sender.send(message, () => {
           written()

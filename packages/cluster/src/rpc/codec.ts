@@ -34,12 +34,16 @@ export interface Codec<Request, Welcome> {
   read(frame: Uint8Array, visit: (id: number, reply: Reply) => void): void
   /** The bytes of a request, apart from a header of up to 64. */
   sizeOf(request: Request): number
-  /** Whether the response to a pending request also serves its retry, which is then not sent. */
-  isSame(pending: Request, retry: Request): boolean
-  /** A cheap request that tests the connection while requests are parked. An error counts as a response. */
+  /**
+   * Whether the response to a pending request also serves its retry, which is then not sent.
+   *
+   * @param isStalled - no frame has arrived for seconds, so the request or its response may still be in transit
+   */
+  isSame(pending: Request, retry: Request, isStalled: boolean): boolean
+  /** A cheap request that tests a quiet connection. Hosts of every release must respond, if only with an error. */
   readonly ping?: Request
-  /** Whether the host may hold a request for minutes. It fails when a ping does. */
-  isParked?(request: Request): boolean
-  /** Whether only a stalled host misses a timeout, so that its connection is replaced at once. */
-  readonly closesOnTimeout?: boolean
+  /** Whether the host may hold a request for minutes. It fails while the connection is suspect. */
+  readonly isParked?: (request: Request) => boolean
+  /** Whether a working host never misses a timeout, so that one timeout makes the connection suspect. */
+  readonly redialsOnTimeout?: boolean
 }

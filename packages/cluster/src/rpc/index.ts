@@ -18,6 +18,7 @@ export {
   CLUSTER_RECORD,
   readReplyRecord,
 } from './frames.ts'
+export { PING_TIMEOUT_MS } from './heartbeat.ts'
 export { Pool, mayRetryRead } from './pool.ts'
 export { retryOperation } from './retry-operation.ts'
 export { DEFAULT_TIMEOUT_MS } from './routed-call.ts'

@@ -4,6 +4,7 @@ import type {
   CallOptions,
   ClientDialer,
   Clock,
+  ConnectionObserver,
   ErrorCode,
   Logger,
   NodeId,
@@ -30,7 +31,7 @@ const FINAL: readonly ErrorCode[] = [
   'WIRE_VERSION_MISMATCH',
 ]
 
-interface PoolOptions<Request, Welcome> {
+interface PoolOptions<Request, Welcome> extends ConnectionObserver {
   /** The addresses that the user gave. They are always redialled. */
   readonly addresses: readonly string[]
   readonly dialer: ClientDialer
@@ -69,9 +70,16 @@ export class Pool<
   #forwardTurn = 0
   /** Separate from `#forwardTurn`: each failed attempt refreshes, and would skip the next host. */
   #refreshTurn = 0
+  #isConnected = false
   #isClosed = false
 
   constructor(options: PoolOptions<Request, Welcome>) {
+    const type = typeof options.onConnectionChange
+    if (type !== 'undefined' && type !== 'function')
+      throw new QuorateError(
+        'INVALID_OPTIONS',
+        `onConnectionChange must be a function, got ${type}`,
+      )
     this.#options = options
   }
 
@@ -153,13 +161,14 @@ export class Pool<
   }
 
   nearest(hosts: readonly NodeId[]): NodeId | undefined {
-    return hosts.find((host) => this.#direct(host)?.open === true)
+    return hosts.find((host) => this.#direct(host)?.isLive === true)
   }
 
   /** Sends a request to a host, through another host if it is not connected. */
   send(to: NodeId, request: Request, respond: (reply: Reply) => void, attempts?: Attempts): void {
     const direct = this.#direct(to)
-    if (direct?.open === true) return direct.send(request, '', respond, attempts)
+    if (direct?.open === true && (direct.isReachable || !this.#isConnected))
+      return direct.send(request, '', respond, attempts)
     direct?.dial()
     const other = inTurn(this.responsive(), this.#forwardTurn++)
     if (other !== undefined) return other.send(request, to, respond, attempts)
@@ -269,13 +278,27 @@ export class Pool<
     const link: Link<Request, Welcome> = new Link({
       ...this.#options,
       address,
-      onWelcome: (welcome) => this.#onWelcome(link, welcome),
+      onWelcome: (welcome, clusterIds) => this.#onWelcome(link, welcome, clusterIds),
+      onChange: () => this.#onChange(),
       onFailed: (error) => this.#onFailed(link, error),
-      staysOpen: () => this.#isKnownCluster(link),
+      staysOpen: (clusterIds) => this.#isKnownCluster(clusterIds),
       shouldRedial: () => this.#keep(link),
     })
     this.#byAddress.set(address, link)
     return link
+  }
+
+  #onChange(): void {
+    const isConnected = this.open.some((link) => link.isLive)
+    if (this.#isClosed || isConnected === this.#isConnected) return
+    this.#isConnected = isConnected
+    // After an outage, requests must not keep waiting for an address that is still unreachable.
+    if (isConnected) for (const link of this.open) if (!link.isReachable) link.releasePending()
+    const { logger, onConnectionChange } = this.#options
+    // The application may throw or close the client, so it runs after the link has finished its step.
+    Promise.resolve(isConnected)
+      .then(onConnectionChange)
+      .catch((error: unknown) => logger.error({ error }, 'onConnectionChange has failed'))
   }
 
   #onFailed(link: Link<Request, Welcome>, error: unknown): void {
@@ -283,6 +306,10 @@ export class Pool<
     this.#failures.set(link, error)
     const { logger } = this.#options
     this.#lastFailure = error
+    // Calls dial the other hosts only once no link is open, and an application may wait to be connected before it calls.
+    const isWaitedFor = link.open || this.#options.onConnectionChange !== undefined
+    if (isWaitedFor && !this.#isConnected)
+      for (const host of this.#members) this.#byHost.get(host)?.dial()
     if (!isQuorateError(error) || !FINAL.includes(error.code))
       return logger.debug({ address, error }, 'a host could not be reached')
     logger.warn({ address, error }, 'a host refused this client')
@@ -300,20 +327,21 @@ export class Pool<
     return hosts.some((host) => this.#members.has(host))
   }
 
-  #isKnownCluster({ clusterIds }: Link<Request, Welcome>): boolean {
+  #isKnownCluster(clusterIds: readonly string[]): boolean {
     if (this.#clusterIds.length === 0) this.#clusterIds = clusterIds
     return clusterIds.length === 0 || clusterIds.some((id) => this.#clusterIds.includes(id))
   }
 
-  #onWelcome(link: Link<Request, Welcome>, welcome: Welcome): void {
-    const isReplaced = this.#clusterIds.length > 0 && !this.#isKnownCluster(link)
+  #onWelcome(link: Link<Request, Welcome>, welcome: Welcome, clusterIds: readonly string[]): void {
+    const isReplaced = this.#clusterIds.length > 0 && !this.#isKnownCluster(clusterIds)
     this.#options.verify?.(welcome, link.address, isReplaced)
-    if (!this.#isKnownCluster(link)) {
-      if (this.open.some(({ clusterIds }) => clusterIds.length > 0)) {
+    if (!this.#isKnownCluster(clusterIds)) {
+      if (this.open.some((other) => other.isLive && other.clusterIds.length > 0)) {
         const message = `${link.address} belongs to another cluster of the same name than the connected hosts`
         throw new QuorateError('CLUSTER_MISMATCH', message)
       }
-      this.#clusterIds = link.clusterIds
+      for (const other of this.open) if (!other.isLive) other.disconnect('the cluster was replaced')
+      this.#clusterIds = clusterIds
       this.#byHost.clear()
     }
     this.#failures.delete(link)

@@ -1,5 +1,5 @@
 // The protocol of key clients, for the shared connection.
-import { eachReply } from '@quorate/cluster/internal'
+import { PING_TIMEOUT_MS, eachReply } from '@quorate/cluster/internal'
 import type { Codec } from '@quorate/cluster/internal'
 import { equalBytes } from '@quorate/core'
 import { encodeAdmin } from '../protocol/admin.ts'
@@ -23,7 +23,7 @@ export function kvCodec(store: string): Codec<KvRequest, Welcome> {
     // The attempts of a command can differ in session, floor and epoch. A refusal of one says nothing about another.
     isSame: (a, b) =>
       a.kind !== 'command' || b.kind !== 'command' || equalBytes(a.payload, b.payload),
-    ping: { kind: 'admin', timeoutMs: 2_000, payload: encodeAdmin({ op: 'where' }) },
+    ping: { kind: 'admin', timeoutMs: PING_TIMEOUT_MS, payload: encodeAdmin({ op: 'where' }) },
     isParked: isIdlePoll,
   }
 }

@@ -202,8 +202,11 @@ export class RequestBatcher implements Exchange {
 
   #send(batch: Batch, onAnswered?: () => void): void {
     const only = batch.calls.length === 1 ? batch.calls[0] : undefined
+    let isFirst = true
     const respond = (reply: KvReply): void => {
-      onAnswered?.()
+      // A replaced connection can deliver a success after its timeout.
+      if (isFirst) onAnswered?.()
+      isFirst = false
       if (only === undefined) this.#onReply(batch, reply)
       else only.respond(reply)
     }

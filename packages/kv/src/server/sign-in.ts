@@ -46,7 +46,8 @@ export class SignIn {
     const nowMs = this.#clock.now()
     const isRunning = restore.version === this.#access.version && nowMs < restore.untilMs
     if (!isRunning || !isPartOfRestore(request)) return this.caller
-    restore.untilMs = nowMs + IDLE_MS
+    // An idle client sends `where` as its ping.
+    if (demandIfValid(request)?.operation !== 'where') restore.untilMs = nowMs + IDLE_MS
     const { user = '(restore)', address = '' } = this.caller ?? {}
     return { user, address, isOperator: true }
   }

@@ -42,10 +42,10 @@ describe('connecting', () => {
     expect(hosts.dials).toEqual([])
   })
 
-  test('leaves no timer and no listener on its signal once a host has answered', async () => {
+  test('leaves only the heartbeat timer and no listener on its signal once a host has answered', async () => {
     const { signal } = new AbortController()
     const client = await hosts.connect({ signal })
-    expect([hosts.clock.pending, getEventListeners(signal, 'abort')]).toEqual([0, []])
+    expect([hosts.clock.pending, getEventListeners(signal, 'abort')]).toEqual([1, []])
     const closing = client.close()
     expect([client.lifecycle, client.close() === closing]).toEqual(['closing', true])
   })
@@ -159,8 +159,8 @@ describe('a lost host', () => {
     expect(hosts.dials.length).toBeGreaterThan(2)
     asking.reply(ok(encodeMap({ ...hosts.map, version: 2, ...change })))
     hosts.dials.length = 0
-    await pass(hosts.clock, 10_000, 1_000)
-    expect([hosts.dials, hosts.clock.pending]).toEqual([[], 0])
+    await pass(hosts.clock, 7_000, 1_000)
+    expect([hosts.dials, hosts.clock.pending]).toEqual([[], 1])
   })
 
   test('is dialled again if its connection ends in the turn of the welcome', async () => {
@@ -181,6 +181,17 @@ describe('a lost host', () => {
     const read = client.get('k')
     ;(await hosts.next()).reply(ABSENT)
     expect(await read).toBeUndefined()
+  })
+
+  test('that is silent and cannot be redialled gets its requests through another host', async () => {
+    const states: boolean[] = []
+    const client = await hosts.connect({ onConnectionChange: (state) => void states.push(state) })
+    hosts.does['a'] = new Error('no route')
+    await pass(hosts.clock, 12_000, 500)
+    hosts.requests.length = 0
+    outcomeOf(client.get('k'))
+    expect(await hosts.next()).toMatchObject({ at: 'b', target: 'a' })
+    expect(states).toEqual([true, false, true])
   })
 
   test('with the only replica of a shard is replaced by one that was never dialled', async () => {

@@ -1,4 +1,5 @@
-// The only connection of a client delivers nothing and stays open, as it can in a browser.
+// The only connection of a client delivers nothing and stays open, as it can in a browser. The host accepts no second
+// connection beside it, so the client has to decide when to close it.
 import { createRandom } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
 import { expect, test } from 'vitest'
@@ -12,12 +13,18 @@ async function connected() {
   const { clock, network } = hosts
   await hosts.run(serveKv({ kv: await hosts.store('a'), listener: network.listener('clients') }))
   const line = { dials: 0, isDown: false, held: [] as (() => void)[] }
+  let isOpen = false
   const dialer: ClientDialer = {
     async dial(address, handlers, options) {
+      if (isOpen) throw new Error('too many connections')
+      isOpen = true
       const isFirst = ++line.dials === 1
       const connection = await network.dialer().dial(address, handlers, options)
       return {
-        close: (reason) => connection.close(reason),
+        close(reason) {
+          isOpen = false
+          connection.close(reason)
+        },
         send(frame) {
           if (!isFirst || !line.isDown) return connection.send(frame)
           line.held.push(() => connection.send(frame))

@@ -1,6 +1,6 @@
 // The protocol of topic clients, for the shared connection. A frame holds one request, and the first asks who the host is.
 import type { Codec, HostWelcome, TimedRequest } from '@quorate/cluster/internal'
-import { MESSAGE_RECORD, okReply, WELCOME_RECORD } from '@quorate/cluster/internal'
+import { MESSAGE_RECORD, okReply, PING_TIMEOUT_MS, WELCOME_RECORD } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import { EMPTY, numbered, pack, unnumbered, unpackReply } from '../wire/message.ts'
 import type { Endpoint } from '../wire/requests.ts'
@@ -51,7 +51,9 @@ export const logCodec: Codec<LogRequest, LogWelcome> = {
     )
   },
   sizeOf: ({ bytes }) => bytes.length,
-  // Hosts drop responses that a full connection cannot take, so each attempt of a call is sent.
-  isSame: (pending, retry) => pending === retry,
-  closesOnTimeout: true,
+  // Hosts drop responses that a full connection cannot take, so a retry is sent while other frames arrive.
+  isSame: (pending, retry, isStalled) =>
+    pending === retry || (isStalled && pending.bytes === retry.bytes),
+  ping: { bytes: pack({ op: 'endpoint' }), timeoutMs: PING_TIMEOUT_MS },
+  redialsOnTimeout: true,
 }

@@ -1,6 +1,6 @@
 // A log in a process that is not one of its hosts.
 import { randomUUID } from 'node:crypto'
-import type { CallOptions, ClientDialer, Logger } from '@quorate/core'
+import type { CallOptions, ClientDialer, ConnectionObserver, Logger } from '@quorate/core'
 import {
   checkInteger,
   createRandom,
@@ -23,7 +23,7 @@ import { RemoteHosts } from './remote-hosts.ts'
  *
  * `signal` and `timeoutMs` apply only while connecting.
  */
-export interface ConnectLogOptions extends CallOptions {
+export interface ConnectLogOptions extends CallOptions, ConnectionObserver {
   /**
    * Addresses of hosts that run `serveLog`.
    *
@@ -51,6 +51,7 @@ const OPTIONS: readonly (keyof ConnectLogOptions)[] = [
   'dialer',
   'bufferBytes',
   'logger',
+  'onConnectionChange',
   'signal',
   'timeoutMs',
 ]
@@ -91,7 +92,7 @@ export async function connectLogOn(
   options: ConnectLogOptions,
 ): Promise<Log> {
   rejectUnknownOptions(options, OPTIONS, 'connectLog')
-  const { addresses, dialer, signal, timeoutMs = 10_000 } = options
+  const { addresses, dialer, onConnectionChange, signal, timeoutMs = 10_000 } = options
   requirePart('the dialer of connectLog', dialer, ['dial'], 'webSocketDialer()')
   if (
     !Array.isArray(addresses) ||
@@ -101,7 +102,14 @@ export async function connectLogOn(
     throw new QuorateError('INVALID_OPTIONS', 'addresses must list at least one host')
   }
   const logger = readableErrors(options.logger ?? silentLogger)
-  const target = new RemoteHosts({ addresses: [...addresses], dialer, clock, random, logger })
+  const target = new RemoteHosts({
+    addresses: [...addresses],
+    dialer,
+    clock,
+    random,
+    logger,
+    onConnectionChange,
+  })
   const log = new LogClient(
     new LogCalls({ target, clock, random, logger, newId }),
     bufferBytesOf(options.bufferBytes),

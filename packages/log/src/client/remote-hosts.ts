@@ -1,7 +1,7 @@
 // The hosts and partition leaders that a remote client knows. Every host forwards requests, so a route is only a shortcut.
 import type { GroupRoute, RequestSpec } from '@quorate/cluster/internal'
 import { Pool, RoutedCalls } from '@quorate/cluster/internal'
-import type { ClientDialer, Clock, Logger, Random } from '@quorate/core'
+import type { ClientDialer, Clock, ConnectionObserver, Logger, Random } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { pack, unpack } from '../wire/message.ts'
 import type { Address, Endpoint, Replies } from '../wire/requests.ts'
@@ -17,7 +17,7 @@ const ROUTES_MAX = 16_384
 
 const isEncrypted = (address: string): boolean => address.startsWith('wss:')
 
-interface RemoteOptions {
+interface RemoteOptions extends ConnectionObserver {
   readonly addresses: readonly string[]
   readonly dialer: ClientDialer
   readonly clock: Clock

@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-requests-exceed-frame',
-    file: 'packages/cluster/src/rpc/link.ts',
+    file: 'packages/cluster/src/rpc/channel.ts',
     find: 'batchBytesMax: welcome.commandBytesMax',
     replace: 'batchBytesMax: Infinity',
     breaks: 'Requests that together exceed a frame are dropped.',

@@ -311,7 +311,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-dead-connection-kept',
-    file: 'packages/cluster/src/rpc/link.ts',
+    file: 'packages/cluster/src/rpc/channel.ts',
     find: 'this.#stall ??= ',
     replace: 'this.#stall = ',
     breaks: 'A client sends every request into a dead connection that stays open.',
@@ -319,7 +319,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-slow-connection-closed',
-    file: 'packages/cluster/src/rpc/link.ts',
+    file: 'packages/cluster/src/rpc/channel.ts',
     find: 'return calls.length === 0',
     replace: 'return true',
     breaks: 'A large value never crosses a slow line, whatever the time limit of its call.',
@@ -337,7 +337,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-ended-call-keeps-connection',
-    file: 'packages/cluster/src/rpc/link.ts',
+    file: 'packages/cluster/src/rpc/channel.ts',
     find: 'hasEnded !== true && ',
     replace: '',
     breaks: 'After an aborted call without a time limit, a dead connection is never replaced.',

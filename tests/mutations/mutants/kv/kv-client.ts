@@ -19,9 +19,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-open-without-connection',
-    file: 'packages/cluster/src/rpc/link.ts',
+    file: 'packages/cluster/src/rpc/channel.ts',
     find: 'if (this.#connection !== connection) {',
-    replace: 'if (this.#closing.signal.aborted) {',
+    replace: 'if (this.#isRetired) {',
     breaks: 'A client dials a host again whose connection has ended together with the handshake.',
     killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'turn of the welcome' }],
   },
@@ -353,7 +353,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-request-repeated-on-connection',
-    file: 'packages/cluster/src/rpc/link.ts',
+    file: 'packages/cluster/src/rpc/channel.ts',
     find: 'if (pending === sent && pending.target === target) return pending',
     replace: 'void pending',
     breaks: 'Repeated answers fill a slow line, so that later calls time out.',

@@ -19,6 +19,7 @@ import type {
   CallOptions,
   ClientDialer,
   Clock,
+  ConnectionObserver,
   Logger,
   OptionNames,
   Random,
@@ -37,7 +38,7 @@ import type { RemoteContext } from './remote-hosts.ts'
 import { RemoteSubscriptions } from './remote-subscriptions.ts'
 
 /** Options of {@link connectStore}. `signal` and `timeoutMs` apply to connecting. */
-export interface RemoteStoreOptions extends CallOptions {
+export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
   /** Client transport, such as `webSocketDialer()`. */
   readonly dialer: ClientDialer
   /**
@@ -75,6 +76,7 @@ export interface RemoteStore<Commands, Queries>
 const OPTIONS: OptionNames<RemoteStoreOptions> = {
   dialer: true,
   logger: true,
+  onConnectionChange: true,
   clock: true,
   random: true,
   signal: true,
@@ -173,7 +175,12 @@ class RemoteCalls extends ShardCalls {
         const payload = request.subarray(1)
         checkSize(payload.length, commandBytesMax)
         return hosts.call(
-          { kind: request[0] === TAGS.query ? 'query' : 'commands', shard, payload },
+          {
+            kind: request[0] === TAGS.query ? 'query' : 'commands',
+            shard,
+            payload,
+            identity: request,
+          },
           options,
         )
       },
@@ -218,7 +225,17 @@ function remoteHosts(
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   const logger = readableErrors(options.logger ?? silentLogger)
-  return new RemoteHosts({ addresses, dialer, clock, random, logger, store, expected })
+  const { onConnectionChange } = options
+  return new RemoteHosts({
+    addresses,
+    dialer,
+    clock,
+    random,
+    logger,
+    onConnectionChange,
+    store,
+    expected,
+  })
 }
 
 function keyed(names: readonly string[]): object {

@@ -3,6 +3,7 @@ import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { ByteReader, NodeId, ShardId } from '@quorate/core'
 import type { Codec, HostWelcome, TimedRequest } from '../../rpc/codec.ts'
 import { FrameBuilder, WELCOME_RECORD, eachReply } from '../../rpc/frames.ts'
+import { PING_TIMEOUT_MS } from '../../rpc/heartbeat.ts'
 import { malformed } from './untrusted.ts'
 
 const VERSION = 1
@@ -20,6 +21,8 @@ export interface StoreRequest extends TimedRequest {
   readonly kind: (typeof KINDS)[number]
   readonly shard: ShardId
   readonly payload: Uint8Array
+  /** The same object in each attempt of a query. It is not sent. */
+  readonly identity?: object
 }
 
 /** A store as one host runs it. */
@@ -82,7 +85,9 @@ export function storeCodec(store: string): Codec<StoreRequest, StoreWelcome> {
     writer: () => new RequestFrames(),
     read: eachReply,
     sizeOf: ({ payload }) => payload.length,
-    isSame: (pending, retry) => pending === retry,
+    // Only equal requests share their attempts.
+    isSame: () => true,
+    ping: { kind: 'locate', shard: 0, timeoutMs: PING_TIMEOUT_MS, payload: encodeUtf8('ping') },
   }
 }
 

@@ -4,6 +4,7 @@ import type {
   CallOptions,
   ClientDialer,
   Clock,
+  ConnectionObserver,
   ErrorCode,
   Logger,
   NodeId,
@@ -14,6 +15,7 @@ import type { Reply } from '../../protocol/reply.ts'
 import type { Link } from '../../rpc/link.ts'
 import { Pool } from '../../rpc/pool.ts'
 import { RoutedCalls } from '../../rpc/routed-calls.ts'
+import { OverdueCalls } from './overdue-calls.ts'
 import { storeCodec, unknownStore } from './protocol.ts'
 import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
 
@@ -33,10 +35,10 @@ export const HOST_FAILURES: readonly ErrorCode[] = [
   'UNAVAILABLE',
 ]
 
-/** Sends a request over one connection, and calls `respond` once within its timeout. */
+/** Sends a request over one connection, and calls `respond` within its timeout. Only a call may still succeed afterwards. */
 export type SendToHost = (request: StoreRequest, respond: (reply: Reply) => void) => void
 
-export interface RemoteContext {
+export interface RemoteContext extends ConnectionObserver {
   readonly addresses: readonly string[]
   readonly dialer: ClientDialer
   readonly clock: Clock
@@ -52,6 +54,7 @@ export class RemoteHosts {
   readonly context: RemoteContext
   readonly #pool: Pool<StoreRequest, StoreWelcome>
   readonly #calls: RoutedCalls<StoreRequest>
+  readonly #overdue: OverdueCalls
   readonly #failedAtMs = new WeakMap<object, number>()
   /** The given addresses whose hosts lack the store. */
   readonly #lacking = new Set<string>()
@@ -60,6 +63,7 @@ export class RemoteHosts {
 
   constructor(context: RemoteContext) {
     this.context = context
+    this.#overdue = new OverdueCalls(context.clock)
     this.#pool = new Pool({
       ...context,
       dialer: { dial: (...given) => this.#dial(...given) },
@@ -136,13 +140,16 @@ export class RemoteHosts {
       this.#discoverAtMs = clock.now() + DISCOVER_EVERY_MS
       this.#pool.refresh()
     }
-    link.send(request, '', (reply) => {
+    const onReply = (reply: Reply): void => {
       if (!reply.ok && HOST_FAILURES.includes(reply.error.code)) {
         this.#failedAtMs.set(link, clock.now())
         for (const host of this.#members) this.#pool.dial(host)
       }
       respond(reply)
-    })
+    }
+    if (request.kind === 'commands' || request.kind === 'query')
+      this.#overdue.send(link, request, onReply)
+    else link.send(request, '', onReply)
   }
 
   #learn(body: Uint8Array): void {

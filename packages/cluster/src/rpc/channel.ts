@@ -1,0 +1,357 @@
+// One connection of a client: signs in, matches responses with requests, and reports silence.
+// It does not time out calls. Their requests stay pending until the response arrives or the call has ended.
+import { CallTable, QuorateError, decodeUtf8 } from '@quorate/core'
+import type { Clock, Connection, ConnectionHandlers, Timer } from '@quorate/core'
+import { errorOf, errorReply } from '../protocol/reply.ts'
+import type { Reply } from '../protocol/reply.ts'
+import type { Attempts } from './call-spec.ts'
+import type { Codec, HostWelcome, TimedRequest } from './codec.ts'
+import { CLUSTER_RECORD, MESSAGE_RECORD, WELCOME_RECORD } from './frames.ts'
+import { Heartbeat, SUSPECT_AFTER_MS } from './heartbeat.ts'
+import { SendQueue } from './send-queue.ts'
+import type { Outgoing } from './send-queue.ts'
+
+const HANDSHAKE_TIMEOUT_MS = 5_000
+/** How often pending requests are checked for being overdue. */
+const CHECK_MS = 500
+/** A host that has sent data within this time is slow, not stalled. */
+const STALLED_AFTER_MS = 2_000
+/** The shortest silence after which a connection is closed. */
+const DEAD_AFTER_MS = 90_000
+/** The factor by which the silence limit grows with each replacement in a row; see `Heartbeat`. */
+const LIMIT_GROWTH = 4
+
+interface ChannelContext<Request, Welcome> {
+  readonly address: string
+  readonly codec: Codec<Request, Welcome>
+  readonly clock: Clock
+  /** Gets what the host sends unasked. */
+  onMessage?(message: Uint8Array): void
+  /** Whether the connection may stay open after its host has identified its cluster. */
+  staysOpen(clusterIds: readonly string[]): boolean
+  /** The open connection has ended, or `isSuspect` has changed. */
+  onChange(): void
+}
+
+export type Respond = (reply: Reply) => void
+
+interface Pending<Request> extends Outgoing<Request> {
+  respond: Respond
+  isOverdue: boolean
+  /** Whether `respond` has been told of a timeout. */
+  hasFailed: boolean
+  /** The timeout of a request outside a routed call. */
+  timer: Timer | undefined
+}
+
+/** A period without frames since a response was due. */
+interface Stall {
+  readonly sinceMs: number
+  /** The calls that were pending then. While one of them waits, its large frame may be on a slow link. */
+  readonly calls: Pick<Attempts, 'untilMs' | 'hasEnded'>[]
+}
+
+export class Channel<
+  Request extends TimedRequest,
+  Welcome extends HostWelcome,
+> implements ConnectionHandlers {
+  readonly address: string
+  /** Identifies the cluster of the host; empty while unknown. */
+  clusterIds: readonly string[] = []
+  readonly #context: ChannelContext<Request, Welcome>
+  readonly #pending = new CallTable<Pending<Request>>()
+  #connection: Connection | undefined
+  /** Present from `start` to the end of the connection. */
+  #queue: SendQueue<Request> | undefined
+  #heartbeat: Heartbeat | undefined
+  #onWelcome: Respond | undefined
+  #checkTimer: Timer | undefined
+  #stall: Stall | undefined
+  #isRetired = false
+  #lastId = 0
+
+  constructor(context: ChannelContext<Request, Welcome>) {
+    this.#context = context
+    this.address = context.address
+  }
+
+  get open(): boolean {
+    return this.#queue !== undefined
+  }
+
+  /** Whether nothing has arrived since a response was due. The connection to a frozen host stays open. */
+  get isSilent(): boolean {
+    return this.#stall !== undefined
+  }
+
+  /** Whether the silence has lasted so long that another connection should be tried. */
+  get isSuspect(): boolean {
+    return this.#heartbeat?.isSuspect === true
+  }
+
+  /** The silence limit for a connection that takes over this one's requests. */
+  get nextLimitMs(): number {
+    const [resent] = this.#pending.matching(({ request }) => request !== this.#context.codec.ping)
+    return resent && this.#heartbeat ? LIMIT_GROWTH * this.#heartbeat.limitMs : SUSPECT_AFTER_MS
+  }
+
+  /** Signs in. `accept` runs while the connection is known to be open, and must call `start` or `end`, or throw. */
+  async shakeHands(connection: Connection, accept: (welcome: Welcome) => void): Promise<void> {
+    this.#connection = connection
+    const { clock, codec } = this.#context
+    const timer = clock.setTimer(HANDSHAKE_TIMEOUT_MS, () =>
+      this.#onWelcome?.(unavailable(`${this.address} did not complete the handshake in time`)),
+    )
+    const reply = await new Promise<Reply>((resolve) => {
+      this.#onWelcome = resolve
+      if (connection.send(codec.hello()) === 'dropped')
+        resolve(unavailable('the connection is lost'))
+    })
+    timer.cancel()
+    this.#onWelcome = undefined
+    if (!reply.ok) throw errorOf(reply.error)
+    // The end of the connection can follow the welcome in the same turn, and is not reported again.
+    if (this.#connection !== connection) {
+      throw new QuorateError('UNAVAILABLE', `${this.address} closed the connection`)
+    }
+    accept(codec.readWelcome(reply.body, this.address))
+  }
+
+  /** Opens the channel for requests. */
+  start(connection: Connection, welcome: Welcome, limitMs: number = SUSPECT_AFTER_MS): void {
+    const { clock, codec, onChange } = this.#context
+    this.#queue = new SendQueue({
+      connection,
+      clock,
+      codec,
+      batchBytesMax: welcome.commandBytesMax,
+      onUnsent: (id, error) => this.#settle(id, error ? errorReply(0, error) : this.#full()),
+    })
+    const { ping } = codec
+    if (ping === undefined) return
+    this.#heartbeat = new Heartbeat(
+      {
+        clock,
+        ping: (onEnd) => this.send(ping, '', onEnd, undefined),
+        receivedBytes: () => connection.receivedBytes ?? 0,
+        onTick: () => this.#onTick(),
+        onChange,
+      },
+      limitMs,
+    )
+  }
+
+  /** Hands the requests over to another connection. This one may be only slow, so it stays open for their responses. */
+  retire(): void {
+    this.#isRetired = true
+    this.releasePending()
+  }
+
+  /** Fails pending requests, so that their callers retry. A call still gets a late success, if that arrives first. */
+  releasePending(matches: (request: Request) => boolean = () => true): void {
+    this.flush()
+    for (const pending of Array.from(this.#pending.matching(({ request }) => matches(request)))) {
+      const { id, isSent, attempts } = pending
+      // A request that never ends, such as discovery, would keep a dead connection forever.
+      const willEnd = attempts && (attempts.hasEnded !== undefined || attempts.untilMs < Infinity)
+      if (!isSent) this.#settle(id, this.#full())
+      else if (willEnd === true) this.#failButKeep(pending)
+      else this.#settle(id, this.#late())
+    }
+  }
+
+  flush(): void {
+    this.#queue?.flush()
+  }
+
+  send(request: Request, target: string, respond: Respond, attempts: Attempts | undefined): void {
+    const now = this.#context.clock.now()
+    const dueMs = now + request.timeoutMs
+    const earlier = attempts && this.#findPending(attempts, request, target)
+    // A connection loses nothing: a duplicate and its response would only delay later calls.
+    if (earlier !== undefined) {
+      const wasDue = earlier.dueMs <= now
+      Object.assign(earlier, { dueMs, respond, isOverdue: false, hasFailed: false })
+      this.#monitor(earlier, request)
+      if (wasDue) this.#noteStall()
+      return
+    }
+    const id = ++this.#lastId
+    const pending = {
+      id,
+      request,
+      target,
+      attempts,
+      dueMs,
+      respond,
+      isSent: false,
+      isOverdue: false,
+      hasFailed: false,
+      timer: undefined,
+    }
+    attempts?.unanswered.push(pending)
+    this.#pending.add(pending)
+    this.#monitor(pending, request)
+    this.#queue?.add(pending)
+  }
+
+  /** The same request of a call, if it is pending on this connection. */
+  #findPending(
+    { unanswered }: Attempts,
+    request: Request,
+    target: string,
+  ): Pending<Request> | undefined {
+    const isStalled = (this.#heartbeat?.withoutFrameMs ?? 0) > STALLED_AFTER_MS
+    for (const sent of unanswered) {
+      const pending = this.#pending.get(sent.id)
+      if (pending === undefined || !this.#context.codec.isSame(pending.request, request, isStalled))
+        continue
+      if (pending === sent && pending.target === target) return pending
+    }
+    return undefined
+  }
+
+  #monitor(pending: Pending<Request>, { timeoutMs }: Request): void {
+    this.#scheduleCheck()
+    if (pending.attempts?.hasEnded !== undefined) return
+    pending.timer?.cancel()
+    pending.timer = this.#context.clock.setTimer(timeoutMs, () => {
+      this.#onOverdue(pending)
+      this.#failButKeep(pending)
+    })
+  }
+
+  /** Reports a timeout once, and afterwards passes on only a success. */
+  #failButKeep(pending: Pending<Request>): void {
+    if (pending.hasFailed || this.#pending.get(pending.id) === undefined) return
+    pending.hasFailed = true
+    pending.respond(this.#late())
+  }
+
+  #scheduleCheck(): void {
+    this.#checkTimer ??= this.#context.clock.setTimer(CHECK_MS, this.#check)
+  }
+
+  readonly #check = (): void => {
+    const now = this.#context.clock.now()
+    this.#checkTimer = undefined
+    for (const pending of this.#pending.matching(({ dueMs }) => dueMs <= now))
+      this.#onOverdue(pending)
+    if (this.open && this.#pending.size > 0) this.#scheduleCheck()
+  }
+
+  /** Forgets a request that is still unsent, or whose call has ended. Otherwise a late response is still of use. */
+  #onOverdue(pending: Pending<Request>): void {
+    const { id, attempts, isOverdue } = pending
+    pending.isOverdue = true
+    if (!isOverdue) this.#noteStall()
+    if (this.#queue?.withdraw(pending) === true) this.#settle(id, this.#full())
+    else if (attempts === undefined || !isWaiting(attempts, this.#context.clock.now()))
+      this.#settle(id, this.#late())
+  }
+
+  /** Closes a dead connection, which a browser would keep for a quarter of an hour, with all that is sent into it. */
+  #noteStall(): void {
+    const { clock, codec } = this.#context
+    this.#stall ??= {
+      sinceMs: clock.now(),
+      calls: Array.from(this.#pending.matching(), ({ attempts, dueMs }) =>
+        attempts?.hasEnded === undefined ? { untilMs: dueMs } : attempts,
+      ),
+    }
+    const isStalled = (this.#heartbeat?.quietMs ?? 0) > STALLED_AFTER_MS
+    if (isDead(this.#stall, clock.now())) this.end('it has stopped answering')
+    else if (codec.redialsOnTimeout === true && isStalled) this.#heartbeat?.suspectEarly()
+  }
+
+  #onTick(): void {
+    const { isParked } = this.#context.codec
+    if (this.#isRetired) {
+      const mayBeInTransit = this.isSuspect && (this.#heartbeat?.quietMs ?? 0) < DEAD_AFTER_MS
+      if (this.#pending.size === 0 && !mayBeInTransit)
+        this.end('another connection has replaced it')
+    } else if (this.isSuspect && isParked !== undefined) {
+      // The host may be frozen, and these requests would not time out for minutes.
+      this.releasePending(isParked)
+    }
+  }
+
+  #full(): Reply {
+    return unavailable(`the connection to ${this.address} is full`)
+  }
+
+  #late(): Reply {
+    return unknown(`${this.address} gave no answer in time`)
+  }
+
+  #settle(id: number, reply: Reply): void {
+    const pending = this.#pending.get(id)
+    if (pending === undefined) return
+    this.#pending.remove(pending)
+    pending.timer?.cancel()
+    if (!pending.isSent) this.#queue?.withdraw(pending)
+    const unanswered = pending.attempts?.unanswered
+    unanswered?.splice(unanswered.indexOf(pending), 1)
+    if (reply.ok || !pending.hasFailed) pending.respond(reply)
+  }
+
+  onFrame(frame: Uint8Array): void {
+    if (this.#connection === undefined) return
+    this.#stall = undefined
+    this.#heartbeat?.onFrame()
+    try {
+      this.#context.codec.read(frame, this.#onRecord)
+    } catch {
+      this.end('a malformed frame')
+    }
+  }
+
+  readonly #onRecord = (id: number, reply: Reply): void => {
+    if (id === WELCOME_RECORD) this.#onWelcome?.(reply)
+    else if (id <= this.#lastId || !reply.ok) this.#settle(id, reply)
+    else if (id === MESSAGE_RECORD) this.#context.onMessage?.(reply.body)
+    else if (id === CLUSTER_RECORD) {
+      this.clusterIds = decodeUtf8(reply.body).split(' ')
+      if (this.open && !this.#context.staysOpen(this.clusterIds))
+        this.end('the cluster was replaced')
+    }
+  }
+
+  end(reason: string): void {
+    this.#connection?.close(reason)
+    this.onClose(reason)
+  }
+
+  onClose(reason: string): void {
+    this.#connection = undefined
+    this.#onWelcome?.(unavailable(`${this.address} closed the connection: ${reason}`))
+    if (this.#queue === undefined) return
+    this.#queue.clear()
+    this.#heartbeat?.stop()
+    this.#checkTimer?.cancel()
+    this.#queue = this.#checkTimer = undefined
+    const why = `the connection to ${this.address} was lost: ${reason}`
+    for (const { id, isSent } of this.#pending.matching())
+      this.#settle(id, isSent ? unknown(why) : unavailable(why))
+    this.#context.onChange()
+  }
+}
+
+function isWaiting({ untilMs, hasEnded }: Stall['calls'][number], now: number): boolean {
+  return hasEnded !== true && untilMs > now
+}
+
+/** Whether a stall is too long. It drops the calls that have ended, since thousands of attempts can ask at once. */
+function isDead({ sinceMs, calls }: Stall, now: number): boolean {
+  if (now - sinceMs < DEAD_AFTER_MS) return false
+  calls.length = calls.findLastIndex((call) => isWaiting(call, now)) + 1
+  return calls.length === 0
+}
+
+export function unavailable(message: string): Reply {
+  return errorReply(0, new QuorateError('UNAVAILABLE', message))
+}
+
+function unknown(message: string): Reply {
+  return errorReply(0, new QuorateError('OUTCOME_UNKNOWN', message))
+}

@@ -1,0 +1,64 @@
+// A session retries a call after two seconds, as a new request. On a slow link each copy would queue behind the last, so
+// a retry instead joins the request that is still pending, and takes its response.
+import { decodeUtf8 } from '@quorate/core'
+import type { Clock } from '@quorate/core'
+import type { Reply } from '../../protocol/reply.ts'
+import type { Attempts } from '../../rpc/call-spec.ts'
+import type { Link } from '../../rpc/link.ts'
+import type { StoreRequest, StoreWelcome } from './protocol.ts'
+
+/** How long a request stays pending after its timeout. The session retries sooner. */
+const RETRY_WITHIN_MS = 1_000
+
+interface Call extends Attempts {
+  untilMs: number
+  /** The callback of the latest attempt. */
+  respond(reply: Reply): void
+}
+
+export class OverdueCalls {
+  readonly #clock: Clock
+  /** In the order of their timeouts. */
+  readonly #calls = new Map<unknown, Call>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Sends commands or a query. A success can follow a timeout. */
+  send(
+    link: Link<StoreRequest, StoreWelcome>,
+    request: StoreRequest,
+    respond: Call['respond'],
+  ): void {
+    const call = this.#take(request) ?? { untilMs: 0, unanswered: [], respond }
+    call.untilMs = this.#clock.now() + request.timeoutMs + RETRY_WITHIN_MS
+    call.respond = respond
+    const onReply = (reply: Reply): void => {
+      if (reply.ok) return call.respond(reply)
+      if (call.unanswered.length > 0) this.#calls.set(identityOf(request), call)
+      respond(reply)
+    }
+    link.send(request, '', onReply, call)
+  }
+
+  #take(request: StoreRequest): Call | undefined {
+    for (const [identity, { unanswered }] of this.#calls) {
+      if (unanswered.length > 0) break
+      this.#calls.delete(identity)
+    }
+    if (this.#calls.size === 0) return undefined
+    const identity = identityOf(request)
+    const call = this.#calls.get(identity)
+    this.#calls.delete(identity)
+    return call
+  }
+}
+
+/**
+ * Commands contain their session and sequence number, so equal bytes mean a retry. An equal query may belong to a later
+ * call, which must not get an older result.
+ */
+function identityOf({ kind, shard, payload, identity = payload }: StoreRequest): unknown {
+  return kind === 'query' ? identity : `${shard} ${decodeUtf8(payload)}`
+}
