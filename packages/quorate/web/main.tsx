@@ -69,7 +69,7 @@ function Console(): JSX.Element {
           ))}
         </nav>
         {server.isDemo && (
-          <a class="lab" href="/lab/">
+          <a class="lab" href="lab/">
             <Icon name="lab" />
             Lab and lessons
           </a>

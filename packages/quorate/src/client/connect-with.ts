@@ -2,18 +2,25 @@
 import { connectStore } from '@quorate/cluster'
 import type { RemoteStore, StoreDefinition } from '@quorate/cluster'
 import { QuorateError, checkOptionNames, encodeUtf8, isQuorateError } from '@quorate/core'
-import type { CallOptions, ClientDialer, Logger, OptionNames } from '@quorate/core'
+import type {
+  CallOptions,
+  ClientDialer,
+  ConnectionObserver,
+  Logger,
+  OptionNames,
+} from '@quorate/core'
 import { connect } from '@quorate/kv'
 import type { ConnectOptions, KvClient } from '@quorate/kv'
 import type { WebSocketDialerOptions } from '@quorate/transport-ws'
-import { storesAddress } from './addresses.ts'
+import { STORES_PATH, storesAddress } from './addresses.ts'
+import { withProxyPath } from './proxy-path.ts'
 
 /**
  * Options of `connect` and `connectStore`.
  *
  * `signal` and `timeoutMs` apply only while connecting.
  */
-export interface ConnectStoreOptions extends CallOptions {
+export interface ConnectStoreOptions extends CallOptions, ConnectionObserver {
   /** An access token, from `quorate token create`. */
   readonly token?: string | undefined
   /** User name to sign in with, instead of `token`. */
@@ -43,6 +50,7 @@ const OPTIONS: OptionNames<ConnectStoreOptions> = {
   tls: true,
   dialer: true,
   logger: true,
+  onConnectionChange: true,
   signal: true,
   timeoutMs: true,
 }
@@ -60,7 +68,9 @@ export async function connectKeysWith(
   options: ConnectStoreOptions,
   dialerOf: DialerOf,
 ): Promise<KvClient> {
-  return connect(prepare('connect', given, options, dialerOf)).catch(withSignInRemedy)
+  const parts = prepare('connect', given, options, dialerOf)
+  const dialer = withProxyPath(parts.dialer, parts.addresses, '/client')
+  return connect({ ...parts, dialer }).catch(withSignInRemedy)
 }
 
 export async function connectWith<Commands, Queries>(
@@ -70,7 +80,10 @@ export async function connectWith<Commands, Queries>(
   dialerOf: DialerOf,
 ): Promise<RemoteStore<Commands, Queries>> {
   const { addresses, ...parts } = prepare('connectStore', given, options, dialerOf)
-  return connectStore(definition, addresses.map(storesAddress), parts).catch(withSignInRemedy)
+  const dialer = withProxyPath(parts.dialer, addresses, STORES_PATH)
+  return connectStore(definition, addresses.map(storesAddress), { ...parts, dialer }).catch(
+    withSignInRemedy,
+  )
 }
 
 function prepare(
@@ -78,9 +91,12 @@ function prepare(
   given: Addresses,
   options: ConnectStoreOptions,
   dialerOf: DialerOf,
-): Pick<ConnectOptions, 'addresses' | 'dialer' | 'logger' | 'signal' | 'timeoutMs'> {
+): Pick<
+  ConnectOptions,
+  'addresses' | 'dialer' | 'logger' | 'onConnectionChange' | 'signal' | 'timeoutMs'
+> {
   checkOptionNames(caller, options, OPTIONS)
-  const { tls, dialer, logger, signal, timeoutMs } = options
+  const { tls, dialer, logger, onConnectionChange, signal, timeoutMs } = options
   const authorization = authorizationOf(caller, options)
   if (dialer !== undefined && (authorization ?? tls) !== undefined)
     throw invalid(caller, 'pass credentials and certificates to your dialer, or omit dialer')
@@ -101,6 +117,7 @@ function prepare(
     addresses,
     dialer: dialer ?? dialerOf(authorization, options),
     logger,
+    onConnectionChange,
     signal,
     timeoutMs,
   }

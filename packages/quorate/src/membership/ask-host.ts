@@ -1,7 +1,7 @@
 // A request to the HTTP side of another host, with the certificates that it may want to see.
 import { request as plainRequest, type ClientRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
-import { httpOrigin } from '../net/address.ts'
+import { httpOrigin, httpPrefix } from '../net/address.ts'
 import type { Certificates } from '../tls/credentials.ts'
 
 const TIMEOUT_MS = 5_000
@@ -30,15 +30,30 @@ export interface HostAnswer {
  * Sends a request to the host with this address for clients; rejects where none answers. If Node gave up an address
  * of its name and no other one connected, it tries once more, with a new `timeoutMs` and more time for each address.
  */
-export function askHost(
+export async function askHost(
   address: string,
   method: 'GET' | 'POST' | 'DELETE',
   path: string,
   body: object | undefined,
-  { authorization, ...tls }: HostCredentials,
+  credentials: HostCredentials,
   timeoutMs: number = TIMEOUT_MS,
 ): Promise<HostAnswer> {
-  const url = new URL(path, httpOrigin(address))
+  const ask = (prefix: string): Promise<HostAnswer> =>
+    askUrl(new URL(httpOrigin(address) + prefix + path), method, body, credentials, timeoutMs)
+  const prefix = httpPrefix(address)
+  const answer = await ask(prefix)
+  // A proxy may use the path only for WebSockets, and serve HTTP at its root.
+  const isUnknownRoute = answer.body === undefined || answer.text.includes('there is nothing here')
+  return prefix !== '' && answer.status === 404 && isUnknownRoute ? ask('') : answer
+}
+
+function askUrl(
+  url: URL,
+  method: string,
+  body: object | undefined,
+  { authorization, ...tls }: HostCredentials,
+  timeoutMs: number,
+): Promise<HostAnswer> {
   const text = body === undefined ? '' : JSON.stringify(body)
   const options = {
     method,

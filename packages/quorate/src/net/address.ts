@@ -55,6 +55,11 @@ export function httpOrigin(client: string): string {
   return new URL(client.replace(/^ws/, 'http')).origin
 }
 
+/** The path under which a proxy serves the host with this client address, such as `/db`; usually empty. */
+export function httpPrefix(client: string): string {
+  return new URL(client).pathname.replace(/\/(client)?$/, '')
+}
+
 /** Whether a value is the origin of a page, exactly as browsers send it. */
 export function isOrigin(value: unknown): boolean {
   return typeof value === 'string' && URL.canParse(value) && new URL(value).origin === value

@@ -4,6 +4,8 @@ import type { Bytes } from '../../src/server/console/view.ts'
 /** Without a limit, the page of a frozen host would show its last state as current. */
 const READ_MS = 8_000
 const WRITE_MS = 600_000
+const PROBE_MS = 2_000
+const CONNECTIONS_PER_ORIGIN = 6
 
 /** What responses have revealed about the server. */
 export const server = { isDemo: false }
@@ -25,6 +27,21 @@ export class SignInRequired extends ApiError {
   }
 }
 
+/** The URL of a host's path, below the path at which a proxy serves the page. It omits credentials in the address bar. */
+export function urlOf(path: string): string {
+  return location.origin + location.pathname.replace(/\/[^/]*$/, '') + path
+}
+
+/**
+ * After a silent drop, each of the browser's idle connections would cost a later request its whole timeout. Concurrent
+ * probes occupy them all, and the browser closes a connection whose probe is aborted.
+ */
+export function discardDeadConnections(): void {
+  const options = { cache: 'no-store', signal: AbortSignal.timeout(PROBE_MS) } as const
+  for (let count = 0; count < CONNECTIONS_PER_ORIGIN; count++)
+    fetch(urlOf('/livez'), options).catch(() => {})
+}
+
 /** A GET, or with a body a POST. */
 export async function request<T>(path: string, body?: object): Promise<T> {
   const headers = { 'quorate-console': 'true' }
@@ -34,9 +51,9 @@ export async function request<T>(path: string, body?: object): Promise<T> {
     body: JSON.stringify(body),
   }
   const signal = AbortSignal.timeout(body ? WRITE_MS : READ_MS)
-  // The origin has no credentials, even if the address bar does.
-  const response = await fetch(location.origin + path, { headers, ...post, signal }).catch(
+  const response = await fetch(urlOf(path), { headers, ...post, signal }).catch(
     (cause: unknown) => {
+      if (signal.aborted) discardDeadConnections()
       throw new Error(
         `The host did not respond${body ? '; the change may have been applied' : ''}`,
         { cause },

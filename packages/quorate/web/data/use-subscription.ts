@@ -1,7 +1,10 @@
 // Follows the result of a custom store's query over server-sent events, through failovers and swaps.
 import { useEffect, useState } from 'preact/hooks'
+import { discardDeadConnections, urlOf } from './api.ts'
 
 const RETRY_MS = 1_000
+/** Just over two heartbeats. */
+const SILENCE_MS = 11_000
 
 /** The last result, and whether the subscription is connected. */
 export interface Subscribed<T> {
@@ -18,20 +21,30 @@ export function useSubscription<T>(path: string): Subscribed<T> {
       clearTimeout(timer)
       source?.close()
     }
+    const retry = (): void => {
+      close()
+      setState((last) => ({ ...last, isLive: false }))
+      timer = window.setTimeout(open, RETRY_MS)
+    }
+    const expectEvent = (): void => {
+      clearTimeout(timer)
+      timer = window.setTimeout(() => {
+        retry()
+        discardDeadConnections()
+      }, SILENCE_MS)
+    }
     const open = (): void => {
       close()
       // All tabs share six connections to an origin.
       if (document.hidden) return
-      source = new EventSource(location.origin + path)
+      source = new EventSource(urlOf(`${path}&heartbeat`))
+      expectEvent()
+      for (const type of ['value', 'heartbeat']) source.addEventListener(type, expectEvent)
       source.addEventListener('value', ({ data }: MessageEvent<string>) =>
         setState({ ...(JSON.parse(data) as { value: T }), isLive: true }),
       )
       // The browser itself does not retry after an error status.
-      source.addEventListener('error', () => {
-        close()
-        setState((last) => ({ ...last, isLive: false }))
-        timer = window.setTimeout(open, RETRY_MS)
-      })
+      source.addEventListener('error', retry)
     }
     open()
     document.addEventListener('visibilitychange', open)

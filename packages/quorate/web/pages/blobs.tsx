@@ -19,7 +19,7 @@ export function Blobs({ demo, revision }: PageProps): JSX.Element {
         [
           'Name',
           ({ name }) => (
-            <a class="mono" href={`/v1/blobs/${encodeURIComponent(name)}`} download="">
+            <a class="mono" href={`v1/blobs/${encodeURIComponent(name)}`} download="">
               {printable(name)}
             </a>
           ),

@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises'
 import { releasedReason } from '@quorate/cluster/internal'
 import type { ErrorCode } from '@quorate/core'
 import { QuorateError, isQuorateError } from '@quorate/core'
-import { httpOrigin } from '../../net/address.ts'
+import { httpOrigin, httpPrefix } from '../../net/address.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { clientAddresses } from '../options/cluster-file.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -33,9 +33,21 @@ export async function requestBlobs(
   let failure: unknown
   let isBodyUsed = false
   for (const address of await clientAddresses(options.connect, options.data)) {
-    const origin = httpOrigin(address)
+    const sendUnder = (prefix: string): Promise<IncomingMessage> =>
+      send(
+        httpOrigin(address),
+        options,
+        { ...request, path: prefix + request.path },
+        () => (isBodyUsed = true),
+      )
+    const prefix = httpPrefix(address)
     try {
-      return await send(origin, options, request, () => (isBodyUsed = true))
+      return await sendUnder(prefix).catch((error: unknown) => {
+        // A proxy may use the path only for WebSockets, and serve HTTP at its root.
+        const isUnknownRoute = isQuorateError(error) && error.details['status'] === 404
+        if (prefix === '' || isBodyUsed || !isUnknownRoute) throw error
+        return sendUnder('')
+      })
     } catch (error) {
       if (isBodyUsed || !NEXT_HOST_AFTER.some((code) => isQuorateError(error, code))) throw error
       failure = error
@@ -139,5 +151,6 @@ function notServed({ statusCode }: IncomingMessage): QuorateError {
   return new QuorateError(
     'NOT_SUPPORTED',
     `the host serves no blobs over HTTP (status ${statusCode}): start it with --blobs, or open the store with blobs: true and http: true`,
+    { details: { status: statusCode } },
   )
 }

@@ -9,6 +9,7 @@ import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { clientAddresses, DEFAULT_DATA } from './cluster-file.ts'
 import { isTurnedAway, withPlainPath } from '../../client/plain-path.ts'
+import { withProxyPath } from '../../client/proxy-path.ts'
 import { exitOf } from '../../process/exit-codes.ts'
 import type { OutputOptions } from '../../output/report.ts'
 import type { CertificateFiles } from '../../tls/credentials.ts'
@@ -92,7 +93,11 @@ export async function withConnection<T>(
   job: (client: KvClient) => Promise<T>,
 ): Promise<T> {
   const client = await connected(options, (addresses, dialer) =>
-    connect({ addresses, dialer: withPlainPath(dialer), timeoutMs: options.timeout }),
+    connect({
+      addresses,
+      dialer: withProxyPath(withPlainPath(dialer), addresses, '/client'),
+      timeoutMs: options.timeout,
+    }),
   )
   try {
     return await job(client)

@@ -2,7 +2,8 @@
 import type { Command } from 'commander'
 import { connectByName, listStores } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
-import { storesAddress } from '../../client/addresses.ts'
+import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
+import { withProxyPath } from '../../client/proxy-path.ts'
 import { callNamed, checkCall, selectShard, watchNamed } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { jsonLine, printResult, table, writeLine } from '../../output/report.ts'
@@ -59,7 +60,10 @@ function withCall(command: Command): Command {
 
 async function list(options: ClientOptions): Promise<void> {
   const stores = await connected(options, (addresses, dialer) =>
-    listStores(addresses.map(storesAddress), { dialer, timeoutMs: options.timeout }),
+    listStores(addresses.map(storesAddress), {
+      dialer: withProxyPath(dialer, addresses, STORES_PATH),
+      timeoutMs: options.timeout,
+    }),
   )
   printResult(options, stores, () => {
     if (stores.length === 0) return 'there are no custom stores: start the hosts with --stores'
@@ -106,7 +110,10 @@ async function withStore(
 ): Promise<void> {
   const { key, all, timeout: timeoutMs } = flags
   const { client, description } = await connected(flags, (addresses, dialer) =>
-    connectByName(store, addresses.map(storesAddress), { dialer, timeoutMs }),
+    connectByName(store, addresses.map(storesAddress), {
+      dialer: withProxyPath(dialer, addresses, STORES_PATH),
+      timeoutMs,
+    }),
   )
   try {
     const shard = selectShard(description, {

@@ -3,6 +3,7 @@ import type { ClientDialer } from '@quorate/core'
 import { isQuorateError, nearestName, QuorateError } from '@quorate/core'
 import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
+import { withProxyPath } from '../../client/proxy-path.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { connected } from '../options/options.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
@@ -18,7 +19,7 @@ export async function withTopics<T>(
     const addresses = [...new Set(given.map(topicsAddress))]
     return connectLog({
       addresses,
-      dialer: amongHosts(dialer, addresses),
+      dialer: amongHosts(withProxyPath(dialer, addresses, TOPICS_PATH), addresses),
       timeoutMs: options.timeout,
     })
   })

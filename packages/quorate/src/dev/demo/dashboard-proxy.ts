@@ -9,6 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { sendError } from '../../server/http/answer.ts'
+import { failAsEvent } from '../../server/http/event-stream.ts'
 import { urlHost } from '../../net/address.ts'
 import { gracefulClose } from '../../net/close-http.ts'
 import type { DemoRoutes } from './demo-http.ts'
@@ -57,7 +58,9 @@ export async function dashboardProxy(
     })
   }
   const server = createServer((request, response) => {
-    handle(request, response).catch((error: unknown) => sendError(response, error))
+    handle(request, response).catch((error: unknown) => {
+      if (!failAsEvent(response, error)) sendError(response, error)
+    })
   })
   const { close } = gracefulClose(server, 0)
   await once(server.listen(port, bind), 'listening').catch(() =>

@@ -67,7 +67,7 @@ export function sendError(response: ServerResponse, error: unknown): void {
 }
 
 function sendByCode(response: ServerResponse, error: unknown): void {
-  const { code, message, retryable } = describe(error)
+  const { code, message } = describe(error)
   if (isExpiry(error) && error.details['credential'] === 'token')
     return sendSignIn(response, message)
   if (isQuorateError(error, 'INVALID_ARGUMENT') && 'encoding' in error.details)
@@ -77,8 +77,14 @@ function sendByCode(response: ServerResponse, error: unknown): void {
       { error: { code, message } },
       { 'accept-encoding': 'gzip, identity' },
     )
-  const status = retryable && code === 'LIMIT_EXCEEDED' ? 503 : (STATUSES.get(code) ?? 503)
-  sendJson(response, isQuotaExceeded(error) ? 507 : status, { error: { code, message } })
+  sendJson(response, statusOf(error), { error: { code, message } })
+}
+
+/** The HTTP status for the code of an error. */
+export function statusOf(error: unknown): number {
+  const { code, retryable } = describe(error)
+  if (isQuotaExceeded(error)) return 507
+  return retryable && code === 'LIMIT_EXCEEDED' ? 503 : (STATUSES.get(code) ?? 503)
 }
 
 /** Browsers ask for a name and password then, and send them from there on. */

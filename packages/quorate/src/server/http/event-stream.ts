@@ -1,12 +1,16 @@
-// Server-sent events: their format, their share of the server, and waiting for a slow client.
+// Server-sent events: their format, heartbeats and failures, their share of the server, and waiting for a slow client.
 import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
 import type { PoolShare } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
-import { HEADERS } from './answer.ts'
+import { HEADERS, describe, statusOf } from './answer.ts'
 import type { Call } from './call.ts'
 
-/** Between two signs of life, for proxies that end silent connections. */
-export const SIGN_MS = 15_000
+/** The interval of comments, for proxies that end silent connections. */
+const COMMENT_MS = 15_000
+/** The interval of `heartbeat` events. A page that reconnects after missing two is back within 15 seconds. */
+const HEARTBEAT_MS = 5_000
+const STREAM_URL = /^\/v1\/(?:watch(?:\?|$)|stores\/.*[?&]watch\b)/
 /** The small pages that a watch of 16 shards can buffer, charged once it has been blocked for a moment. */
 const BUFFERED_BYTES = 524_288
 const BLOCKED_MS = 250
@@ -22,6 +26,29 @@ export const EVENT_HEADERS: Readonly<Record<string, string>> = {
 /** JSON has no line ends of its own, which would end an event. */
 export function event(type: string, id: string | undefined, data: object): string {
   return `${id === undefined ? '' : `id: ${id}\n`}event: ${type}\ndata: ${JSON.stringify(data)}\n\n`
+}
+
+/** Writes to a stream at intervals. A page cannot see comments, so it may ask for events to detect a dead connection. */
+export function keepAlive(response: ServerResponse, withEvents: boolean): NodeJS.Timeout {
+  const text = withEvents ? event('heartbeat', undefined, {}) : ':\n\n'
+  const write = (): void => {
+    if (response.headersSent && !response.writableNeedDrain) response.write(text)
+  }
+  return setInterval(write, withEvents ? HEARTBEAT_MS : COMMENT_MS)
+}
+
+/**
+ * Reports a temporary error to an `EventSource` as a stream of one `failure` event, and returns whether it has. A browser
+ * reconnects after a stream has ended, but never after an error status.
+ */
+export function failAsEvent(response: ServerResponse, error: unknown): boolean {
+  const { method, headers, url = '' } = response.req
+  const isEventSource =
+    method === 'GET' && headers.accept === 'text/event-stream' && STREAM_URL.test(url)
+  if (!isEventSource || response.headersSent || ![503, 504].includes(statusOf(error))) return false
+  const { code, message } = describe(error)
+  response.writeHead(200, EVENT_HEADERS).end(event('failure', undefined, { code, message }))
+  return true
 }
 
 export function takeSlot({ watches, caller, memory }: Call): PoolShare {

@@ -19,6 +19,7 @@ import { send, sendError, sendJson, sendSignIn } from './answer.ts'
 import type { Api } from './api.ts'
 import { createApi } from './api.ts'
 import { Bodies } from './body.ts'
+import { failAsEvent } from './event-stream.ts'
 import { checkOrigin } from './origin.ts'
 import { ResponseMemory } from './response-memory.ts'
 import { rawUrl } from './url-bytes.ts'
@@ -117,6 +118,8 @@ class HttpSide {
     const memory = new ResponseMemory(this.#store.responses, response)
     try {
       await this.#route(request, response, memory)
+    } catch (error) {
+      if (!failAsEvent(response, error)) throw error
     } finally {
       memory.reads.close()
       memory.countUnread()

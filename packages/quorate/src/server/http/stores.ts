@@ -9,7 +9,7 @@ import { storeNeeds } from '../stores/store-needs.ts'
 import { send, sendJson } from './answer.ts'
 import { timeoutOf, withinBudget } from './call.ts'
 import type { Call } from './call.ts'
-import { EVENT_HEADERS, SIGN_MS, event, sendInChunks, takeSlot } from './event-stream.ts'
+import { EVENT_HEADERS, event, keepAlive, sendInChunks, takeSlot } from './event-stream.ts'
 
 const BODY_BYTES_MAX = 1_048_576
 /** How often a subscription without changes has its permission checked. */
@@ -32,7 +32,7 @@ export async function listStores(call: Call): Promise<void> {
 export async function callStore(call: Call): Promise<void> {
   const { query, request, response, stores } = call
   const isPost = request.method === 'POST'
-  query.allow('key', 'shard', 'all', 'timeoutMs', ...(isPost ? [] : ['args', 'watch']))
+  query.allow('key', 'shard', 'all', 'timeoutMs', ...(isPost ? [] : ['args', 'watch', 'heartbeat']))
   const [, store = '', name = ''] = /^([^/]*)\/?(.*)$/s.exec(textOf(call.key) ?? '') ?? []
   if (!stores.has(store)) {
     await permit(call, { operation: isPost ? 'command' : 'query', store })
@@ -158,6 +158,7 @@ async function watch(
   check: () => void,
 ): Promise<void> {
   const { response, memory, query, signInTtlMs = Infinity } = call
+  const wantsHeartbeats = query.flag('heartbeat')
   if (response.destroyed) return
   const ended = new AbortController()
   const results = start(ended.signal)
@@ -172,9 +173,7 @@ async function watch(
       ended.abort(error)
     }
   }, CHECK_MS)
-  const signs = setInterval(() => {
-    if (response.headersSent && !response.writableNeedDrain) response.write(':\n\n')
-  }, SIGN_MS)
+  const heartbeats = keepAlive(response, wantsHeartbeats)
   try {
     for await (const values of results) {
       check()
@@ -186,7 +185,7 @@ async function watch(
     response.end()
   } finally {
     clearInterval(checks)
-    clearInterval(signs)
+    clearInterval(heartbeats)
     slot.close()
   }
 }

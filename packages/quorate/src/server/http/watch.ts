@@ -5,7 +5,7 @@ import type { KvEvent } from '@quorate/kv'
 import { bytesAsJson } from '../../json/bytes-json.ts'
 import { describe } from './answer.ts'
 import type { Call } from './call.ts'
-import { EVENT_HEADERS, SIGN_MS, drained, event, takeSlot } from './event-stream.ts'
+import { EVENT_HEADERS, drained, event, keepAlive, takeSlot } from './event-stream.ts'
 
 /** Combines the progress of all shards into one event. */
 const PROGRESS_MS = 250
@@ -15,19 +15,18 @@ const EVENT_BYTES = 64
 /** `GET /v1/watch`: the changes of keys, until the client goes or its sign-in ends. */
 export async function watchKeys(call: Call): Promise<void> {
   const { kv, memory, query, request, response, signInTtlMs } = call
-  query.allow('prefix', 'after', 'initial')
+  query.allow('prefix', 'after', 'initial', 'heartbeat')
   const resumed = request.headers['last-event-id']
   const after = (typeof resumed === 'string' ? resumed : undefined) ?? query.text('after')
   if (after !== undefined && !/^(?:[0-9a-f]{2})+$/.test(after)) {
     throw new QuorateError('INVALID_ARGUMENT', 'after takes the id of an event')
   }
+  const wantsHeartbeats = query.flag('heartbeat')
   if (response.destroyed) return
   const slot = takeSlot(call)
   const gone = new AbortController()
   response.once('close', () => gone.abort())
-  const signs = setInterval(() => {
-    if (response.headersSent && !response.writableNeedDrain) response.write(':\n\n')
-  }, SIGN_MS)
+  const heartbeats = keepAlive(response, wantsHeartbeats)
   let hasStarted = false
   let expiry: NodeJS.Timeout | undefined
   let progress: { token: string; readonly timer: NodeJS.Timeout } | undefined
@@ -80,7 +79,7 @@ export async function watchKeys(call: Call): Promise<void> {
     const { code, message } = describe(error)
     response.end(event('failure', undefined, { code, message }))
   } finally {
-    clearInterval(signs)
+    clearInterval(heartbeats)
     clearTimeout(expiry)
     clearTimeout(progress?.timer)
     slot.close()

@@ -6,7 +6,9 @@ import type { IncomingMessage } from 'node:http'
 import { request } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { QuorateError } from '@quorate/core'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { SignIn } from '../../../src/server/auth/sign-in.ts'
 import { freePort } from '../../free-port.ts'
 import type { Rig } from './rig.ts'
 import { httpRig } from './rig.ts'
@@ -83,6 +85,36 @@ it('shows changes under a prefix, and goes on after the last one that was seen',
     { event: 'delete', data: { key: '{w}/1' } },
     { event: 'put', data: { key: '{w}/2', value: { base64: '/w==' } } },
   ])
+})
+
+it.each(['/v1/watch', '/v1/stores/votes/count?watch'])(
+  '%s reports only a temporary error to an EventSource as an event',
+  async (path) => {
+    onTestFinished(() => void vi.restoreAllMocks())
+    vi.spyOn(SignIn.prototype, 'isNeeded', 'get').mockReturnValue(true)
+    const signIn = vi.spyOn(SignIn.prototype, 'callerOf')
+    const headers = { accept: 'text/event-stream' }
+    signIn.mockRejectedValue(new QuorateError('UNAVAILABLE', 'no quorum'))
+    const seen: Event[] = []
+    for await (const event of watch(path, headers)) seen.push(event)
+    expect(seen).toEqual([
+      { event: 'failure', data: { code: 'UNAVAILABLE', message: 'no quorum' } },
+    ])
+    expect((await rig.ask('GET', path)).status).toBe(503)
+    expect((await rig.ask('GET', '/v1/kv/k', { headers })).status).toBe(503)
+    signIn.mockRejectedValue(new QuorateError('UNAUTHORIZED', 'no'))
+    expect((await rig.ask('GET', path, { headers })).status).toBe(403)
+  },
+)
+
+it('sends heartbeat events on request', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const events = watch('/v1/watch?prefix=none/&heartbeat')
+  await events.next()
+  vi.advanceTimersByTime(5_000)
+  expect((await events.next()).value).toEqual({ event: 'heartbeat', data: {} })
+  await events.return(undefined)
 })
 
 it('answers HEAD with the headers alone', async () => {
