@@ -53,7 +53,7 @@ export function fsStorage(directory: string, options: FsStorageOptions = {}): Fs
   if (holdsSqlite(directory)) {
     throw new QuorateError(
       'INVALID_OPTIONS',
-      `${resolve(directory)} holds the data of sqliteStorage: open it with that storage, run "quorate backup", and restore into an empty directory`,
+      `${resolve(directory)} holds the data of sqliteStorage: open it with that storage. To swap the storage, let one host at a time rejoin from an empty directory; a host without other replicas needs a backup and a restore`,
     )
   }
   return createFsStorage(resolve(directory), options, {

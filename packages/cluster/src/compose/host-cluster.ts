@@ -78,6 +78,11 @@ export class HostCluster implements Cluster {
     this.readiness.add(
       () => this.#stopReason && { code: 'NOT_OPEN', message: this.#stopReason.message },
     )
+    this.readiness.add(() => {
+      if (!parts.identity.isRetiringEarlierDisk()) return undefined
+      const message = 'not all peers have recorded that this disk replaces an earlier one'
+      return { code: 'JOINING', group: `${name}-map`, message }
+    })
     this.#operation = operationNames(host.clock, host.random.fork(`cluster/${name}/${host.id}`))
     this.admin = new PlacementAdmin({
       router: store.router,

@@ -279,6 +279,27 @@ export class HostIdentity implements KvIdentity {
     )
   }
 
+  /**
+   * Whether this disk has caught up, but a connected peer has not yet stored that it replaces an earlier disk. If that
+   * peer's disk were replaced now, neither old disk would know that the other is stale, and together they could form a quorum.
+   */
+  isRetiringEarlierDisk(): boolean {
+    const { replacesDisk, generation } = this.published
+    if (replacesDisk !== true) return false
+    if (generation === undefined) return this.#hasCaughtUp()
+    const { host } = this.#context.store
+    const unaware = [...this.#exchange.contacts].filter(
+      ([peer, { hello, isAdmitted }]) =>
+        isAdmitted &&
+        hello !== undefined &&
+        host.reachable(peer) &&
+        (diskOf(hello.record, host.id)?.generation ?? 0) < generation,
+    )
+    // Records are sent only when they change, and that message may have been lost.
+    for (const [peer] of unaware) this.#exchange.retry(peer)
+    return unaware.length > 0
+  }
+
   /** Whether requests must be neither sent to a peer nor accepted from it. */
   rejects(peer: NodeId): boolean {
     return (

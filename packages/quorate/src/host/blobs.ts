@@ -15,7 +15,8 @@ import type { StartOptions } from './start-options.ts'
 export function planBlobs(options: StartOptions): Omit<BlobsOptions, 'host' | 'kv'> | undefined {
   const { blobs = false, data, isVolatile } = options
   if (blobs === false) return undefined
-  if (isVolatile === true) throw invalid('--blobs needs durable metadata: remove --storage memory')
+  if (isVolatile === true && options.hasScratchFiles !== true)
+    throw invalid('--blobs needs durable metadata: remove --storage memory')
   const given = blobs === true ? {} : blobs
   const directory = given.directory ?? (data && join(data, idOf(options), 'blobs'))
   if (directory !== undefined) return { ...given, directory }

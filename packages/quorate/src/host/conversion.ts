@@ -1,14 +1,22 @@
-// A store changes its algorithm, storage or partitioner by backup and restore. A start that is refused for such a
-// change gets the steps in its error: as code from here, or as shell commands from the CLI.
+// A start that is refused for another algorithm, storage or partitioner gets the steps of that change in its error: as
+// code from here, or as shell commands from the CLI. A replicated store swaps its storage host by host; all other
+// changes take a backup and a restore.
 import { existsSync } from 'node:fs'
 import { join, resolve, sep } from 'node:path'
 import { isQuorateError, QuorateError } from '@quorate/core'
-import type { ClusterPlan } from '../membership/host-table.ts'
-import { hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
+import type { ClusterPlan, ExpectedPlan } from '../membership/host-table.ts'
+import { differing, hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
 import { hasStateDatabase } from '../state/state-database.ts'
 import { idOf } from './checks.ts'
+import { expectedOf } from './layout.ts'
 import type { StartOptions } from './start-options.ts'
 import { chosenStorage, storedStorage } from './storage-pairing.ts'
+import {
+  namesToSetAside,
+  replicaCount,
+  ROLLING_REPLICAS_MIN,
+  setAsidePath,
+} from './storage-swap.ts'
 
 const CONVERTIBLE: readonly unknown[] = ['consensus', 'storage', 'shards', 'redisSlots']
 /** How the host record refuses options; it is the only witness if there is no address table. */
@@ -22,6 +30,8 @@ const NOT_CONVERTED = 'Groups of replicate and createReplica are not converted.'
 export interface StoredParts {
   readonly plan?: ClusterPlan | undefined
   readonly hasPeers?: boolean
+  /** Whether every shard keeps its quorum without this host. */
+  readonly isReplicated?: boolean
   readonly isOnDisk?: boolean
   readonly storage?: string | undefined
 }
@@ -44,9 +54,25 @@ export async function storedParts(data: string, id: string): Promise<StoredParts
   return {
     plan,
     hasPeers,
+    isReplicated: table !== undefined && replicaCount(table) >= ROLLING_REPLICAS_MIN,
     isOnDisk: hasStateDatabase(join(data, id, 'state')),
     storage: await storedStorage(join(data, id)),
   }
+}
+
+/** Whether only the storage is to change, and the other hosts can serve meanwhile. */
+export function canSwapByHost(
+  error: QuorateError,
+  { plan, isReplicated }: StoredParts,
+  expected: ExpectedPlan,
+): boolean {
+  if (!isStorageRefusal(error) || isReplicated !== true || plan === undefined) return false
+  // The option may still have the initial replication factor, which is no change.
+  return differing({ ...expected, replicas: undefined }, plan) === undefined
+}
+
+function isStorageRefusal({ details, message }: QuorateError): boolean {
+  return details['mismatch'] === 'storage' || OTHER_FILES.test(message)
 }
 
 /** Unused paths beside `data`, so that a repeated conversion cannot restore the backup of an earlier attempt. */
@@ -65,6 +91,8 @@ export async function withConversionCode(
 ): Promise<QuorateError> {
   const { data, storage, partitioner, shards, replicas, host } = options
   const stored = data === undefined ? {} : await storedParts(data, idOf(options))
+  if (data !== undefined && canSwapByHost(error, stored, expectedOf(options)))
+    return withSwapCode(error, { ...options, data }, stored)
   const { plan } = stored
   const { directory, backup } = conversionPaths(data ?? 'store')
   const isStorageNew =
@@ -106,6 +134,35 @@ export async function withConversionCode(
   return new QuorateError(error.code, lines.join('\n  '), { details: error.details })
 }
 
+function withSwapCode(
+  error: QuorateError,
+  options: StartOptions & { readonly data: string },
+  { isOnDisk }: StoredParts,
+): QuorateError {
+  const { data, state, kv } = options
+  const id = idOf(options)
+  const old = setAsidePath(data, id)
+  const topics = directoryOf(options.topics)
+  const target = [
+    isOnDisk === true && state === undefined && "state: 'disk'",
+    topics !== undefined &&
+      `topics: { ...options().topics, directory: ${JSON.stringify(conversionPaths(topics).directory)} }`,
+    kv?.database && 'kv: { ...options().kv, database: emptyDatabase }',
+  ]
+  const lines = [
+    `${error.message}. To swap the storage without an outage, run this on one host at a time, where options() returns your new options with an empty storage. Only then delete ${old} and continue with the next host:`,
+    "const fs = await import('node:fs')",
+    `fs.mkdirSync(${JSON.stringify(old)})`,
+    ...namesToSetAside(data, id).map(
+      (name) =>
+        `fs.renameSync(${JSON.stringify(join(data, name))}, ${JSON.stringify(join(old, name))})`,
+    ),
+    `const store = ${openCall(target)}`,
+    'await store.ready()',
+  ]
+  return new QuorateError(error.code, lines.join('\n  '), { details: error.details })
+}
+
 type Overrides = readonly (string | false | undefined)[]
 
 function directoryOf(part: unknown): string | undefined {
@@ -137,23 +194,23 @@ function openCall(overrides: Overrides): string {
 
 /** Parts that only the program can make appear as variables, such as `originalStorage`. */
 function originalOptions(
-  { message, details }: QuorateError,
+  error: QuorateError,
   options: StartOptions,
   { plan, storage }: StoredParts,
 ): Overrides {
+  const { message, details } = error
   const [, field, value] = RECORD_CONFLICT.exec(message) ?? []
   const given = options.consensus?.name ?? 'raft'
   const name = plan?.consensus ?? (field === 'consensus' ? value : given)
   const isBuiltIn = name === 'raft' || name === 'paxos'
   const consensus = isBuiltIn ? `(await import('quorate/${name}')).${name}()` : 'originalConsensus'
-  const isOtherStorage = details['mismatch'] === 'storage' || OTHER_FILES.test(message)
   const isOtherPartitioner = !plan && field !== undefined && field !== 'consensus'
   const layout = (['shards', 'replicas'] as const)
     .filter((option) => options[option] !== undefined)
     .map((option) => `${option}: undefined`)
   return [
     name !== given && `consensus: ${consensus}`,
-    isOtherStorage && `storage: ${storage === 'fs' ? 'undefined' : 'originalStorage'}`,
+    isStorageRefusal(error) && `storage: ${storage === 'fs' ? 'undefined' : 'originalStorage'}`,
     ...(plan || isOtherPartitioner ? layout : []),
     typeof details['shards'] === 'number' && `shards: ${details['shards']}`,
     plan && options.partitioner && 'partitioner: undefined',

@@ -24,6 +24,7 @@ import { idOf, invalid } from './checks.ts'
 import { clientEndpoint } from './endpoint.ts'
 import type { StartOptions } from './start-options.ts'
 import { isUsed, needsPairing } from './storage-pairing.ts'
+import { checkSwap, isSwapping } from './storage-swap.ts'
 import { PROGRAM_WORDING } from './wording.ts'
 
 /** A store's fixed values, and its hosts. */
@@ -57,6 +58,7 @@ export async function layoutOf(options: StartOptions, tls?: Certificates): Promi
   const id = idOf(options)
   const { data, isVolatile = false, isInitialMember = false } = options
   const table = await readTable(options)
+  checkSwap(options, table)
   const isEmpty = isVolatile || data === undefined || !isUsed(join(data, id))
   if (!isEmpty) checkNotRemoved(options, table)
   const canAsk = options.join !== undefined || options.askToJoin !== undefined
@@ -84,6 +86,8 @@ function fromThisHost(options: StartOptions, table: HostFile | undefined): Found
 
 /** Whether the address table describes data that should still be there. */
 function isDurable(options: StartOptions, table: HostFile): boolean {
+  // Hosts that are all swapped to memory at once must wait, instead of creating an empty cluster.
+  if (isSwapping(options)) return true
   return options.isVolatile !== true && table.isVolatile !== true
 }
 
@@ -192,7 +196,8 @@ function initialOf(options: StartOptions): Omit<ClusterPlan, 'members'> {
   )
 }
 
-function expectedOf(options: StartOptions): ExpectedPlan {
+/** What the options require of an existing store. */
+export function expectedOf(options: StartOptions): ExpectedPlan {
   const { expected, shards, replicas, host } = options
   const consensus = options.consensus?.name ?? 'raft'
   const redisSlots = options.redisSlots || undefined

@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { isRanged } from '@quorate/cluster/internal'
 import type { HostStorage, Logger, NodeId, Partitioner } from '@quorate/core'
-import { isId } from '@quorate/core'
+import { isId, QuorateError } from '@quorate/core'
 import { hostFilePath, readHostFile } from '../membership/host-table.ts'
 import { idOf, invalid } from './checks.ts'
 import type { Layout } from './layout.ts'
@@ -42,7 +42,8 @@ export async function checkDirectory(
   if (options.isVolatile === true) {
     if (!hasLog(join(data, id))) return
     const remedy = `omit ${wording.option('storage', 'memory')} to open it`
-    throw refusal(`${data} holds the data of host ${id}`, remedy)
+    const { message } = refusal(`${data} holds the data of host ${id}`, remedy)
+    throw new QuorateError('INVALID_OPTIONS', message, { details: { mismatch: 'storage' } })
   }
   for (const member of hostsIn(data).filter((host) => members.includes(host))) {
     if ((await listsHost(data, member, id)) !== false) continue

@@ -38,6 +38,8 @@ export interface StartOptions extends StoreOptions {
   readonly storageName?: string | undefined
   /** Whether the storage ends with the process although `data` is set. */
   readonly isVolatile?: boolean | undefined
+  /** Whether a supervisor deletes the files of topics and blobs before each start, so that they end with a volatile storage. */
+  readonly hasScratchFiles?: boolean | undefined
   /** Sends the request to join. Default: over HTTP to the addresses in `join`, if that is set. */
   readonly askToJoin?:
     | ((request: JoinRequest, tls?: Certificates) => Promise<JoinAnswer>)

@@ -26,7 +26,7 @@ type OpenTopics = (
 export function planTopics(options: StartOptions): OpenTopics | undefined {
   const { topics = false, data, isVolatile } = options
   if (topics === false) return undefined
-  if (isVolatile === true)
+  if (isVolatile === true && options.hasScratchFiles !== true)
     throw invalid('topics are kept on disk: use --storage fs or sqlite, or omit --topics')
   const given = topics === true ? {} : topics
   rejectUnknownOptions(

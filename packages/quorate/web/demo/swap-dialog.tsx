@@ -37,6 +37,7 @@ export function SwapDialog({
   const [from] = useState(view)
   const result = view.generation !== from.generation && !isBusy ? view.lastSwap : undefined
   const before = programOf(from, view.hashShards)
+  const isStorageOnly = from.consensus === to.consensus && from.partitioner === to.partitioner
   return (
     <Dialog
       title={`${result ? 'Swapped' : 'Swap'} ${differingNames(from, to)} for ${differingNames(to, from)}`}
@@ -44,8 +45,13 @@ export function SwapDialog({
     >
       <div class="stack">
         <p>
-          A swap starts a new cluster and carries the data over by backup and restore. Clients are
-          disconnected meanwhile. In your own program, these lines change:
+          {(result?.isRolling ?? isStorageOnly)
+            ? 'One host at a time restarts with the new storage and copies its data from the others, while clients keep working.'
+            : 'This swap starts a new cluster and carries the data over by backup and restore. Clients are disconnected meanwhile.'}
+          {isStorageOnly &&
+            !result &&
+            ' With fewer than three replicas, the swap takes a short outage instead.'}{' '}
+          In your own program, these lines change:
         </p>
         <pre class="diff" tabIndex={0}>
           {programOf(to, view.hashShards).map((line, at) =>
@@ -62,8 +68,6 @@ export function SwapDialog({
         {to.storage === 'memory' && !result && (
           <p class="callout warn">
             A cluster in memory loses its data when the demo or a majority of its hosts stops.
-            {from.hasServices &&
-              ' Topics and blobs need a disk: they stay in the old host directories and in the backup.'}
           </p>
         )}
         {isBusy && (
@@ -75,14 +79,25 @@ export function SwapDialog({
         {result && (
           <>
             <p class="callout good" role="status">
-              <b>The new cluster has your data.</b> The charts of the overview continue, and mark
-              the swap.
+              <b>
+                {result.isRolling
+                  ? 'Every host has its data again.'
+                  : 'The new cluster has your data.'}
+              </b>{' '}
+              {result.calls &&
+                `${result.calls.failed} of ${result.calls.total} calls failed during the swap. `}
+              The charts of the overview continue, and mark the swap.
             </p>
             <details>
               <summary>Files</summary>
               <p>
-                The cluster runs in <code>{result.newDirectory}</code>. The backup is{' '}
-                <code>{result.backup}</code>.
+                The cluster runs in <code>{result.newDirectory}</code>.{' '}
+                {result.backup && (
+                  <>
+                    {' '}
+                    The backup is <code>{result.backup}</code>.
+                  </>
+                )}
               </p>
               {result.oldDirectories.length > 0 && (
                 <p>

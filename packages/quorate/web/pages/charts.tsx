@@ -11,7 +11,7 @@ const COLOURS = ['--h0', '--h1']
 
 interface Chart {
   readonly title: string
-  readonly lines: Readonly<Record<string, Exclude<keyof Point, 'swap'>>>
+  readonly lines: Readonly<Record<string, Exclude<keyof Point, 'swap' | 'isGap'>>>
   readonly format: (value: number) => string
   readonly colour?: string
 }
@@ -53,7 +53,7 @@ export function Charts({ points, events }: History): JSX.Element {
           const lines = Object.entries(fields).map(([label, field], at) => ({
             label,
             colour: colour ?? COLOURS[at] ?? '',
-            values: shown.map((point) => (point.swap === undefined ? point[field] : null)),
+            values: shown.map((point) => (point.isGap === true ? null : point[field])),
           }))
           const most = Math.max(0, ...lines.flatMap(({ values }) => values.map(Number)))
           return (

@@ -12,10 +12,6 @@ export function ServiceOff({ name, demo }: { name: string; demo: Demo | undefine
         hint={`Start the hosts with \`--${name}\`, or open the store with \`${name}: true\`.`}
       />
     )
-  if (demo.view.storage === 'memory')
-    return (
-      <Empty title={title} hint="Topics and blobs need disk storage. Swap Memory for Disk above." />
-    )
   return (
     <Empty
       title={title}

@@ -1,5 +1,6 @@
 // The cluster that `npm start` runs: what it prints, that a host which ends is started again until
 // it starts, and what a directory of an earlier one means.
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
@@ -7,7 +8,7 @@ import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { CLI, freePort, runCommand, startCommand, startWithNpx } from '../support/processes.ts'
+import { CLI, freePort, runCommand, SHORT_LIVED, startWithNpx } from '../support/processes.ts'
 import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 
 let data: string
@@ -26,7 +27,7 @@ interface Demo {
 const base = (): string[] => ['demo', '--data', data, '--port', String(port), '--storage', 'memory']
 
 async function startDemo(...args: string[]): Promise<Demo> {
-  const child = startCommand(...base(), '--shards', '2', ...args)
+  const child = spawn(process.execPath, [...SHORT_LIVED, CLI, ...base(), '--shards', '2', ...args])
   let text = ''
   let wake = (): void => {}
   const hear = (part: Buffer): void => {
@@ -111,7 +112,7 @@ describe('the demo', () => {
       writeFile(
         module,
         `import { defineStore } from '${library}'
-        export default defineStore({ name: 'tally', initial: { n: 0 }, commands: { add: (s) => ++s.n }, ${more} })`,
+        export default defineStore({ name: 'tally', shards: 1, initial: { n: 0 }, commands: { add: (s) => ++s.n }, ${more} })`,
       )
     const add = async (): Promise<string> =>
       (await runCommand('stores', 'call', 'tally', 'add', ...own)).out.trim()
@@ -153,9 +154,9 @@ describe('the demo', () => {
   })
 
   it('begins anew where nothing was kept, and says so', async () => {
-    const demo = await startDemo('--shards', '3')
+    const demo = await startDemo('--shards', '3', '--nodes', '1')
     expect(demo.output()).toMatch(/--shards 2 .*--storage memory kept no data: this is a new one/)
-    expect(demo.output()).toContain('3 shards of 3 replicas')
+    expect(demo.output()).toContain('3 shards of 1 replica')
     expect(await runCommand('get', 'x', '--data', data)).toMatchObject({ code: 3 })
     expect(await demo.stop()).toBe(0)
   })

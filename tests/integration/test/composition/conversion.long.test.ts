@@ -40,34 +40,32 @@ async function convert(command: string, before: string, after: string): Promise<
   const port = await freePort([99, 100])
   const ports =
     command === 'demo' ? `--nodes 1 --port ${port}` : `--client-port ${port} --peer-port 0`
-  const client = `--connect ws://127.0.0.1:${port}/client --timeout 40000`
+  // Starting the CLI for these two requests would cost as much as starting a host.
+  const request = `curl -sf --noproxy '*' --retry 120 --retry-delay 1 --retry-all-errors http://127.0.0.1:${port}/v1/kv/key`
   await shell(
     `node "$CLI" ${command} ${ports} ${before} --data "$DATA" &`,
-    `node "$CLI" put key converted-value ${client}`,
+    `${request} -X PUT -H 'content-type: text/plain' -d converted-value`,
   )
   const { code, err } = await runCommand(command, '--data', data, ...`${ports} ${after}`.split(' '))
   expect(code).toBe(8)
   const commands = err.split('\n').filter((line) => line.startsWith('  '))
   expect(commands).toHaveLength(5)
-  expect(await shell(...commands, `node "$CLI" get key ${client}`)).toContain('converted-value')
+  expect(await shell(...commands, request)).toContain('converted-value')
   return commands[3] ?? ''
 }
 
-it('serve converts the algorithm and partitioner, and keeps omitted settings', async () => {
+it('serve converts all parts of a single host, and keeps omitted settings', async () => {
+  const storage = hasSqlite ? 'sqlite' : 'fs'
   const target = await convert(
     'serve',
     '--shards 1 --cluster shop --state disk',
-    '--consensus=paxos --shards auto --no-bootstrap',
+    `--storage ${storage} --consensus=paxos --shards auto --no-bootstrap`,
   )
-  expect(target).toContain('--consensus=paxos --shards auto --cluster shop --state disk --data')
+  expect(target).toContain(
+    `--storage ${storage} --consensus=paxos --shards auto --cluster shop --state disk --data`,
+  )
   expect(target).toMatch(/^ *test -s /)
-})
-
-// Needs a SQLite driver.
-it.skipIf(!hasSqlite)('serve converts the storage', async () => {
-  expect(await convert('serve', '--shards 1', '--storage sqlite')).toContain(
-    '--storage sqlite --shards 1',
-  )
+  if (!hasSqlite) return
   const { err } = await runCommand(
     'serve',
     '--data',

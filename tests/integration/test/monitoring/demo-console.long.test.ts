@@ -18,7 +18,7 @@ import {
   violationsOf,
   visit,
 } from '../support/console-page.ts'
-import { freePort } from '../support/processes.ts'
+import { freePort, SHORT_LIVED } from '../support/processes.ts'
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url))
 const run = promisify(execFile)
@@ -33,11 +33,12 @@ let sample: unknown[]
 
 async function startDemo(): Promise<void> {
   const args = [
+    ...SHORT_LIVED,
     'node_modules/.bin/quorate',
     'demo',
     '--json',
     '--shards',
-    '4',
+    '2',
     '--port',
     String(port),
   ]
@@ -57,6 +58,13 @@ async function entries(prefix: string): Promise<string[][]> {
   return found.entries.map(({ key, value }) => [key, value])
 }
 
+async function chartPoints(): Promise<{ writes: number; swap?: string; isGap?: boolean }[]> {
+  const state = await fetch(`${origin}/api/console/state`)
+  return ((await state.json()) as { points: [] }).points
+}
+
+const sampleBlob = async (): Promise<string> =>
+  (await fetch(`${origin}/v1/blobs/sample/countries.json`)).text()
 const click = (name: string | RegExp): Promise<void> =>
   page.getByRole('button', { name, exact: true }).click()
 const see = (text: string | RegExp): Promise<void> => page.getByText(text).first().waitFor()
@@ -167,9 +175,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await page.reload()
     await see('Swapped Raft for Paxos')
     await page.getByRole('img', { name: /^Latency: .*; swapped to Paxos$/ }).waitFor()
-    const { points } = (await (await fetch(`${origin}/api/console/state`)).json()) as {
-      points: { writes: number; swap?: string }[]
-    }
+    const points = await chartPoints()
     const beforeSwap = points.slice(
       0,
       points.findIndex(({ swap }) => swap === 'Paxos'),
@@ -198,9 +204,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await entries('sample/c')).toEqual(sample)
     await visit(page, 'Topics')
     await see(/lag \d{3}/)
-    expect(await (await fetch(`${origin}/v1/blobs/sample/countries.json`)).text()).toContain(
-      'Japan',
-    )
+    expect(await sampleBlob()).toContain('Japan')
     await visit(page, 'Hosts')
     await click('Raft')
     expect(await act('Swap')).toBe(`host ${leader} is stopped: start it first`)
@@ -231,16 +235,25 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     },
   )
 
-  it('swaps disk for memory, and keeps the data when a swap fails', async () => {
+  it('swaps disk for memory under traffic, without a failed call or a gap in the charts', async () => {
     await visit(page, 'Seats')
+    expect(await act('Start traffic')).toBeUndefined()
     await click('Memory')
     expect(await act('Swap')).toBeUndefined()
+    expect(await page.getByText('calls failed').innerText()).toMatch(/ 0 of [1-9]\d* calls failed/)
     await click('Done')
-    expect(await entries('blobs/')).toEqual([])
+    expect(await act('Stop traffic')).toBeUndefined()
+    const points = await chartPoints()
+    expect(points.filter(({ swap }) => swap === 'Memory')).toHaveLength(1)
+    expect(points.filter(({ isGap }) => isGap)).toEqual([])
+    expect(await sampleBlob()).toContain('Japan')
+  })
+
+  it('keeps the data of a cluster in memory when a swap fails', async () => {
     // The commit of the next swap cannot write its file.
     const obstacle = join(folder, 'data/demo.json.tmp')
     await mkdir(obstacle)
-    await click('Disk')
+    await click('Ranges')
     expect(await act('Swap')).toContain('the previous cluster is running again')
     await click('Cancel')
     await click('Dismiss')

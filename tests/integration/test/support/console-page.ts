@@ -8,12 +8,20 @@ import { hasChromium } from './chromium.ts'
 /** Whether browser tests are skipped on this machine. */
 export const lacksBrowser: boolean = process.env['QUORATE_REQUIRE_TOOLS'] !== '1' && !hasChromium()
 
+const FLAGS = [
+  '--disable-gpu',
+  '--disable-quic',
+  '--disable-software-rasterizer',
+  // Even without a window, Chromium renders the popups of its address bar in a process of their own.
+  '--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup',
+]
+
 /** Starts the system's Chromium. */
 export function launchBrowser(): Promise<Browser> {
   const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], {
     encoding: 'utf8',
   }).trim()
-  return chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic'] })
+  return chromium.launch({ executablePath, args: FLAGS })
 }
 
 /** Opens the console; `problems` must stay empty. */

@@ -22,6 +22,14 @@ export const CLI: string =
   process.env['QUORATE_CLI'] ??
   fileURLToPath(new URL('../../../../packages/quorate/dist/cli.js', import.meta.url))
 
+/**
+ * Flags of Node for a host that lives for seconds. A host tunes V8 to optimize early, which then costs more than it saves.
+ * The hosts of a demo inherit its flags.
+ */
+export const SHORT_LIVED: readonly string[] = process.versions.v8.startsWith('11.3.')
+  ? ['--no-opt', '--interrupt-budget=1000000']
+  : []
+
 /** What the hosts are started with. */
 export interface ProcessClusterOptions {
   /** The hosts' names. */

@@ -1,8 +1,10 @@
 // The shell commands that convert a data directory to another algorithm, storage or partitioner. They repeat the
 // refused command line, so that its ports, peers, services and configuration file still apply.
-import { basename } from 'node:path'
+import { basename, join } from 'node:path'
+import type { QuorateError } from '@quorate/core'
 import type { NodeOptions } from '../../config/host-options.ts'
-import { conversionPaths, storedParts } from '../../host/conversion.ts'
+import { canSwapByHost, conversionPaths, storedParts } from '../../host/conversion.ts'
+import { namesToSetAside, setAsidePath } from '../../host/storage-swap.ts'
 import { urlHost } from '../../net/address.ts'
 import { freePort } from '../../net/ports.ts'
 
@@ -43,13 +45,22 @@ export function withCommands(error: Error, conversion: Conversion): Error {
 
 /** Adds the commands to a refusal of `serve` or `node`, unless only a program can open the store. */
 export async function withHostCommands(
-  error: Error,
+  error: QuorateError,
   flags: NodeOptions,
   isGiven: (name: string) => boolean,
 ): Promise<Error> {
   const { data, id, bind, advertise = bind, tlsCert, tlsKey, tlsCa } = flags
-  const { plan, hasPeers, isOnDisk, storage } = await storedParts(data, id)
+  const stored = await storedParts(data, id)
+  const { plan, hasPeers, isOnDisk, storage } = stored
   if (plan === undefined || storage === 'custom') return error
+  const expected = Object.fromEntries(Object.entries(flags).filter(([name]) => isGiven(name)))
+  const isVolatile = flags.storage === 'memory'
+  if (canSwapByHost(error, stored, expected)) {
+    const keepsState = isOnDisk === true && !isGiven('state') && !isVolatile
+    return withSwapCommands(error, flags, keepsState ? { state: 'disk' } : {})
+  }
+  // A store that is restored into memory would end with its process.
+  if (isVolatile) return error
   const { cluster, consensus, shards, replicas, redisSlots = false } = plan
   const changed = Object.entries({ cluster, consensus, shards, replicas }).filter(
     ([name, value]) => value !== flags[name as keyof NodeOptions],
@@ -89,6 +100,18 @@ export async function withHostCommands(
         ? ''
         : 'Each host prints its own commands: complete each step on all hosts before the next, but back up and restore on one only. ',
   })
+}
+
+function withSwapCommands(error: Error, { data, id }: NodeOptions, changes: Flags): Error {
+  const old = setAsidePath(data, id)
+  const paths = namesToSetAside(data, id).map((name) => join(data, name))
+  const commands = [
+    // mkdir fails if the data of an earlier swap is still there.
+    `mkdir ${quoted(old)} && mv ${[...paths, old].map(quoted).join(' ')}`,
+    commandLine(process.argv.slice(2), changes),
+  ]
+  const message = `${error.message}. To swap the storage without an outage, run these commands on one host at a time. Wait until its /readyz?strict returns 200 before you delete ${old} or stop the next host`
+  return Object.assign(error, { message, commands })
 }
 
 function commandLine(given: readonly string[], flags: Flags): string {

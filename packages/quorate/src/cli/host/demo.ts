@@ -142,6 +142,8 @@ async function checkLayout(options: DemoOptions): Promise<ClusterFile['hosts']> 
       `${options.data} holds a cluster made with ${layout}: start it with these, or choose another --data`,
     )
     if (options.storage === 'memory' || saved?.storage === 'memory') throw refusal
+    const isStorageOnly = layout.replace(/\w+$/, options.storage) === layoutOf(options)
+    const hint = isStorageOnly ? 'Its console swaps the storage while it runs. ' : ''
     const flags = [...layout.matchAll(/--(\w+) (\w+)/g)].map(
       ([, name = '', value]) => [name, value] as const,
     )
@@ -150,7 +152,7 @@ async function checkLayout(options: DemoOptions): Promise<ClusterFile['hosts']> 
       data: options.data,
       source: Object.fromEntries(flags),
       client: { connect: `ws://${urlHost(options.bind)}:${options.port}/client`, skip },
-      note: skip ? 'Only a swap in the console also converts topics and blobs. ' : '',
+      note: skip ? 'Only a swap in the console also converts topics and blobs. ' : hint,
     })
   }
   return file?.hosts ?? []

@@ -56,6 +56,7 @@ export async function translateFlags(
     expected: Object.fromEntries(Object.entries(initial).filter(([name]) => isGiven(name))),
     storageName: flags.storage,
     isVolatile: flags.storage === 'memory',
+    hasScratchFiles: flags.demoGate !== undefined,
     isInitialMember: flags.peers !== undefined,
     askToJoin: flags.join === undefined ? undefined : (request, tls) => ask(flags, request, tls),
     route: peerProxy === undefined ? undefined : (other) => `${peerProxy}/${id}/${other.id}`,

@@ -1,6 +1,5 @@
 // What the demo buttons of the console do. Actions run one at a time, with the credentials of the user who asked.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
@@ -9,6 +8,7 @@ import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { connectStore } from '../../client/connect.ts'
 import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
+import { ROLLING_REPLICAS_MIN } from '../../host/storage-swap.ts'
 import { TOPICS_PATH } from '../../server/topics/names.ts'
 import type { HostAction, HostReady } from '../supervisor/local-cluster.ts'
 import type { DemoCluster } from './demo-cluster.ts'
@@ -16,6 +16,7 @@ import type { DemoAction, DemoView, Parts, SwapResult } from './demo-view.ts'
 import { PART_NAMES } from './part-names.ts'
 import { loadSampleBlobs, loadSampleKeys, loadSampleTopic } from './sample-data.ts'
 import { sampleSeats } from './sample-seats.ts'
+import type { Traffic } from './sample-traffic.ts'
 import { startTraffic } from './sample-traffic.ts'
 
 const ATTEMPTS = 5
@@ -29,7 +30,7 @@ export class DemoActions {
   readonly #connectKv: typeof connect
   #step: string | undefined
   #lastSwap: SwapResult | undefined
-  #traffic: Pick<Closeable, 'close'> | undefined
+  #traffic: Traffic | undefined
   #isClosed = false
 
   constructor(cluster: DemoCluster, connectKv: typeof connect = connect) {
@@ -122,12 +123,12 @@ export class DemoActions {
   }
 
   async #enableServices(user: Credentials): Promise<void> {
-    if (this.#cluster.file.storage === 'memory')
+    this.#requireAllHosts()
+    if (this.#cluster.file.storage === 'memory' && !(await this.#withClient(user, isReplicated)))
       throw new QuorateError(
         'CONFLICT',
-        'topics and blobs need disk storage: swap the storage first',
+        'restarting hosts in memory with fewer than three replicas would lose data: swap the storage first',
       )
-    this.#requireAllHosts()
     this.#step = 'Restarting the hosts with topics and blobs'
     await this.#cluster.enableServices()
     this.#step = 'Loading a topic and blobs'
@@ -161,10 +162,21 @@ export class DemoActions {
         'CONFLICT',
         `the demo does not run host ${foreign}: drain and remove it before a swap`,
       )
+    const onStep = (step: string): void => void (this.#step = step)
+    const from = this.#cluster.parts
+    const isStorageOnly = consensus === from.consensus && partitioner === from.partitioner
+    // A host that has left the cluster would never become ready.
+    const areAllMembers = members.length === Object.keys(this.view().hosts).length
+    if (isStorageOnly && areAllMembers && (await this.#withClient(user, isReplicated))) {
+      this.#traffic?.takeCounts()
+      const result = await this.#cluster.swapStorage(storage, onStep)
+      this.#lastSwap = { ...result, calls: this.#traffic?.takeCounts() }
+      return
+    }
     await this.#withoutTraffic(user, async () => {
       this.#lastSwap = await this.#cluster.swap(
         { consensus, storage, partitioner },
-        (step) => (this.#step = step),
+        onStep,
         members[0],
       )
     })
@@ -239,6 +251,16 @@ export class DemoActions {
     )
     return connectLog({ addresses, dialer: webSocketDialer({ headers }) })
   }
+}
+
+/** Whether every shard, topic and custom store keeps its quorum while one host is empty. */
+async function isReplicated(kv: KvClient): Promise<boolean> {
+  const [{ shards }, { sets = [] }] = await Promise.all([kv.admin.placement(), kv.status()])
+  const counts = [
+    ...shards.map(({ voters }) => voters.length),
+    ...sets.map(({ replicas }) => replicas),
+  ]
+  return counts.every((count) => count >= ROLLING_REPLICAS_MIN)
 }
 
 async function setDraining(kv: KvClient, host: string, isDraining: boolean): Promise<void> {

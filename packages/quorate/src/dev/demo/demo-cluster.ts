@@ -1,21 +1,35 @@
-// The changing cluster of a demo: it gains hosts and services, and a swap replaces it with a new one on the same ports.
-import { existsSync } from 'node:fs'
-import { mkdir, rm } from 'node:fs/promises'
+// The changing cluster of a demo: it gains hosts and services, and swaps its storage host by host. Any other swap
+// replaces it with a new cluster on the same ports.
+import { existsSync, rmSync } from 'node:fs'
+import { copyFile, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { QuorateError } from '@quorate/core'
 import type { ClusterOptions } from '../../config/host-options.ts'
+import { isUsed } from '../../host/storage-pairing.ts'
+import { namesToSetAside } from '../../host/storage-swap.ts'
 import { hostFilePath } from '../../membership/host-table.ts'
 import type { History } from '../../server/console/view.ts'
 import type { HostReady, LocalCluster, PlannedHost } from '../supervisor/local-cluster.ts'
 import { checkPorts, planHosts, startLocalCluster } from '../supervisor/local-cluster.ts'
-import type { DemoFile } from './demo-file.ts'
-import { HOSTS_MAX, demoFilePath, directoryOf, readDemoFile, writeDemoFile } from './demo-file.ts'
+import type { DemoFile, HostPlace } from './demo-file.ts'
+import {
+  HOSTS_MAX,
+  afterStop,
+  demoFilePath,
+  directoryOf,
+  placeOf,
+  readDemoFile,
+  writeDemoFile,
+} from './demo-file.ts'
 import type { Parts, SwapResult } from './demo-view.ts'
 import { withSwap } from './swap-history.ts'
 
 const BACKUP = 'previous.backup'
 /** For a demo that was started with `--shards auto`. */
 const HASH_SHARDS = 16
+/** Time for the requests that the console's proxy has already routed to a host. */
+const DRAIN_MS = 300
 const SERVICES = ['topics', 'blobs']
 
 /** What a demo is started with. */
@@ -33,6 +47,10 @@ export class DemoCluster {
   readonly #context: DemoContext
   readonly #path: string
   #processes: LocalCluster | undefined
+  /** What hosts start with. It is ahead of `file` until a new cluster is committed. */
+  #launched: DemoFile
+  /** The host that a rolling restart has taken out of service. */
+  #restarting: string | undefined
   #isGateOpen = true
   #isStopped = false
 
@@ -49,6 +67,7 @@ export class DemoCluster {
       added: [],
       hasServices: false,
     }
+    this.#launched = this.file
     this.#context = context
     this.#path = demoFilePath(options.data)
   }
@@ -58,10 +77,12 @@ export class DemoCluster {
     return this.#processes
   }
 
-  /** The hosts that are neither paused nor stopped. */
+  /** The hosts that are not paused, stopped or restarting. */
   get running(): readonly HostReady[] {
     const states = this.processes.states()
-    return this.processes.ready.filter(({ id }) => states[id] === 'running')
+    return this.processes.ready.filter(
+      ({ id }) => states[id] === 'running' && id !== this.#restarting,
+    )
   }
 
   /** Where the current hosts keep their data. */
@@ -93,7 +114,9 @@ export class DemoCluster {
   async start(): Promise<void> {
     const { layout, report } = this.#context
     const saved = await readDemoFile(this.#path)
-    if (saved?.layout === layout) this.file = saved
+    if (saved?.layout === layout) this.file = afterStop(saved)
+    if (this.file.swapped !== undefined)
+      report('a storage swap was interrupted: repeat it in the console')
     if (this.file.generation > 0)
       report(
         this.file.storage === 'memory'
@@ -127,8 +150,87 @@ export class DemoCluster {
 
   /** Turns on topics and blobs with a rolling restart. */
   async enableServices(): Promise<void> {
+    if (this.file.storage === 'memory') await this.#untilReady()
     await this.#save({ ...this.file, hasServices: true })
-    for (const id of Object.keys(this.processes.states())) await this.processes.act('restart', id)
+    for (const id of this.#ids) {
+      await this.processes.act('restart', id)
+      if (placeOf(this.file, id).storage === 'memory') await this.#untilReady()
+    }
+  }
+
+  /**
+   * Restarts one host at a time with an empty storage, while clients keep working. Every shard must have three replicas.
+   * After a failure the cluster serves with mixed storages, and the swap can be repeated.
+   */
+  async swapStorage(storage: string, onStep: (step: string) => void): Promise<SwapResult> {
+    const [from, oldDirectories] = [this.parts, this.#hostDirectories()]
+    onStep('Checking the hosts')
+    await this.#untilReady()
+    const { generation, directory } = await this.#newGeneration()
+    // The old directories become stale, so only a backup outlives a cluster in memory.
+    const backup = storage === 'memory' ? join(directory, BACKUP) : undefined
+    if (backup !== undefined) await this.processes.order({ type: 'backup', file: backup })
+    for (const [at, id] of this.#ids.entries()) {
+      onStep(`Swapping host ${id} (${at + 1} of ${this.#ids.length})`)
+      await this.#swapHost(id, { storage, generation }).catch((cause: Error) => {
+        const message = `the swap stopped at host ${id} (${cause.message}); the other hosts have all data: repeat the swap`
+        throw new QuorateError('UNAVAILABLE', message, { cause })
+      })
+    }
+    await this.#save({ ...this.file, storage, generation, swapped: undefined })
+    const swap = { from, to: this.parts, isRolling: true }
+    const reply = await this.processes.order({ type: 'history' }).catch(() => undefined)
+    await this.#passOn(reply?.history && withSwap(reply.history, swap))
+    return { ...swap, oldDirectories, newDirectory: directory, backup }
+  }
+
+  async #swapHost(id: string, place: HostPlace): Promise<void> {
+    const before = this.file
+    const table = (at: HostPlace): string => hostFilePath(this.#directoryOf(at), id)
+    await copyFile(table(placeOf(before, id)), table(place))
+    // Recorded first: once the host has caught up, its peers refuse its old directory.
+    await this.#save({ ...before, swapped: { ...before.swapped, [id]: place } })
+    this.#restarting = id
+    try {
+      await sleep(DRAIN_MS)
+      await this.processes.act('restart', id).catch(async (error: unknown) => {
+        // The new storage has not started, so the supervisor's next attempt can use the old one.
+        await this.#save(before)
+        throw error
+      })
+      await this.#untilReady()
+    } finally {
+      this.#restarting = undefined
+    }
+  }
+
+  async #untilReady(): Promise<void> {
+    for (const id of this.#ids) await this.processes.order({ type: 'ready' }, id)
+  }
+
+  get #ids(): readonly string[] {
+    return Object.keys(this.processes.states())
+  }
+
+  #directoryOf({ generation }: HostPlace): string {
+    return directoryOf(this.#context.options.data, generation)
+  }
+
+  #hostDirectories(): readonly string[] {
+    return this.#ids.flatMap((id) => {
+      const directory = this.#directoryOf(placeOf(this.file, id))
+      return namesToSetAside(directory, id).map((name) => join(directory, name))
+    })
+  }
+
+  /** Creates a directory that no host has used. */
+  async #newGeneration(): Promise<{ generation: number; directory: string }> {
+    const { data } = this.#context.options
+    let generation = this.file.generation + 1
+    while (existsSync(directoryOf(data, generation))) generation++
+    const directory = directoryOf(data, generation)
+    await mkdir(directory, { recursive: true, mode: 0o700 })
+    return { generation, directory }
   }
 
   /**
@@ -138,22 +240,11 @@ export class DemoCluster {
    * @param member - the host that takes the backup, by default the first; it must not have left the cluster
    */
   async swap(to: Parts, onStep: (step: string) => void, member?: string): Promise<SwapResult> {
-    const { data } = this.#context.options
-    const [old, oldDirectory, from] = [this.file, this.directory, this.parts]
-    let generation = old.generation + 1
-    while (existsSync(directoryOf(data, generation))) generation++
-    const directory = directoryOf(data, generation)
+    const [old, oldDirectories] = [this.file, this.#hostDirectories()]
+    const swap = { from: this.parts, to, isRolling: false }
+    const { generation, directory } = await this.#newGeneration()
     const backup = join(directory, BACKUP)
-    const hasServices = old.hasServices && to.storage !== 'memory'
-    const next = {
-      ...old,
-      ...to,
-      generation,
-      initial: Object.keys(this.processes.states()),
-      added: [],
-      hasServices,
-    }
-    await mkdir(directory, { recursive: true, mode: 0o700 })
+    const next = { ...old, ...to, generation, initial: this.#ids, added: [], swapped: undefined }
     await writeDemoFile(join(directory, 'previous-demo.json'), old)
     try {
       onStep('Backing up the data')
@@ -163,16 +254,12 @@ export class DemoCluster {
         onStep('Starting the new cluster')
         await this.#launch(next)
         onStep('Restoring the data')
-        await this.processes.order({
-          type: 'restore',
-          file: backup,
-          skip: old.hasServices && !hasServices ? SERVICES : [],
-        })
+        await this.processes.order({ type: 'restore', file: backup })
         await this.#save(next)
-        await this.#passOn(history && withSwap(history, from, to))
+        await this.#passOn(history && withSwap(history, swap))
       } catch (cause) {
         onStep('Returning to the previous cluster')
-        const outcome = await this.#rollBack(old, backup)
+        const outcome = await this.#rollBack(afterStop(old), backup)
         await this.#passOn(history)
         throw new QuorateError(
           'UNAVAILABLE',
@@ -183,18 +270,14 @@ export class DemoCluster {
     } finally {
       await this.#setGate(true)
     }
-    const oldDirectories = next.initial
-      .flatMap((id) => [join(oldDirectory, id), join(oldDirectory, `${id}.topics`)])
-      .filter((path) => existsSync(path))
-    return { from, to, oldDirectories, newDirectory: directory, backup }
+    return { ...swap, oldDirectories, newDirectory: directory, backup }
   }
 
   /** A host that fails here copies the history from a peer when it restarts. */
   async #passOn(history: History | undefined): Promise<void> {
     if (history === undefined) return
-    const hosts = Object.keys(this.processes.states())
     await Promise.allSettled(
-      hosts.map((id) => this.processes.order({ type: 'inherit', history }, id)),
+      this.#ids.map((id) => this.processes.order({ type: 'inherit', history }, id)),
     )
   }
 
@@ -203,9 +286,9 @@ export class DemoCluster {
       // A commit can fail after its rename. The next start would then drop all writes from now on.
       const saved = await readDemoFile(this.#path)
       if (saved !== undefined && saved.generation !== old.generation) await this.#save(old)
+      this.file = old
       await this.#launch(old)
-      if (old.storage === 'memory')
-        await this.processes.order({ type: 'restore', file: backup, skip: [] })
+      if (old.storage === 'memory') await this.processes.order({ type: 'restore', file: backup })
       return 'the previous cluster is running again'
     } catch {
       await this.processes.stop()
@@ -218,43 +301,54 @@ export class DemoCluster {
     const { cli, options, report } = this.#context
     await this.#processes?.stop()
     if (this.#isStopped) throw new QuorateError('CLOSED', 'the demo is stopping')
+    this.#launched = file
     const { consensus, storage } = file
     const data = directoryOf(options.data, file.generation)
     const planned = (ids: readonly string[]): PlannedHost[] =>
       planHosts(HOSTS_MAX, options.port).filter(({ id }) => ids.includes(id))
     const all = planned([...file.initial, ...file.added])
     await checkPorts(all, options.bind)
-    const isVolatile = storage === 'memory'
-    // A cluster in memory starts empty, with all of its hosts as initial members.
-    if (isVolatile)
+    if (storage === 'memory')
       await Promise.all(all.map(({ id }) => rm(hostFilePath(data, id), { force: true })))
-    const flags = (): string[] => [
+    const flags = (id: string): string[] => [
       `--demo-gate=${this.#isGateOpen ? 'open' : 'closed'}`,
       ...(options.stores ?? []).map((path) => `--stores=${path}`),
       ...(options.storeOrigins ? [`--store-origins=${options.storeOrigins.join(',')}`] : []),
-      ...(this.file.hasServices && !isVolatile ? SERVICES.map((name) => `--${name}`) : []),
+      ...(this.#launched.hasServices ? SERVICES.map((name) => `--${name}`) : []),
+      ...(this.#launched.swapped?.[id] ? ['--rejoin'] : []),
     ]
-    const state = isVolatile && file.generation > 0 ? { state: 'memory' as const } : {}
+    const prepare = (id: string): Partial<ClusterOptions> => this.#prepare(id)
     const shards = this.shardsOf(file)
-    const damage = storage === 'sqlite' && file.generation > 0 && { onDamage: 'halt' as const }
-    const settings = { ...options, ...state, ...damage, consensus, storage, shards, data, flags }
-    this.#processes = await startLocalCluster(
-      cli,
-      isVolatile ? all : planned(file.initial),
-      settings,
-      report,
-    )
+    const settings = { ...options, consensus, storage, shards, data, flags, prepare }
+    this.#processes = await startLocalCluster(cli, planned(file.initial), settings, report)
     if (this.#isStopped) return this.stop()
-    const joining = planned(isVolatile ? [] : file.added).map((host) =>
+    const joining = planned(file.added).map((host) =>
       this.processes.add(host).catch((error: unknown) => report((error as Error).message)),
     )
     await Promise.all(joining)
   }
 
+  #prepare(id: string): Partial<ClusterOptions> {
+    const place = placeOf(this.#launched, id)
+    const { storage, generation } = place
+    const data = this.#directoryOf(place)
+    // These files belong to a log that ended with the host's last process.
+    if (storage === 'memory' && this.#launched.hasServices && !isUsed(join(data, id)))
+      for (const path of [join(data, `${id}.topics`), join(data, id, 'blobs')])
+        rmSync(path, { recursive: true, force: true })
+    return {
+      storage,
+      data,
+      // The demo's flags were given for its first storage.
+      ...(generation > 0 && storage === 'memory' && { state: 'memory' }),
+      ...(generation > 0 && storage === 'sqlite' && { onDamage: 'halt' }),
+    }
+  }
+
   async #setGate(isOpen: boolean): Promise<void> {
     this.#isGateOpen = isOpen
     await Promise.all(
-      Object.keys(this.processes.states()).map((id) =>
+      this.#ids.map((id) =>
         this.processes.order({ type: 'gate', isOpen }, id).catch(async (error: unknown) => {
           if (!isOpen) throw error
           // The host may be starting with a closed gate. The supervisor retries a failed restart.
@@ -267,5 +361,6 @@ export class DemoCluster {
   async #save(file: DemoFile): Promise<void> {
     await writeDemoFile(this.#path, file)
     this.file = file
+    this.#launched = file
   }
 }

@@ -22,6 +22,27 @@ export interface DemoFile extends Omit<Parts, 'partitioner'> {
   readonly initial: readonly string[]
   readonly added: readonly string[]
   readonly hasServices: boolean
+  /** The hosts that an unfinished storage swap has reached. */
+  readonly swapped?: Readonly<Record<string, HostPlace>> | undefined
+}
+
+/** Where a host keeps its data. */
+export type HostPlace = Pick<DemoFile, 'storage' | 'generation'>
+
+/** The place of a host, which differs from that of its cluster during a storage swap. */
+export function placeOf(file: DemoFile, id: string): HostPlace {
+  return file.swapped?.[id] ?? file
+}
+
+/**
+ * The cluster that can start after all hosts have stopped. A swap to memory that has reached only one host has lost
+ * nothing. Any other cluster with hosts in memory starts empty, with all of its hosts as initial members.
+ */
+export function afterStop(file: DemoFile): DemoFile {
+  const inMemory = Object.values(file.swapped ?? {}).filter(({ storage }) => storage === 'memory')
+  if (file.storage !== 'memory' && inMemory.length <= 1) return file
+  const initial = [...file.initial, ...file.added]
+  return { ...file, ...inMemory[0], initial, added: [], swapped: undefined }
 }
 
 /** The directory of a cluster's hosts. */
@@ -56,9 +77,11 @@ export async function readDemoFile(path: string): Promise<DemoFile | undefined> 
       typeof file.layout === 'string' &&
       typeof file.hasServices === 'boolean' &&
       Object.hasOwn(consensusChoices, file.consensus) &&
-      Object.hasOwn(storageChoices, file.storage) &&
       Object.hasOwn(PART_NAMES.partitioner, file.partitioner ?? 'hash') &&
-      Number.isSafeInteger(file.generation) &&
+      [file, ...Object.values(file.swapped ?? {})].every(
+        ({ storage, generation }) =>
+          Object.hasOwn(storageChoices, storage) && Number.isSafeInteger(generation),
+      ) &&
       file.initial.length > 0 &&
       [file.initial, file.added].every((ids) => ids.every((id) => /^[a-z]$/.test(id)))
     if (isValid) return file

@@ -12,10 +12,20 @@ export interface Parts {
 export interface SwapResult {
   readonly from: Parts
   readonly to: Parts
+  /** Whether the hosts were swapped one at a time, without an outage. */
+  readonly isRolling: boolean
+  /** The calls of the sample traffic, if it ran during the swap. */
+  readonly calls?: CallCounts | undefined
   /** The directories of the previous hosts. Their parent may also contain the new cluster. */
   readonly oldDirectories: readonly string[]
   readonly newDirectory: string
-  readonly backup: string
+  readonly backup?: string | undefined
+}
+
+/** Completed calls. */
+export interface CallCounts {
+  readonly total: number
+  readonly failed: number
 }
 
 /** The state of a demo. */

@@ -81,14 +81,19 @@ const RESTART_MS_MAX = 30_000
 const STOP_PATIENCE_MS = 2_000
 const KILLED_AFTER_MS = 10_000
 
-/**
- * Starts all hosts and waits until each is ready; `report` is called for ends and restarts, and `options.flags` for
- * further arguments at every start.
- */
+/** The options of all hosts, and what may differ between hosts and starts. */
+export interface LocalClusterOptions extends ClusterOptions {
+  /** Further arguments. */
+  readonly flags?: (id: string) => readonly string[]
+  /** Called before each start, while the host has no process. Returns the options that differ for this start. */
+  readonly prepare?: (id: string) => Partial<ClusterOptions>
+}
+
+/** Starts all hosts and waits until each is ready; `report` is called for ends and restarts. */
 export async function startLocalCluster(
   cli: string,
   initial: readonly PlannedHost[],
-  options: ClusterOptions & { readonly flags?: () => readonly string[] },
+  options: LocalClusterOptions,
   report: (line: string) => void,
   restartMs: number = RESTART_MS,
 ): Promise<LocalCluster> {
@@ -104,11 +109,12 @@ export async function startLocalCluster(
 
   const start = async (host: PlannedHost, again = false): Promise<HostReady> => {
     if (stopping) throw new QuorateError('CLOSED', 'the cluster is being stopped')
+    const own = { ...options, ...options.prepare?.(host.id) }
     // A host with its data in memory has lost its votes and acknowledgements.
-    const rejoin = again && options.storage === 'memory' ? ['--rejoin'] : []
+    const rejoin = again && own.storage === 'memory' ? ['--rejoin'] : []
     const child = fork(
       cli,
-      [...argumentsOf(host, initial, options), ...rejoin, ...(options.flags?.() ?? [])],
+      [...argumentsOf(host, initial, own), ...rejoin, ...(options.flags?.(host.id) ?? [])],
       {
         stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       },

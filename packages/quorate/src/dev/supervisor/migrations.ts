@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { QuorateError } from '@quorate/core'
 
 const WAIT_MS = 20_000
-const POLL_MS = 100
+const POLL_MS = 500
 
 /** @throws QuorateError `UNAVAILABLE` if the host's stores are not in service within 20 seconds */
 export async function awaitMigrations({

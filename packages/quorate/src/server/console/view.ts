@@ -110,7 +110,9 @@ export interface Point {
   readonly dataBytes: number
   /** The used space of the data volume; `null` without one. */
   readonly diskBytes: number | null
-  /** Set if this is no sample, but the moment of a swap in the demo: the names of the new parts. */
+  /** Set if this is no sample, but an outage during a swap in the demo. */
+  readonly isGap?: boolean | undefined
+  /** Marks a swap in the demo: the names of the new parts. */
   readonly swap?: string | undefined
 }
 

@@ -1,5 +1,5 @@
 // A swap that fails at each of its steps, with fake processes: which cluster serves, now and after a restart.
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
@@ -53,7 +53,7 @@ beforeEach(async () => {
     step('start')
     const host = {
       data: options.data,
-      isOpen: options.flags?.().includes('--demo-gate=open') === true,
+      isOpen: options.flags?.('a').includes('--demo-gate=open') === true,
     }
     running = host
     return {
@@ -126,6 +126,42 @@ it('takes the backup through a member after the first host has left', async () =
     {},
   )
   expect(order).toHaveBeenCalledWith(expect.objectContaining({ type: 'backup' }), 'b')
+})
+
+/** Three fake hosts. Returns their restarts and readiness checks, in order. */
+async function watchHosts(cluster: DemoCluster): Promise<string[]> {
+  const steps: string[] = []
+  for (const id of 'abc') await writeFile(join(data, `${id}.hosts.json`), '')
+  const { processes } = cluster
+  vi.spyOn(processes, 'states').mockReturnValue({ a: 'running', b: 'running', c: 'running' })
+  vi.spyOn(processes, 'act').mockImplementation(async (_, id) => {
+    step(`start of ${id}`)
+    steps.push(`${id}:${storageOf(id)}`)
+  })
+  vi.spyOn(processes, 'order').mockImplementation(async ({ type }, id) => {
+    if (type === 'ready') steps.push(`${id}?`)
+    return {}
+  })
+  return steps
+}
+
+function storageOf(id: string): string | undefined {
+  return vi.mocked(supervisor.startLocalCluster).mock.lastCall?.[2].prepare?.(id).storage
+}
+
+it.each([
+  ['sqlite', 'c', 'sqlite sqlite fs'],
+  ['memory', 'b', 'memory fs fs'],
+  ['memory', 'c', 'memory memory memory'],
+])('a storage swap to %s that fails at host %s restarts as %s', async (storage, id, storages) => {
+  const cluster = await startDemo()
+  const steps = await watchHosts(cluster)
+  failing = `start of ${id}`
+  await expect(cluster.swapStorage(storage, () => {})).rejects.toThrow(`stopped at host ${id}`)
+  expect(steps.slice(0, 7).join(' ')).toBe(`a? b? c? a:${storage} a? b? c?`)
+  expect(storageOf(id)).toBe('fs')
+  await startDemo()
+  expect(['a', 'b', 'c'].map(storageOf).join(' ')).toBe(storages)
 })
 
 it('reports the old host directories, not their parent that contains the new cluster', async () => {
