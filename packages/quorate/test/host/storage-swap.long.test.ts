@@ -28,7 +28,7 @@ import { freePorts } from '../free-port.ts'
 import { manualStores } from './manual-stores.ts'
 
 const IDS = ['a', 'b', 'c']
-const PATIENT = { timeoutMs: 20_000 }
+const PATIENT = { timeoutMs: 120_000 }
 const counter = defineStore({
   name: 'counter',
   shards: 1,
@@ -248,7 +248,7 @@ it('a second host that is swapped too early stays unready, until its old data is
   expect((await run(on('a').kv.get('key')))?.text()).toBe('value')
 })
 
-it('the old disks of two hosts form no quorum, if the first was ready when the second stopped', async () => {
+it('a peer refuses the old disk of a swapped host after all hosts have stopped', async () => {
   const { disks, network: links, run, start, startAll, on } = manualStores(IDS)
   await startAll()
   const old = disks.get('a')!

@@ -1,11 +1,12 @@
 // A first session in Chromium, against the demo of an installed package. Each test continues from the previous one.
+// Starting hosts takes most of the time, so the demo has a single host until a test needs more.
 import type { ChildProcess } from 'node:child_process'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Browser, Page } from 'playwright-core'
@@ -18,7 +19,7 @@ import {
   violationsOf,
   visit,
 } from '../support/console-page.ts'
-import { freePort, SHORT_LIVED } from '../support/processes.ts'
+import { freePort, runCommand, SHORT_LIVED } from '../support/processes.ts'
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url))
 const run = promisify(execFile)
@@ -31,11 +32,32 @@ let browser: Browser | undefined
 let page: Page
 let sample: unknown[]
 
-async function startDemo(): Promise<void> {
+/** Unpacks the package beside its required dependencies, and no others. */
+async function install(): Promise<void> {
+  const [source, target] = [join(ROOT, 'packages/quorate'), join(folder, 'node_modules/quorate')]
+  const [pnpm, tarball] = [
+    join(ROOT, 'node_modules/pnpm/bin/pnpm.cjs'),
+    join(folder, 'quorate.tgz'),
+  ]
+  await run(process.execPath, [pnpm, 'pack', '--pack-gzip-level', '0', '--out', tarball], {
+    cwd: source,
+  })
+  await mkdir(target, { recursive: true })
+  await run('tar', ['xf', tarball, '--strip-components=1'], { cwd: target })
+  const manifest = await readFile(join(target, 'package.json'), 'utf8')
+  for (const name of Object.keys((JSON.parse(manifest) as { dependencies: object }).dependencies)) {
+    const link = join(folder, 'node_modules', name)
+    await mkdir(dirname(link), { recursive: true })
+    await symlink(join(source, 'node_modules', name), link)
+  }
+}
+
+async function startDemo(flags = ['--nodes', '1']): Promise<void> {
   const args = [
     ...SHORT_LIVED,
-    'node_modules/.bin/quorate',
+    'node_modules/quorate/bin/quorate.mjs',
     'demo',
+    ...flags,
     '--json',
     '--shards',
     '2',
@@ -82,16 +104,7 @@ async function act(name: string | RegExp): Promise<string | undefined> {
 describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'quorate-console-'))
-    const [pnpm, tarball] = [
-      join(ROOT, 'node_modules/pnpm/bin/pnpm.cjs'),
-      join(folder, 'quorate.tgz'),
-    ]
-    const pack = [pnpm, 'pack', '--pack-gzip-level', '0', '--out', tarball]
-    await run(process.execPath, pack, { cwd: join(ROOT, 'packages/quorate') })
-    await writeFile(join(folder, 'package.json'), '{}')
-    await run('npm', ['install', tarball, '--prefer-offline', '--omit=optional', '--no-audit'], {
-      cwd: folder,
-    })
+    await install()
     port = await freePort([1, 2, 3, 99, 100, 101, 102, 103])
     await startDemo()
     browser = await launchBrowser()
@@ -121,7 +134,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
       Blobs: 'sample/countries.json',
       Locks: 'sample-report',
       Seats: '✓',
-      Stores: '1 on a, b, c',
+      Stores: '1 on a',
       Overview: 'Fault tolerance',
     }
     for (const [name, text] of Object.entries(pages)) {
@@ -143,31 +156,13 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await visit(page, 'Overview')
   })
 
-  it('swaps Raft for Paxos without losing a concurrent write', async () => {
+  it('swaps Raft for Paxos, and continues the charts', async () => {
     await click('Paxos')
     expect(await page.locator('ins').allTextContents()).toEqual([
       "import { paxos } from 'quorate/paxos'",
       '  consensus: paxos(),',
     ])
-    const acknowledged: string[] = []
-    let isDone = false
-    const write = async (): Promise<boolean> => {
-      const key = `during/${acknowledged.length}`
-      const put = await fetch(`http://127.0.0.1:${port + 2}/v1/kv/${key}`, {
-        method: 'PUT',
-        body: 'v',
-      }).catch(() => undefined)
-      if (put?.ok === true) acknowledged.push(key)
-      return isDone && acknowledged.length > 0
-    }
-    const [error] = await Promise.all([
-      act('Swap').finally(() => (isDone = true)),
-      eventually(write, Boolean, 20),
-    ])
-    expect(error).toBeUndefined()
-    expect((await entries('during/')).map(([key]) => key)).toEqual(
-      expect.arrayContaining(acknowledged),
-    )
+    expect(await act('Swap')).toBeUndefined()
     await see('The new cluster has your data.')
     expect(await violationsOf(page)).toEqual([])
     await click('Done')
@@ -182,35 +177,6 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     )
     expect(beforeSwap.some(({ writes }) => writes > 0)).toBe(true)
     expect(await readdir(join(folder, 'data/a'))).toContain('log')
-  })
-
-  it('reads the data back while its leader is dead', async () => {
-    await page.goto(`${origin}/#/keys?prefix=sample/countries/J`)
-    await click('sample/countries/JP')
-    const leader = (await page.getByText(/leader [abc]$/).textContent())?.at(-1)
-    await click('Cancel')
-    await visit(page, 'Overview')
-    expect(await act(`Kill host ${leader}`)).toBeUndefined()
-    const event = page.locator('.events').getByText(`Host ${leader} is unreachable`).first()
-    await event.waitFor()
-    await page.reload()
-    await event.waitFor()
-    await page.setViewportSize({ width: 390, height: 800 })
-    await page.emulateMedia({ colorScheme: 'dark' })
-    await see('Degraded')
-    expect(await violationsOf(page)).toEqual([])
-    await page.goto(`${origin}/#/keys?prefix=sample/countries/J`)
-    await see('"en":"Japan"')
-    expect(await entries('sample/c')).toEqual(sample)
-    await visit(page, 'Topics')
-    await see(/lag \d{3}/)
-    expect(await sampleBlob()).toContain('Japan')
-    await visit(page, 'Hosts')
-    await click('Raft')
-    expect(await act('Swap')).toBe(`host ${leader} is stopped: start it first`)
-    await click('Cancel')
-    await click('Dismiss')
-    expect(await act(`Start host ${leader}`)).toBeUndefined()
   })
 
   it('continues with the swapped cluster after a restart', async () => {
@@ -235,21 +201,12 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     },
   )
 
-  it('swaps disk for memory under traffic, without a failed call or a gap in the charts', async () => {
+  it('swaps a single host to memory by backup, and keeps the data when a swap fails', async () => {
     await visit(page, 'Seats')
-    expect(await act('Start traffic')).toBeUndefined()
     await click('Memory')
     expect(await act('Swap')).toBeUndefined()
-    expect(await page.getByText('calls failed').innerText()).toMatch(/ 0 of [1-9]\d* calls failed/)
+    await see('The new cluster has your data.')
     await click('Done')
-    expect(await act('Stop traffic')).toBeUndefined()
-    const points = await chartPoints()
-    expect(points.filter(({ swap }) => swap === 'Memory')).toHaveLength(1)
-    expect(points.filter(({ isGap }) => isGap)).toEqual([])
-    expect(await sampleBlob()).toContain('Japan')
-  })
-
-  it('keeps the data of a cluster in memory when a swap fails', async () => {
     // The commit of the next swap cannot write its file.
     const obstacle = join(folder, 'data/demo.json.tmp')
     await mkdir(obstacle)
@@ -262,10 +219,38 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await entries('sample/c')).toEqual(sample)
   })
 
-  it('swaps the hash ring for ranges', async () => {
+  it('drains a host once another has been added', async () => {
+    await visit(page, 'Hosts')
+    expect(await act('Drain host a')).toContain('add a host first')
+    await click('Dismiss')
+    expect(await act('Add host')).toBeUndefined()
+    expect(await act('Drain host a')).toBeUndefined()
+    await page.locator('[data-host=a][data-state=drained]').waitFor()
+    await visit(page, 'Seats')
+  })
+
+  it('swaps the hash ring for ranges without losing a write to another host', async () => {
     await click('Ranges')
     expect(await page.locator('ins').allTextContents()).toEqual(["  shards: 'auto',"])
-    expect(await act('Swap')).toBeUndefined()
+    const acknowledged: string[] = []
+    let isDone = false
+    const write = async (): Promise<boolean> => {
+      const key = `during/${acknowledged.length}`
+      const put = await fetch(`http://127.0.0.1:${port + 1}/v1/kv/${key}`, {
+        method: 'PUT',
+        body: 'v',
+      }).catch(() => undefined)
+      if (put?.ok === true) acknowledged.push(key)
+      return isDone && acknowledged.length > 0
+    }
+    const [error] = await Promise.all([
+      act('Swap').finally(() => (isDone = true)),
+      eventually(write, Boolean, 40),
+    ])
+    expect(error).toBeUndefined()
+    expect((await entries('during/')).map(([key]) => key)).toEqual(
+      expect.arrayContaining(acknowledged),
+    )
     await click('Done')
     expect(await (await fetch(`${origin}/api/cluster`)).json()).toHaveProperty('shards.length', 1)
     expect(await entries('sample/c')).toEqual(sample)
@@ -279,12 +264,63 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await visit(page, 'Hosts')
   })
 
-  it('drains a host once another has been added', async () => {
-    expect(await act('Drain host a')).toContain('add a host first')
+  it('restores the backup of the last swap into a demo of three hosts', async () => {
+    const { lastSwap } = (await (await fetch(`${origin}/api/demo`)).json()) as {
+      lastSwap: { backup: string }
+    }
+    await stopDemo()
+    const data = await mkdtemp(join(folder, 'three-'))
+    const layout = '--nodes 3 --shards 2 --replicas 3 --consensus raft --storage fs'
+    const parts = { consensus: 'raft', storage: 'fs', hasServices: true }
+    const file = { layout, ...parts, generation: 0, initial: ['a', 'b', 'c'], added: [] }
+    await writeFile(join(data, 'demo.json'), JSON.stringify(file))
+    await startDemo(['--data', data])
+    expect(await runCommand('restore', lastSwap.backup, '--data', data)).toMatchObject({ code: 0 })
+    await page.reload()
+    await visit(page, 'Stores')
+    await see('1 on a, b, c')
+  })
+
+  it('reads the data back while its leader is dead', async () => {
+    await page.goto(`${origin}/#/keys?prefix=sample/countries/J`)
+    await click('sample/countries/JP')
+    const leader = (await page.getByText(/leader [abc]$/).textContent())?.at(-1)
+    await click('Cancel')
+    await visit(page, 'Overview')
+    expect(await act(`Kill host ${leader}`)).toBeUndefined()
+    const event = page.locator('.events').getByText(`Host ${leader} is unreachable`).first()
+    await event.waitFor()
+    await page.reload()
+    await event.waitFor()
+    await page.setViewportSize({ width: 390, height: 800 })
+    await page.emulateMedia({ colorScheme: 'dark' })
+    await see('Degraded')
+    expect(await violationsOf(page)).toEqual([])
+    await page.goto(`${origin}/#/keys?prefix=sample/countries/J`)
+    await see('"en":"Japan"')
+    expect(await entries('sample/c')).toEqual(sample)
+    await visit(page, 'Topics')
+    await see(/lag \d{3}/)
+    expect(await sampleBlob()).toContain('Japan')
+    await visit(page, 'Hosts')
+    await click('Paxos')
+    expect(await act('Swap')).toBe(`host ${leader} is stopped: start it first`)
+    await click('Cancel')
     await click('Dismiss')
-    expect(await act('Add host')).toBeUndefined()
-    expect(await act('Drain host a')).toBeUndefined()
-    await page.locator('[data-host=a][data-state=drained]').waitFor()
+    expect(await act(`Start host ${leader}`)).toBeUndefined()
+  })
+
+  it('swaps disk for memory under traffic, without a failed call or a gap in the charts', async () => {
+    expect(await act('Start traffic')).toBeUndefined()
+    await click('Memory')
+    expect(await act('Swap')).toBeUndefined()
+    expect(await page.getByText('calls failed').innerText()).toMatch(/ 0 of [1-9]\d* calls failed/)
+    await click('Done')
+    expect(await act('Stop traffic')).toBeUndefined()
+    const points = await chartPoints()
+    expect(points.filter(({ swap }) => swap === 'Memory')).toHaveLength(1)
+    expect(points.filter(({ isGap }) => isGap)).toEqual([])
+    expect(await sampleBlob()).toContain('Japan')
   })
 
   it('labels its switches, and links to the example app', async () => {

@@ -12,6 +12,8 @@ const FLAGS = [
   '--disable-gpu',
   '--disable-quic',
   '--disable-software-rasterizer',
+  // A page does not live long enough to repay the optimization of axe.
+  '--js-flags=--max-optimized-bytecode-size=0',
   // Even without a window, Chromium renders the popups of its address bar in a process of their own.
   '--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup',
 ]

@@ -164,6 +164,20 @@ it.each([
   expect(['a', 'b', 'c'].map(storageOf).join(' ')).toBe(storages)
 })
 
+it('enables services in memory by restarting a host only while all are ready', async () => {
+  const cluster = await startDemo()
+  await cluster.swap({ ...PAXOS, storage: 'memory' }, () => {})
+  const steps = await watchHosts(cluster)
+  await cluster.enableServices()
+  expect(steps.join(' ').split(/ ?a\? b\? c\? ?/)).toEqual([
+    '',
+    'a:memory',
+    'b:memory',
+    'c:memory',
+    '',
+  ])
+})
+
 it('reports the old host directories, not their parent that contains the new cluster', async () => {
   const cluster = await startDemo()
   await mkdir(join(data, 'a'))
