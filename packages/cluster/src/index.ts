@@ -39,6 +39,7 @@ export type {
   ShardPlacement,
 } from './protocol/shard-map.ts'
 export type { RebalanceOptions } from './rebalance/rebalancer.ts'
+export { ApplicationError } from '@quorate/runtime'
 export { defineStore } from './store/define-store.ts'
 export type * from './store/definition.ts'
 export { hostStore } from './store/hosted-store.ts'

@@ -6,7 +6,7 @@ import type * as node from './client/connect.ts'
 import { connectKeysWith, connectWith } from './client/connect-with.ts'
 import type { DialerOf } from './client/connect-with.ts'
 
-export { defineStore } from '@quorate/cluster'
+export { ApplicationError, defineStore } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
 

@@ -9,7 +9,7 @@
  *
  * @packageDocumentation
  */
-export { defineStore } from '@quorate/cluster'
+export { ApplicationError, defineStore } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
 export type { KvClient, KvEntry, KvKey, KvPage, KvTransaction } from '@quorate/kv'

@@ -110,9 +110,9 @@ export class CustomStore extends ShardCalls {
       random: random.fork(`store/${id}/${spec.name}`),
       commandBytesMax: limits.commandBytesMax,
       send: (shard, request, within) => this.send(shard, request, within),
-      subscribe: (...given) => this.gateway.subscribe(undefined, ...given),
+      subscribe: (...given) => this.gateway.subscribeEmbedded(...given),
     }
-    super(spec, channel)
+    super(spec, { ...channel, wantsStack: true })
     this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host))
     this.spec = spec
     this.#hashing = this.gateway.hashing

@@ -137,6 +137,8 @@ export interface ShardChannel {
   readonly clock: Clock
   readonly random: Random
   readonly commandBytesMax: number
+  /** Whether calls ask for the stack of an unexpected error. Gateways drop that request. */
+  readonly wantsStack?: boolean
   /** Sends a tagged request to the leader of a shard. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
@@ -246,7 +248,7 @@ export class ShardCalls {
   }
 
   #sessionOf(shard: ShardId): SessionClient {
-    const { clock, random, commandBytesMax, send } = this.#channel
+    const { clock, random, commandBytesMax, wantsStack, send } = this.#channel
     // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
     const { initial, hasContext } = this.#spec.program
     const session =
@@ -255,6 +257,7 @@ export class ShardCalls {
         clock,
         random: random.fork(`${shard}`),
         initial: hasContext ? {} : initial,
+        wantsStack,
         send: requestBatcher(
           (requests, count, options) =>
             send(shard, tagged(count > 1 || hasContext ? TAGS.commands : TAGS.command, requests), {

@@ -32,6 +32,8 @@ export function createLogger(
 function shorten(key: string, value: unknown): unknown {
   if (value instanceof Error)
     return { code: (value as { code?: unknown }).code, message: value.message, cause: value.cause }
+  // The runtime limits a stack, and knows which part to keep.
+  if (key === 'stack') return value
   const limit = key === 'message' ? MESSAGE_CHARACTERS_MAX : FIELD_CHARACTERS_MAX
   if (typeof value === 'string' && value.length > limit) return `${value.slice(0, limit)}…`
   return typeof value === 'bigint' ? value.toString() : value

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { isQuorateError } from '@quorate/core'
 import { bytesAsJson } from '../json/bytes-json.ts'
-import { ApplicationError, CommandEnd, exitOf } from '../process/exit-codes.ts'
+import { FunctionFailure, CommandEnd, exitOf } from '../process/exit-codes.ts'
 
 export { bytesAsJson } from '../json/bytes-json.ts'
 
@@ -69,7 +69,7 @@ export function printPrompt(question: string): void {
 /** Prints an error: what happened, its code, and the `commands` that it recommends. */
 export function printError(options: OutputOptions, error: unknown): void {
   if (error instanceof CommandEnd && error.message === '') return
-  const cause = error instanceof ApplicationError ? error.cause : undefined
+  const cause = error instanceof FunctionFailure ? error.cause : undefined
   const own = cause === undefined ? undefined : 'APPLICATION_ERROR'
   const code = isQuorateError(error) ? error.code : own
   const exit = exitOf(error)

@@ -61,9 +61,9 @@ export class CommandEnd extends Error {
 }
 
 /** What a function of a custom store has thrown. */
-export class ApplicationError extends Error {
-  constructor({ name, code, message }: NodeJS.ErrnoException) {
-    super(message, { cause: { name, code } })
+export class FunctionFailure extends Error {
+  constructor({ name, code, message, details }: Error & { code?: unknown; details?: unknown }) {
+    super(message, { cause: { name, code, details } })
   }
 }
 

@@ -10,9 +10,12 @@ import type { Container } from '../json/values.ts'
 import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import type { Step } from './entries.ts'
+import { cancelTimer, forgetFailure, recordFailure } from './failed-timers.ts'
 import { EXPIRED, errorResponse, isErrorResponse, valueResponse } from './messages.ts'
-import type { CallRequest, Invocation, OpenRequest, Request } from './messages.ts'
+import type { CallRequest, CancelRequest, Invocation, OpenRequest, Request } from './messages.ts'
 import { invoke } from './program.ts'
+import { withStack } from './stacks.ts'
+import { FAILURES_ID } from './timers.ts'
 import type { StoredTimer, StoredTimers } from './timers.ts'
 
 /** A timer has no caller who could retry. It waits this long for free space, or for a host that has its command. */
@@ -24,6 +27,7 @@ export interface Outcome {
   readonly name: string
   /** The response, if the function has thrown. */
   readonly failure: string | undefined
+  readonly thrown?: unknown
 }
 
 export class Batch {
@@ -57,7 +61,8 @@ export class Batch {
   }
 
   /** Runs a request, unless it has run before, and returns its response. Throws if it cannot run now. */
-  run(request: Request): string {
+  run(request: Request | CancelRequest): string {
+    if (request.type === 'cancel') return this.#cancel(request)
     return request.type === 'open' ? this.#open(request) : this.#call(request)
   }
 
@@ -69,9 +74,13 @@ export class Batch {
     const freed = -this.#setTimer(id, undefined)
     const refusals = this.#refusals
     // The command may change its arguments, which are part of the applied state.
-    this.#invoke('timer', JSON.parse(JSON.stringify(timer)) as StoredTimer, freed)
+    const response = this.#invoke('timer', JSON.parse(JSON.stringify(timer)) as StoredTimer, freed)
     if (this.#refusals > refusals || !Object.hasOwn(program.commands, timer.name))
       this.#setTimer(id, { ...timer, at: this.#now() + POSTPONE_MS })
+    else if (isErrorResponse(response))
+      this.#changeTimers((timers) =>
+        recordFailure(timers, id, { ...timer, at: this.#now() }, response),
+      )
   }
 
   undo(): void {
@@ -90,11 +99,24 @@ export class Batch {
 
   /** Returns the growth of the state. */
   #setTimer(id: string, timer: StoredTimer | undefined): number {
+    return this.#changeTimers((timers) => void (timers[id] = timer))
+  }
+
+  #changeTimers(change: (timers: StoredTimers) => void): number {
     const draft = new Draft(this.#context.machine.tree.root, this.#added)
-    timersOf(draft)[id] = timer
+    change(timersOf(draft))
     const { changes, growth } = draft.finish()
     this.#keep(draft, changes)
     return growth
+  }
+
+  #cancel({ id }: CancelRequest): string {
+    let existed = false
+    this.#changeTimers((timers) => {
+      const hadFailed = forgetFailure(timers, id)
+      existed = cancelTimer(timers, id) || hadFailed
+    })
+    return valueResponse(existed)
   }
 
   #open({ nonce, user }: OpenRequest): string {
@@ -114,7 +136,7 @@ export class Batch {
     const response = this.#invoke('command', call)
     this.#responses.set(id, response)
     this.#add(JSON.stringify(['respond', session, seq, floor, response] satisfies Step))
-    return response
+    return withStack(response, call, this.outcomes.at(-1)?.thrown)
   }
 
   /** @param freed - the bytes that the command may use even on a full host */
@@ -124,6 +146,7 @@ export class Batch {
     const draft = new Draft(tree.root, this.#added, program.hasContext)
     const self = program.hasContext ? this.#thisOf(draft, call.user) : program.commands
     let response: string
+    let thrown: unknown
     try {
       response = invoke(program, kind, call, draft.root['state'], self)
       if (this.#timeError !== undefined) throw this.#timeError
@@ -133,14 +156,16 @@ export class Batch {
       this.#keep(draft, changes)
       if (erased !== undefined) this.#undeclare(erased())
     } catch (error) {
+      thrown = error
+      // The error's code may be a part of the draft.
+      response = errorResponse(error)
       draft.undo()
       const timeError = this.#timeError
       this.#timeError = undefined
       if (timeError !== undefined) throw timeError
-      response = errorResponse(error)
     }
     const failure = isErrorResponse(response) ? response : undefined
-    this.outcomes.push({ kind, name: call.name, failure })
+    this.outcomes.push({ kind, name: call.name, failure, thrown })
     return response
   }
 
@@ -163,10 +188,13 @@ export class Batch {
           const message = `schedule needs a string id, a delay in milliseconds and the name of a command, got ${typeof id}, ${delayMs} and "${name}"`
           throw new QuorateError('INVALID_ARGUMENT', message)
         }
+        if (id === FAILURES_ID)
+          throw new QuorateError('INVALID_ARGUMENT', 'this timer id is reserved; use another id')
+        forgetFailure(timersOf(draft), id)
         const args = Object.assign({ length: given.length }, given)
         timersOf(draft)[id] = { at: Math.ceil(this.#now() + delayMs), name, args, user }
       },
-      cancel: (id: string): boolean => id in timersOf(draft) && delete timersOf(draft)[id],
+      cancel: (id: string): boolean => cancelTimer(timersOf(draft), id),
     }
   }
 

@@ -8,6 +8,7 @@ import { pageLength } from './entries.ts'
 import { RESPONSES_LENGTH_MAX } from './messages.ts'
 import type { Request } from './messages.ts'
 import { Upload, catchUp, declare } from './proposer.ts'
+import { logFailure } from './stacks.ts'
 
 const BATCH_TIMERS_MAX = 256
 /** Slow commands leave time for other groups. */
@@ -158,14 +159,10 @@ export class Executor {
   }
 
   #report({ outcomes }: Batch): void {
-    const { host, logFields, onRun } = this.#context
-    for (const { kind, failure } of outcomes) onRun?.(kind, failure !== undefined)
-    const failed = outcomes.filter(({ kind, failure }) => kind === 'timer' && failure !== undefined)
-    const [first] = failed
-    if (first?.failure === undefined) return
-    const cause = JSON.parse(first.failure) as object
-    const fields = { ...logFields, command: first.name, count: failed.length, ...cause }
-    host.logger.error(fields, 'the command of a timer has failed')
+    for (const { kind, name, failure, thrown } of outcomes) {
+      this.#context.onRun?.(kind, failure !== undefined)
+      if (failure !== undefined) logFailure(this.#context, { kind, name, failure, thrown })
+    }
   }
 
   /** Users take turns at the front of a batch, so that one user's slow commands do not make the others' expire. */

@@ -14,12 +14,14 @@ import { inTurns } from '../snapshot/in-turns.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
 import { APPLIED, STALE, decodeEntry } from './entries.ts'
 import type { Claim, Declaration, Page, Step } from './entries.ts'
-import { EXPIRED, errorResponse, parse, valueResponse } from './messages.ts'
+import { EXPIRED, errorResponse, parse, replayedErrorResponse, valueResponse } from './messages.ts'
 import type { CallRequest, Invocation, Request, Response } from './messages.ts'
 import { invoke } from './program.ts'
 import type { Program } from './program.ts'
 import { Sessions } from './sessions.ts'
 import type { SavedSessions } from './sessions.ts'
+import { withStack } from './stacks.ts'
+import type { Failure } from './stacks.ts'
 import { TimerQueue } from './timers.ts'
 import type { StoredTimers } from './timers.ts'
 
@@ -69,6 +71,8 @@ export class ProgramMachine implements StateMachine {
   unknownFields: readonly Field[] = []
   /** Called after entries or a snapshot were applied. */
   onChange: () => void = ignore
+  /** Called when a query or a replayed command has thrown. */
+  onFailure: (failure: Failure) => void = ignore
   /** Whether a large batch is applied in one step, for readers that cannot wait for `applying`. */
   appliesAtOnce: boolean = false
   readonly #clock: Pick<Clock, 'defer'>
@@ -118,7 +122,9 @@ export class ProgramMachine implements StateMachine {
   }
 
   query(query: Uint8Array): Uint8Array {
-    return encodeUtf8(this.answer(parse(query)))
+    // A program that routes queries itself may pass on the bytes of a remote caller.
+    const { name, args, user } = parse<Invocation>(query)
+    return encodeUtf8(this.answer({ name, args, user }))
   }
 
   /** The response of a query on the local state. */
@@ -127,7 +133,9 @@ export class ProgramMachine implements StateMachine {
       const context = { user: query.user }
       return invoke(this.program, 'query', query, new Draft(this.state).root, context)
     } catch (error) {
-      return errorResponse(error)
+      const failure = errorResponse(error)
+      this.onFailure({ kind: 'query', name: query.name, failure, thrown: error })
+      return withStack(failure, query, error)
     }
   }
 
@@ -308,7 +316,9 @@ export class ProgramMachine implements StateMachine {
       return response
     } catch (error) {
       draft.rollBack()
-      return errorResponse(error)
+      const failure = replayedErrorResponse(error)
+      this.onFailure({ kind: 'command', name: call.name, failure, thrown: error })
+      return failure
     }
   }
 }

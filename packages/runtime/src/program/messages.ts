@@ -3,6 +3,7 @@ import { BytePool, QuorateError, decodeUtf8, exactJson } from '@quorate/core'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
+import { ApplicationError, errorData } from './application-error.ts'
 
 const RESPONSE_LENGTH_MAX = 1_048_576
 /** The responses in one message, in characters, unless the first is longer. The client requests the others again. */
@@ -15,6 +16,8 @@ export interface Invocation {
   readonly args: ArrayLike<unknown>
   /** The caller. A server of remote clients must set it, whatever the client has sent. */
   readonly user?: string | undefined
+  /** Asks for the stack of an unexpected error. A server of remote clients must drop it. */
+  readonly wantsStack?: true
 }
 
 /** A call of a command in a session. */
@@ -34,12 +37,25 @@ export interface OpenRequest extends Pick<Invocation, 'user'> {
   readonly initial: object
 }
 
+/** An operator's request to delete a timer or its failure. It is never logged. Release 0.3.0 responds with {@link EXPIRED}. */
+export interface CancelRequest {
+  readonly type: 'cancel'
+  readonly id: string
+}
+
 export type Request = OpenRequest | CallRequest
 
 /** The result of a function, what it threw, or that it was not run because its session has ended. */
 export interface Response {
   readonly value?: unknown
-  readonly error?: { readonly name: string; readonly message: string; readonly code?: string }
+  readonly error?: {
+    readonly name: string
+    readonly message: string
+    readonly code?: unknown
+    /** Present if the error is an `ApplicationError`. */
+    readonly details?: object
+  }
+  readonly stack?: string
   readonly expired?: true
 }
 
@@ -83,15 +99,37 @@ export function errorResponse(thrown: unknown): string {
   }
 }
 
+/** Like {@link errorResponse}, for a command that every replica runs. All releases must record the same response. */
+export function replayedErrorResponse(thrown: unknown): string {
+  const { name, message, code } = (JSON.parse(errorResponse(thrown)) as Required<Response>).error
+  return JSON.stringify({ error: { name, message, code: textOf(code) } })
+}
+
 function encodeError(thrown: unknown): string {
   const { name, message, code } = isContainer(thrown)
     ? thrown
     : ({ message: String(thrown) } as Container)
-  const text = (value: unknown): string | undefined =>
-    typeof value === 'string' ? value.slice(0, 4_096) : undefined
   return JSON.stringify({
-    error: { name: text(name) ?? 'Error', message: text(message) ?? '', code: text(code) },
+    error: {
+      name: textOf(name) ?? 'Error',
+      message: textOf(message) ?? '',
+      code: textOf(code) ?? (name === 'QuorateError' ? undefined : dataOf(code)),
+      details: thrown instanceof ApplicationError ? (dataOf(thrown.details) ?? {}) : undefined,
+    },
   })
+}
+
+function textOf(value: unknown): string | undefined {
+  return typeof value === 'string' ? value.slice(0, 4_096) : undefined
+}
+
+/** A value that cannot be sent is left out, so that the caller still gets the rest of the error. */
+function dataOf(value: unknown): unknown {
+  try {
+    return errorData(value, 'data')
+  } catch {
+    return undefined
+  }
 }
 
 /** Whether {@link errorResponse} has made a response. */

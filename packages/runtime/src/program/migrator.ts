@@ -12,6 +12,7 @@ import type { Ledger } from './machine.ts'
 import { MigrationError, migrationSteps } from './migration.ts'
 import { majorityVersion, surveyMembers } from './peers.ts'
 import { Upload, catchUp, propose } from './proposer.ts'
+import { stackOf } from './stacks.ts'
 
 /** A claim ends after this long without progress. A slow migration can make its host seem unreachable, so each expiry doubles that limit. */
 const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
@@ -91,7 +92,8 @@ export class Migrator {
       if (!(error instanceof MigrationError)) throw error
       this.failure = `${error.message}; keep the hosts of the previous version running, and correct the cause`
       this.#retryAtMs = host.clock.now() + RETRY_MS
-      host.logger.error({ ...this.#context.logFields, error: error.cause }, this.failure)
+      const fields = { ...this.#context.logFields, error: error.cause, stack: stackOf(error.cause) }
+      host.logger.error(fields, this.failure)
       await this.#release()
     }
   }

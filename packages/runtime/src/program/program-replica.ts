@@ -16,6 +16,7 @@ import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } f
 import type { Report } from './peers.ts'
 import { catchUp, declare } from './proposer.ts'
 import { encodeResults, linesOf } from './request-batcher.ts'
+import { logFailure } from './stacks.ts'
 import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
 
 /** How often background work that waits for other hosts is tried. */
@@ -68,6 +69,7 @@ export class ProgramReplica {
         () => upgradeStep(context),
       ),
     ]
+    machine.onFailure = (failure) => logFailure(context, failure)
     machine.onChange = () => {
       for (const job of this.#jobs) job.update()
       for (const listener of this.#listeners) listener()

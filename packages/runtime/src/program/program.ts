@@ -2,6 +2,7 @@
 import { QuorateError } from '@quorate/core'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
+import { isPromise } from '../time/waiting.ts'
 import { resultResponse } from './messages.ts'
 import type { Invocation } from './messages.ts'
 
@@ -63,5 +64,6 @@ export function invoke(
   // The arguments of a timer come from a command, and may be the outputs of a schema.
   const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))
-  return resultResponse(name, result)
+  // A timer's result has no reader. A promise is still refused, because it means that the command has not finished.
+  return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
 }

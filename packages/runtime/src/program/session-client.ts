@@ -2,6 +2,7 @@
 import { QuorateError, encodeUtf8, exactJson, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { timeoutOf, within } from '../time/waiting.ts'
+import { ApplicationError } from './application-error.ts'
 import { parse } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry } from '../time/retry.ts'
@@ -15,6 +16,8 @@ export interface SessionChannel {
   readonly random: Random
   /** The initial state, for a group that replays commands. */
   readonly initial: object
+  /** Whether the caller is in a host's process, and gets the stack of an unexpected error as its `cause`. */
+  readonly wantsStack?: boolean | undefined
   /** Sends a request once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
   send(request: string, options: CallOptions): Promise<string>
   query?: ((query: Uint8Array, options: CallOptions) => Promise<Uint8Array>) | undefined
@@ -39,7 +42,7 @@ export class SessionClient {
         retryable: true,
       })
     }
-    const invocation = invocationOf(name, args)
+    const invocation = this.#invocationOf(name, args)
     const seq = ++this.#seq
     // Only this session can tell whether an attempt without a response has run.
     let uncertainIn: string | undefined
@@ -79,10 +82,14 @@ export class SessionClient {
   async query(name: string, args: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
     const { query } = this.#group
     if (query === undefined) throw new TypeError('commandClient needs the option query for this')
-    const bytes = encodeUtf8(`{${invocationOf(name, args)}}`)
+    const bytes = encodeUtf8(`{${this.#invocationOf(name, args)}}`)
     return valueOf(
       parse(await retry(this.#group.clock, name, options, (left) => query(bytes, left))),
     )
+  }
+
+  #invocationOf(name: string, args: readonly unknown[]): string {
+    return invocationOf(name, args) + (this.#group.wantsStack === true ? ',"wantsStack":true' : '')
   }
 
   /** Concurrent calls share one request, which none of their signals may abort. */
@@ -114,8 +121,13 @@ export function invocationOf(name: string, args: readonly unknown[]): string {
 }
 
 /** The value of a response. Throws its error. */
-export function valueOf({ value, error }: Response): unknown {
+export function valueOf({ value, error, stack }: Response): unknown {
   if (error === undefined) return value
   if (error.name === 'QuorateError') throw new QuorateError(error.code as ErrorCode, error.message)
-  throw Object.assign(new (error.name === 'TypeError' ? TypeError : Error)(error.message), error)
+  const { name, message, details } = error
+  const Plain = name === 'TypeError' ? TypeError : Error
+  if (details !== undefined) throw Object.assign(new ApplicationError(message), error)
+  if (stack === undefined) throw Object.assign(new Plain(message), error)
+  const cause = Object.assign(new Plain(message), { name, stack })
+  throw Object.assign(new Plain(message, { cause }), error)
 }

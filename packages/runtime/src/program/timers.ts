@@ -9,6 +9,9 @@ export interface StoredTimer extends Invocation {
 /** The timers of a group, by id. */
 export type StoredTimers = Record<string, StoredTimer | undefined>
 
+/** The reserved id under which `failed-timers.ts` keeps its record. */
+export const FAILURES_ID = '\0quorate.failures'
+
 type Slot = readonly [at: number, id: string]
 
 /** A binary heap of timers. A cancelled or replaced timer stays until it is first, or until the heap has doubled. */
@@ -53,7 +56,7 @@ export class TimerQueue {
   }
 
   #isCurrent([at, id]: Slot): boolean {
-    return this.#timers[id]?.at === at
+    return id !== FAILURES_ID && this.#timers[id]?.at === at
   }
 
   #slot(index: number): Slot {

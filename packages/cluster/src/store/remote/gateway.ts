@@ -92,6 +92,12 @@ export class StoreGateway {
     return this.#readersOf(shard).subscriptions.subscribe(checked, user, subscriber)
   }
 
+  /** Subscribes for a caller in this process. Its responses can have a stack, so it shares no run with remote callers. */
+  subscribeEmbedded(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
+    const checked = `${this.#checkedQuery(undefined, shard, query).slice(0, -1)},"wantsStack":true}`
+    return this.#readersOf(shard).subscriptions.subscribe(checked, undefined, subscriber)
+  }
+
   /** Yields the JSON of each shard's result. Subscribers share these strings, whereas each would need its own parsed value. */
   watchJson(
     user: User,

@@ -7,7 +7,7 @@ import { withProxyPath } from '../../client/proxy-path.ts'
 import { callNamed, checkCall, selectShard, watchNamed } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { jsonLine, printResult, table, writeLine } from '../../output/report.ts'
-import { ApplicationError } from '../../process/exit-codes.ts'
+import { FunctionFailure } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import { connected, integer, refuseUnknown, withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -81,7 +81,7 @@ async function list(options: ClientOptions): Promise<void> {
 const call: Job = async (client, named, flags) => {
   const value = await callNamed(client, named, { timeoutMs: flags.timeout }).catch(
     (error: Error) => {
-      throw isQuorateError(error) ? error : new ApplicationError(error)
+      throw isQuorateError(error) ? error : new FunctionFailure(error)
     },
   )
   printResult(flags, { value }, () => (value === undefined ? '' : jsonLine(value)))

@@ -1,5 +1,5 @@
 // Custom stores over HTTP: commands, queries, and subscriptions as server-sent events.
-import type { StoreAction } from '@quorate/cluster'
+import type { ApplicationError, StoreAction } from '@quorate/cluster'
 import { gatewayOf, unknownStore } from '@quorate/cluster/internal'
 import { QuorateError, chargeResponse, isQuorateError } from '@quorate/core'
 import { callNamed, checkCall, selectShard } from '../../client/untyped-calls.ts'
@@ -192,8 +192,8 @@ async function watch(
 
 /** The function's own error has a code that the cluster never uses. */
 function failureOf(error: unknown): object {
-  const { name, code, message } = error as NodeJS.ErrnoException
+  const { name, code, message, details } = error as ApplicationError
   return isQuorateError(error)
     ? { code, message }
-    : { code: 'APPLICATION_ERROR', message, cause: { name, code } }
+    : { code: 'APPLICATION_ERROR', message, cause: { name, code, details } }
 }
