@@ -63,7 +63,7 @@ class Load {
         const entry = await this.#client.get(key)
         if (entry?.text() !== value) throw new Error(`${entry?.text()} instead of ${value}`)
       })
-      if (this.#waiting.length === 0) await sleep(systemClock, PAUSE_MS * (worker + 1))
+      if (this.#waiting.length === 0) await sleep(systemClock(), PAUSE_MS * (worker + 1))
     }
   }
 
