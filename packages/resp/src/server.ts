@@ -6,6 +6,7 @@ import { createServer as createSecureServer } from 'node:tls'
 import type { Server as SecureServer, TlsOptions } from 'node:tls'
 import {
   QuorateError,
+  temporaryListenError,
   createRandom,
   noMetrics,
   randomSeed,
@@ -345,7 +346,10 @@ class Listening implements RedisServer {
       this.#server.once('error', (error: NodeJS.ErrnoException) => {
         const message = `cannot listen for Redis clients on port ${port} of ${host}: ${error.message}`
         const code = error.code === 'EADDRINUSE' ? 'PORT_IN_USE' : 'INVALID_OPTIONS'
-        reject(new QuorateError(code, message, { cause: error }))
+        reject(
+          temporaryListenError(error, host, port) ??
+            new QuorateError(code, message, { cause: error }),
+        )
       })
       this.#server.listen(port, host, resolve)
     })

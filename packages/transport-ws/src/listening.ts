@@ -5,7 +5,13 @@ import { createServer as createSecureServer, type Server as SecureServer } from 
 import { Socket, type AddressInfo } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { TlsOptions, TLSSocket } from 'node:tls'
-import { QuorateError, type Clock, type MaybePromise, type Timer } from '@quorate/core'
+import {
+  QuorateError,
+  temporaryListenError,
+  type Clock,
+  type MaybePromise,
+  type Timer,
+} from '@quorate/core'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { ConnectionSlots, type Slot } from './connection-slots.ts'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
@@ -150,7 +156,7 @@ export class Listening {
   /**
    * Listens, unless it joined a server.
    *
-   * @throws QuorateError `PORT_IN_USE`, `INVALID_OPTIONS`
+   * @throws QuorateError `PORT_IN_USE`, `UNAVAILABLE`, `INVALID_OPTIONS`
    */
   async listen(): Promise<void> {
     if (!this.#owned) return
@@ -171,7 +177,7 @@ export class Listening {
       })
     }).catch((error: NodeJS.ErrnoException) => {
       // Also what `listen` throws at once, as for a number that is no port.
-      throw bindError(error, host, port)
+      throw temporaryListenError(error, host, port) ?? bindError(error, host, port)
     })
   }
 

@@ -56,6 +56,32 @@ test('hosts with certificates of their authority and in their name connect', asy
   await a.inbox.until('b:hello')
 })
 
+test('probePeer with TLS accepts only the named host with a certificate of the CA', async () => {
+  const b = await host('b', { tls: of['b'] })
+  for (const peers of [{}, { b: '' }] as Record<string, string>[]) {
+    const { url } = await host('a', { tls: of['a'], peers })
+    await b.transport.probePeer!('a', url)
+    await expect(b.transport.probePeer!('c', url)).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  }
+  const foreign = { ca: ca.cert, ...(await otherCa.issue({ uri: 'quorate://c/a' })) }
+  for (const tls of [foreign, { ...of['a'], ca: otherCa.cert }]) {
+    const { url } = await host('a', { tls, peers: { b: '' } })
+    await expect(b.transport.probePeer!('a', url)).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  }
+})
+
+test('probePeer with a secret refuses a peer with another secret', async () => {
+  const shared = 'the secret of both hosts'
+  const b = await host('b', { secret: shared })
+  const probe = async (options: Parameters<typeof host>[1]): Promise<void> =>
+    b.transport.probePeer!('a', (await host('a', options)).url)
+  await probe({ secret: shared, peers: { b: '' } })
+  // A host that does not list b yet confirms its name before it looks at secrets.
+  await probe({ secret: shared })
+  for (const secret of [undefined, 'the secret of other hosts'])
+    await expect(probe({ secret, peers: { b: '' } })).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+})
+
 test('a DNS name that equals the host’s serves as well', async () => {
   const [, b] = await attempt({ ca: ca.cert, ...(await ca.issue({ dns: 'b' })) })
   await b.inbox.until('a reachable')

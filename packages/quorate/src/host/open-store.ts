@@ -206,7 +206,7 @@ function withTlsAddresses(options: StoreOptions): StoreOptions {
 
 /** The handle of a started host, for an application or for `quorate serve`. */
 export function storeOf(started: StartedHost, options: StoreOptions): ServingStore {
-  const { host, kv, blobs, topics, clients, redisAddress, credentials, failure } = started
+  const { host, kv, blobs, topics, clients, redis, credentials, failure } = started
   const clientAddress = clients?.address
   let closing: Promise<void> | undefined
   const close = (how?: AbortOptions): Promise<void> => (closing ??= shutDown(started, options, how))
@@ -216,7 +216,7 @@ export function storeOf(started: StartedHost, options: StoreOptions): ServingSto
     server: clients?.server,
     clientAddress,
     httpAddress: options.http ? clientAddress && httpOrigin(clientAddress) : undefined,
-    redisAddress,
+    redisAddress: redis?.address,
     blobs,
     topics,
     use: (definition) => started.stores.use(definition),

@@ -1,6 +1,7 @@
 // The Redis port. Like the client port, it asks for certificates if the host has any. Otherwise it needs a password,
 // unless only programs on this machine can connect.
 import type { TlsOptions } from 'node:tls'
+import type { Closeable } from '@quorate/core'
 import { isLoopback, isWildcard, urlHost } from '../net/address.ts'
 import { clientTls } from '../server/auth/access.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'
@@ -11,8 +12,12 @@ import type { HostParts } from './host-parts.ts'
 import type { StartOptions } from './start-options.ts'
 import { PROGRAM_WORDING } from './wording.ts'
 
-/** Opens the port, and resolves with its address. It closes with the host. */
-type OpenRedis = (parts: HostParts, signIn: SignIn) => Promise<string>
+/** An open Redis port. It closes with the host at the latest. */
+export interface RedisPort extends Pick<Closeable, 'close'> {
+  readonly address: string
+}
+
+type OpenRedis = (parts: HostParts, signIn: SignIn) => Promise<RedisPort>
 
 /**
  * Checks the option before anything is opened; `undefined` for a host without Redis.
@@ -50,8 +55,12 @@ export function planRedis(options: StartOptions): OpenRedis | undefined {
       signInTtlMs,
       signIn: (...given) => signIn.byPassword(...given),
     })
-    open.push(failure.closeEarly(server))
+    const closeable = failure.closeEarly(server)
+    open.push(closeable)
     credentials.onChange((next) => next.tls && server.reload({ tls: redisTls(next.tls) }))
-    return `${tls ? 'rediss' : 'redis'}://${urlHost(name)}:${server.port}`
+    return {
+      ...closeable,
+      address: `${tls ? 'rediss' : 'redis'}://${urlHost(name)}:${server.port}`,
+    }
   }
 }

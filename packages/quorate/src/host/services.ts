@@ -11,6 +11,7 @@ import { checkKeyPair } from '../tls/key-pair.ts'
 import type { ClientPort } from './client-port.ts'
 import { openClientPort } from './client-port.ts'
 import { clientEndpoint } from './endpoint.ts'
+import type { RedisPort } from './redis-port.ts'
 import { planRedis } from './redis-port.ts'
 import type { HostParts } from './host-parts.ts'
 import type { StartOptions } from './start-options.ts'
@@ -19,7 +20,7 @@ import { PROGRAM_WORDING } from './wording.ts'
 /** The running services. They close with the host. */
 export interface Services {
   readonly clients: ClientPort | undefined
-  readonly redisAddress: string | undefined
+  readonly redis: RedisPort | undefined
 }
 
 interface ServicePlan {
@@ -58,7 +59,7 @@ export function planServices(options: StartOptions): ServicePlan {
       const recoveryFile = data === undefined ? undefined : recoveryFileOf(data, id)
       const signIn = new SignIn({ access: kv.access, cluster, recoveryFile, ttlMs })
       const clients = await openClientPort(parts, options, signIn, measured)
-      const redisAddress = await openRedis?.(parts, signIn)
+      const redis = await openRedis?.(parts, signIn)
       // After the ports, so that a renewal that a port refuses is not reported.
       credentials.onChange(({ tls }) => {
         measured?.setCertificates(tls)
@@ -68,7 +69,7 @@ export function planServices(options: StartOptions): ServicePlan {
       open.push(credentials.follow(host))
       const fields = { cluster, clientAddress: clients?.address, peerPort: options.ports?.peerPort }
       if (clients !== undefined) logger.info(fields, 'this host accepts clients')
-      return { clients, redisAddress }
+      return { clients, redis }
     },
   }
 }

@@ -14,13 +14,15 @@ export async function shutDown(
   options: StoreOptions,
   how: AbortOptions | undefined,
 ): Promise<void> {
-  const { host, kv, clients, failure, open } = started
+  const { host, kv, clients, redis, failure, open } = started
   const { shutdownDelayMs = 0 } = options
   const { drainTimeoutMs = DRAIN_TIMEOUT_MS, closeTimeoutMs = CLOSE_TIMEOUT_MS } =
     options.host ?? {}
   markShuttingDown(kv)
   clients?.endKeepAlive?.()
   if (shutdownDelayMs > 0) await keepServing(started, shutdownDelayMs, how?.signal)
+  // One Redis command can make several calls of `kv`, so it must end before `kv` refuses calls. `closeAll` reports any error.
+  if (redis !== undefined) await redis.close(how).catch(() => {})
   const hasFailed = failure.error !== undefined
   await finishCalls(started, drainTimeoutMs, how)
   try {

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import type { AddressInfo, Server } from 'node:net'
 import { createServer } from 'node:net'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, temporaryListenError } from '@quorate/core'
 
 /**
  * Checks that a port is free.
@@ -18,7 +18,7 @@ export async function checkPort(port: number, bind: string, remedy: string): Pro
 /**
  * Starts a server, and resolves with its port.
  *
- * @throws QuorateError `PORT_IN_USE`, with `remedy`; `INVALID_OPTIONS` if the address cannot be bound
+ * @throws QuorateError `PORT_IN_USE`, with `remedy`; `UNAVAILABLE` if the address is not assigned yet; else `INVALID_OPTIONS`
  */
 export async function listen(
   server: Server,
@@ -32,7 +32,10 @@ export async function listen(
     const { code, message } = cause as NodeJS.ErrnoException
     throw code === 'EADDRINUSE'
       ? new QuorateError('PORT_IN_USE', `port ${port} is in use: ${remedy}`, { cause })
-      : new QuorateError('INVALID_OPTIONS', `cannot listen on port ${port}: ${message}`, { cause })
+      : (temporaryListenError(cause as NodeJS.ErrnoException, bind, port) ??
+          new QuorateError('INVALID_OPTIONS', `cannot listen on port ${port}: ${message}`, {
+            cause,
+          }))
   }
   return (server.address() as AddressInfo).port
 }

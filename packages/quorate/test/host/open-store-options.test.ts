@@ -11,6 +11,7 @@ const peers = { a: 'ws://127.0.0.1:7001', b: 'ws://127.0.0.1:7002' }
 const storage = memoryStorage()
 const transport = memoryNetwork().transport()
 const secret = 'sixteen bytes or more'
+const files = { caFile: 'missing.pem', certFile: 'missing.pem', keyFile: 'missing.pem' }
 
 const refused: readonly [string, unknown, RegExp][] = [
   ['nothing', undefined, /openStore\(\{ data: '\.\/data' \}\), got undefined/],
@@ -82,6 +83,20 @@ const refused: readonly [string, unknown, RegExp][] = [
   ['a port that is none', { storage, clients: -1 }, /clients must be a port/],
   ['null as port', { storage, clients: null }, /clients must be a port .* got null/],
   ['options as listener', { storage, clients: { port: 7002 } }, /webSocketListener\(\{ port/],
+
+  ['true as tls', { storage, tls: true }, /tls must be \{ caFile/],
+  ['tls without a CA', { storage, tls: { cert: 'x', key: 'x' } }, /got \{ cert, key \}/],
+  ['paths as PEM', { storage, tls: { ca: 'x', cert: 'x', key: 'x' } }, /for paths, use/],
+  ['PEM as a path', { storage, tls: { ...files, keyFile: '-----BEGIN x' } }, /must be a path/],
+  ['a missing certificate', { storage, tls: files }, /^tls\.\w+File: missing\.pem cannot be read/],
+  ['false as clientAuth', { storage, tls: { ...files, clientAuth: false } }, /or 'none'/],
+  ['tls with a listener', { storage, tls: files, clients: transport }, /not a listener/],
+  ['two secrets', { storage, id: 'a', peers, secret, secretFile: 'x' }, /not both/],
+  ['a port in bind', { storage, bind: 'localhost:7001' }, /without a port/],
+  ['a number as redis', { storage, redis: 6379 }, /such as \{ port: 6379 \}/],
+  ['an open Redis port', { storage, bind: '0.0.0.0', redis: { port: 0 } }, /redis\.password/],
+  ['Redis slots with ranges', { storage, shards: 'auto', redisSlots: true }, /^redisSlots needs/],
+  ['a negative delay', { storage, shutdownDelayMs: -1 }, /shutdownDelayMs must be an integer/],
 
   ['no shards', { storage, shards: 0 }, /shards must be an integer/],
   ['text as replicas', { storage, replicas: '3' }, /replicas must be an integer/],

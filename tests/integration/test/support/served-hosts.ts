@@ -23,6 +23,8 @@ export interface ServedHosts {
   readonly directory: string
   /** Starts a host, on free ports if `args` name none; resolves once it accepts clients. */
   serve(...args: string[]): Promise<ServedHost>
+  /** Takes over a process that announces itself as `serve --json` does. */
+  adopt(child: ReturnType<typeof startCommand>): Promise<ServedHost>
   /** Kills all hosts and removes the directory. */
   remove(): Promise<void>
 }
@@ -31,8 +33,29 @@ export interface ServedHosts {
 export async function servedHosts(): Promise<ServedHosts> {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-served-'))
   const running: ReturnType<typeof startCommand>[] = []
+  const adopt: ServedHosts['adopt'] = async (child) => {
+    running.push(child)
+    let log = ''
+    child.stderr.on('data', (part: Buffer) => (log += part.toString()))
+    const [line] = (await Promise.race([
+      once(child.stdout, 'data'),
+      once(child, 'close').then(() => {
+        throw new Error(`the host ended with code ${child.exitCode}: ${log}`)
+      }),
+    ])) as [Buffer]
+    return {
+      ...(JSON.parse(line.toString()) as ServedHost),
+      log: () => log,
+      async stop() {
+        const exited = once(child, 'exit')
+        child.kill('SIGTERM')
+        await exited
+      },
+    }
+  }
   return {
     directory,
+    adopt,
     async serve(...args) {
       const [client, peer] = await freePorts(2)
       const own = ['--client-port', String(client), '--peer-port', String(peer)]
@@ -44,24 +67,7 @@ export async function servedHosts(): Promise<ServedHosts> {
         ...own,
         ...args,
       )
-      running.push(child)
-      let log = ''
-      child.stderr.on('data', (part: Buffer) => (log += part.toString()))
-      const [line] = (await Promise.race([
-        once(child.stdout, 'data'),
-        once(child, 'close').then(() => {
-          throw new Error(`the host ended with code ${child.exitCode}: ${log}`)
-        }),
-      ])) as [Buffer]
-      return {
-        ...(JSON.parse(line.toString()) as ServedHost),
-        log: () => log,
-        async stop() {
-          const exited = once(child, 'exit')
-          child.kill('SIGTERM')
-          await exited
-        },
-      }
+      return adopt(child)
     },
     async remove() {
       await Promise.all(
