@@ -52,6 +52,7 @@ const wrappers: Readonly<Record<string, readonly string[]>> = {
   'packages/core/src/clock.ts': ['globalThis', 'Date', 'performance'],
   'packages/core/src/random.ts': ['crypto'],
   'packages/core/src/memory-limits.ts': ['globalThis'],
+  'packages/core/src/run-within.ts': ['globalThis'],
   'packages/core/src/shared.ts': ['globalThis'],
   'packages/kv/src/disk/free-space.ts': ['globalThis'],
   'packages/kv/src/transactions/async-context.ts': ['globalThis'],

@@ -1,5 +1,6 @@
 // Time as a capability: code that needs it receives a clock, so that a simulator can control it.
 // This file is the only one of the pure packages that touches the platform's timers.
+import { runWithin } from './run-within.ts'
 
 /** Handle of a scheduled callback. */
 export interface Timer {
@@ -34,6 +35,13 @@ export interface Clock {
    * batch.
    */
   defer(callback: () => void): void
+  /**
+   * Runs `work` synchronously, stops it after `limitMs`, and returns whether it has finished.
+   *
+   * Stopped code must not be able to catch the stop. Errors of `work` pass through. Without this
+   * method, a host cannot stop an endless command. The system clock stops code only in Node.
+   */
+  runWithin?(limitMs: number, work: () => void): boolean
 }
 
 // The platform treats a longer delay as 0.
@@ -60,6 +68,7 @@ export function systemClock(): Clock {
   return {
     now,
     wallNow,
+    runWithin,
     setTimer(delayMs, callback) {
       let handle: ReturnType<typeof setTimeout>
       const arm = (leftMs: number): void => {

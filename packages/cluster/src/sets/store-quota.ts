@@ -115,7 +115,9 @@ export class StoreQuota {
     for (const host of this.#sizes.votersOf(shard)) {
       const space = this.#spaceOn(host)
       const { used, limit } = space
-      if (this.#polledMs === -Infinity || this.#unpolledBytes > limit * EXCESS_RATIO) this.#poll()
+      // The caller runs under a time limit, which must not stop a request halfway.
+      if (this.#polledMs === -Infinity || this.#unpolledBytes > limit * EXCESS_RATIO)
+        queueMicrotask(() => this.#poll())
       if (used < limit && used + pending <= limit * (1 + EXCESS_RATIO)) continue
       this.#unpolledBytes ||= 1
       this.#keys?.countRefusal()

@@ -24,6 +24,8 @@ const OPTIONS: OptionNames<AnyOptions> = {
   schemas: true,
   replicas: true,
   snapshots: true,
+  functionTimeoutMs: true,
+  migrationTimeoutMs: true,
 }
 
 /**
@@ -94,7 +96,7 @@ function partitionerOf({
 }
 
 function versionedProgram(options: AnyOptions): Program {
-  const { initial, commands, queries } = programOf(options)
+  const { initial, commands, queries, limits } = programOf(options)
   const { version = 1, migrations = {}, schemas = {} } = options
   checkInteger('version of defineStore', version, 1)
   checkMigrations(version, migrations)
@@ -112,6 +114,7 @@ function versionedProgram(options: AnyOptions): Program {
     migrations,
     commands,
     queries,
+    limits,
     validate: (name, args) => validated(schemas, name, args),
     hasContext: true,
   }

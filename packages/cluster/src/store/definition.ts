@@ -115,6 +115,20 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    * @defaultValue The defaults of {@link SnapshotPolicy}.
    */
   readonly snapshots?: SnapshotPolicy | undefined
+  /**
+   * Time limit of a command, timer or query with its schemas, in milliseconds: at least 250, or `Infinity` to never stop one.
+   *
+   * A function that exceeds it changes nothing, and fails with `LIMIT_EXCEEDED`.
+   *
+   * @defaultValue `90_000`
+   */
+  readonly functionTimeoutMs?: number | undefined
+  /**
+   * Time limit of a migration function, like `functionTimeoutMs`.
+   *
+   * @defaultValue `3_600_000`
+   */
+  readonly migrationTimeoutMs?: number | undefined
 }
 
 /**

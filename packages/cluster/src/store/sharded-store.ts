@@ -35,6 +35,14 @@ export interface ShardedStoreOptions<State, Commands, Queries> extends StateDefi
    * @defaultValue The defaults of {@link SnapshotPolicy}.
    */
   readonly snapshots?: SnapshotPolicy | undefined
+  /**
+   * Time limit of a command or query, in milliseconds: at least 250, or `Infinity` to never stop one.
+   *
+   * A function that exceeds it changes nothing, and fails with `LIMIT_EXCEEDED`.
+   *
+   * @defaultValue `90_000`
+   */
+  readonly functionTimeoutMs?: number | undefined
 }
 
 /** A custom store on one host. It reaches every shard, wherever its leader is. */
@@ -66,6 +74,7 @@ const OPTIONS: OptionNames<AnyOptions<object>> = {
   queries: true,
   replicas: true,
   snapshots: true,
+  functionTimeoutMs: true,
 }
 
 /**

@@ -100,6 +100,7 @@ function environmentOf(
   return {
     host: cluster.host,
     name: `shard ${shard} of store "${spec.name}"`,
+    store: spec.name,
     logFields: { store: spec.name, shard },
     ask: (host, request, options) =>
       handle().call(set.id, shard, tagged(TAGS.program, request), { ...options, host }),

@@ -1,5 +1,7 @@
 // Runs commands on the applied state, collects their effects, and undoes them. A batch must be used and undone without
 // an `await`. Its responses count only once its effects are applied at the revision that it has read.
+//
+// A time limit can stop a batch anywhere. Each draft is therefore listed before its first write, and `undo` still works.
 import { QuorateError } from '@quorate/core'
 import { Draft } from '../json/draft.ts'
 import type { AddedKeys } from '../json/draft.ts'
@@ -36,6 +38,7 @@ export class Batch {
   readonly outcomes: Outcome[] = []
   readonly #context: Pick<ProgramContext, 'machine' | 'checkGrowth'>
   readonly #nowMs: number | undefined
+  readonly #failure: Error | undefined
   readonly #steps: string[] = []
   readonly #drafts: Draft[] = []
   readonly #added: AddedKeys = new Map()
@@ -49,7 +52,13 @@ export class Batch {
   /** Set if the current command has asked for the time while it is unknown. */
   #timeError: QuorateError | undefined
 
-  constructor(context: Pick<ProgramContext, 'machine' | 'checkGrowth'>, nowMs: number | undefined) {
+  /** @param failure - what every function throws instead of running */
+  constructor(
+    context: Pick<ProgramContext, 'machine' | 'checkGrowth'>,
+    nowMs: number | undefined,
+    failure?: Error,
+  ) {
+    this.#failure = failure
     this.#context = context
     this.#nowMs = nowMs
   }
@@ -66,6 +75,11 @@ export class Batch {
     return request.type === 'open' ? this.#open(request) : this.#call(request)
   }
 
+  /** The response to a call in the applied state, whichever batch has run it. */
+  appliedResponseTo({ user, session, seq }: CallRequest): string | undefined {
+    return this.#context.machine.sessions.responseTo(ownedBy(user, session), seq)
+  }
+
   /** Deletes a timer and runs its command, unless the batch has cancelled or postponed it. */
   fire(id: string): void {
     const { tree, program } = this.#context.machine
@@ -75,7 +89,8 @@ export class Batch {
     const refusals = this.#refusals
     // The command may change its arguments, which are part of the applied state.
     const response = this.#invoke('timer', JSON.parse(JSON.stringify(timer)) as StoredTimer, freed)
-    if (this.#refusals > refusals || !Object.hasOwn(program.commands, timer.name))
+    const isUnknown = this.#failure === undefined && !Object.hasOwn(program.commands, timer.name)
+    if (this.#refusals > refusals || isUnknown)
       this.#setTimer(id, { ...timer, at: this.#now() + POSTPONE_MS })
     else if (isErrorResponse(response))
       this.#changeTimers((timers) =>
@@ -104,9 +119,10 @@ export class Batch {
 
   #changeTimers(change: (timers: StoredTimers) => void): number {
     const draft = new Draft(this.#context.machine.tree.root, this.#added)
+    this.#drafts.push(draft)
     change(timersOf(draft))
     const { changes, growth } = draft.finish()
-    this.#keep(draft, changes)
+    for (const change of changes) this.#add(change)
     return growth
   }
 
@@ -144,22 +160,25 @@ export class Batch {
     const { tree, program, state, unknownFields } = this.#context.machine
     const erased = unknownFields.length > 0 ? watchErasure(state, unknownFields) : undefined
     const draft = new Draft(tree.root, this.#added, program.hasContext)
+    this.#drafts.push(draft)
     const self = program.hasContext ? this.#thisOf(draft, call.user) : program.commands
     let response: string
     let thrown: unknown
     try {
+      if (this.#failure !== undefined) throw this.#failure
       response = invoke(program, kind, call, draft.root['state'], self)
       if (this.#timeError !== undefined) throw this.#timeError
       const { changes, growth } = draft.finish()
       if (growth > freed) this.#reserve(growth)
       this.#growth += growth - freed
-      this.#keep(draft, changes)
+      for (const change of changes) this.#add(change)
       if (erased !== undefined) this.#undeclare(erased())
     } catch (error) {
       thrown = error
       // The error's code may be a part of the draft.
       response = errorResponse(error)
       draft.undo()
+      this.#drafts.pop()
       const timeError = this.#timeError
       this.#timeError = undefined
       if (timeError !== undefined) throw timeError
@@ -202,11 +221,6 @@ export class Batch {
     if (this.#nowMs !== undefined) return this.#nowMs
     const message = 'the hosts do not agree on the time yet; check their clocks'
     throw (this.#timeError = new QuorateError('UNAVAILABLE', message))
-  }
-
-  #keep(draft: Draft, changes: readonly string[]): void {
-    this.#drafts.push(draft)
-    for (const change of changes) this.#add(change)
   }
 
   #add(step: string): void {

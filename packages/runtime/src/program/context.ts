@@ -2,12 +2,15 @@
 import type { CallOptions, LogFields, NodeId, Random, Replica } from '@quorate/core'
 import type { Host } from '../api/host.ts'
 import type { ProgramMachine } from './machine.ts'
+import type { Permits } from './permits.ts'
 
 /** The surroundings of one replica of a program. */
 export interface ProgramEnvironment {
   readonly host: Host
   /** Names the group in errors, such as `shard 3 of store "seats"`. */
   readonly name: string
+  /** The store that the group is a shard of. */
+  readonly store?: string
   /** Names the group in the log. */
   readonly logFields: LogFields
   /** Whether a group that replays commands switches to effects only when `replicate` calls it. */
@@ -20,7 +23,10 @@ export interface ProgramEnvironment {
   candidates?(): readonly NodeId[]
   /** The time for timers, in milliseconds since 1970; `undefined` while it is unknown. */
   timeMs?(): number | undefined
-  /** Throws if there is no space for `bytes` more: the growth of the current batch, or the copy that a migration needs. */
+  /**
+   * Throws if there is no space for `bytes` more: the growth of the current batch, or the copy that a migration needs.
+   * A time limit can stop it anywhere, so it must leave any request to a microtask.
+   */
   checkGrowth?(bytes: number): void
   /** A function has run on this host, and its result counts. */
   onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void
@@ -30,6 +36,7 @@ export interface ProgramEnvironment {
 export interface ProgramContext extends ProgramEnvironment {
   readonly machine: ProgramMachine
   readonly replica: Replica
+  readonly permits: Permits
   readonly random: Random
   isLeader(): boolean
 }

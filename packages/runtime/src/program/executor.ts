@@ -3,12 +3,15 @@
 import { QuorateError } from '@quorate/core'
 import { ignore } from '../time/waiting.ts'
 import { Batch } from './batch.ts'
+import { checkNoSlowClaim } from './claims.ts'
 import type { ProgramContext } from './context.ts'
 import { pageLength } from './entries.ts'
 import { RESPONSES_LENGTH_MAX } from './messages.ts'
 import type { Request } from './messages.ts'
-import { Upload, catchUp, declare } from './proposer.ts'
-import { logFailure } from './stacks.ts'
+import { reportOutcomes } from './outcomes.ts'
+import { catchUp, declare, proposeLines } from './proposer.ts'
+import { SlowCommands } from './slow-commands.ts'
+import type { Work } from './slow-commands.ts'
 
 const BATCH_TIMERS_MAX = 256
 /** Slow commands leave time for other groups. */
@@ -32,7 +35,19 @@ interface Job {
   resolve(results: readonly Result[]): void
 }
 
+/** One attempt to fill a batch. */
+interface Round {
+  readonly batch: Batch
+  /** The results that count once the batch is applied. */
+  readonly pending: Map<Job, Result[]>
+  /** What has started last. */
+  running?: Work
+  /** What must run alone, instead of the batch. */
+  alone?: { readonly work: Work; readonly job?: Job }
+}
+
 export class Executor {
+  readonly slow: SlowCommands
   readonly #context: ProgramContext
   readonly #checkNoMigration: () => void
   #jobs: Job[] = []
@@ -41,6 +56,7 @@ export class Executor {
   #isRunning = false
 
   constructor(context: ProgramContext, checkNoMigration: () => void) {
+    this.slow = new SlowCommands(context)
     this.#context = context
     this.#checkNoMigration = checkNoMigration
   }
@@ -74,13 +90,14 @@ export class Executor {
   }
 
   async #runAll(): Promise<void> {
-    const { machine } = this.#context
+    const { machine, permits } = this.#context
     this.#isRunning = true
     // Requests that arrive together share the first batch.
     await Promise.resolve()
     while (this.#jobs.length > 0) {
       try {
         if (machine.applying !== undefined) await machine.applying
+        else if (permits.resting !== undefined) await permits.resting
         else if (machine.fitsProgram) await this.#runBatch()
         else await this.#prepare()
       } catch (error) {
@@ -102,67 +119,110 @@ export class Executor {
 
   async #runBatch(): Promise<void> {
     const { machine, host } = this.#context
+    checkNoSlowClaim(this.#context)
     this.#checkNoMigration()
     const base = machine.ledger?.revision as number
     const beganMs = host.clock.now()
     this.#finishWhere(({ untilMs }) => untilMs <= beganMs)
-    const { batch, pending } = this.#execute(beganMs)
+    const round = this.#execute(beganMs)
+    if (round === undefined) return
+    const { batch, pending, alone } = round
+    if (alone !== undefined) return this.#runAlone(alone.work, alone.job)
     const untilMs = this.#jobs[pending.size - 1]?.untilMs ?? 0
     const timeoutMs = Math.max(PROPOSAL_MS_MIN, untilMs - beganMs)
     const isEmpty = batch.length === 0 && this.#requests === 0
     const outcome =
-      isEmpty || (await this.#replicate(batch, base, timeoutMs).catch((error: Error) => error))
+      isEmpty ||
+      (await proposeLines(this.#context, batch.lines(), base, { timeoutMs }).catch(
+        (error: Error) => error,
+      ))
     if (outcome !== false) {
       for (const [job, results] of pending)
         for (const result of results) addResult(job, outcome === true ? result : outcome)
       this.#finishWhere((job) => pending.has(job) && job.results.length === job.requests.length)
     }
     this.#endTurnOf(pending.keys().next().value?.user)
-    if (outcome === true) this.#report(batch)
+    if (outcome === true) reportOutcomes(this.#context, batch)
     else if (outcome !== false) throw outcome
     // A follower gets the result before it has applied the entry.
     if (!isEmpty && machine.ledger?.revision === base) await catchUp(this.#context, { timeoutMs })
   }
 
-  /** Runs due timers and the first requests. Timers get at most half of the batch, so that requests never starve. */
-  #execute(beganMs: number): { batch: Batch; pending: Map<Job, Result[]> } {
-    const { machine, host, timeMs } = this.#context
+  /** Fills a batch under the short limit, and undoes it. A batch that was stopped may be incomplete, and is discarded. */
+  #execute(beganMs: number): Round | undefined {
+    const { machine, permits, timeMs } = this.#context
     const nowMs = machine.program.hasContext ? timeMs?.() : undefined
-    const batch = new Batch(this.#context, nowMs)
-    const pending = new Map<Job, Result[]>()
+    // This reorders the timer queue, so it must not be stopped.
+    const due = nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX)
+    const round: Round = { batch: new Batch(this.#context, nowMs), pending: new Map() }
+    const fill = (): void => this.#fill(round, due, beganMs)
+    try {
+      if (permits.runBriefly(machine.program.limits.functionTimeoutMs, fill)) return round
+    } finally {
+      round.batch.undo()
+    }
+    if (round.running !== undefined) this.slow.countStop(round.running)
+    return undefined
+  }
+
+  /**
+   * Runs due timers and the first requests. Timers get at most half of the batch, so that requests never starve.
+   *
+   * A slow function runs alone once the timers, or the requests of its job, before it are applied. While it cannot get a
+   * permit, other requests pass it.
+   */
+  #fill(round: Round, due: readonly string[], beganMs: number): void {
+    const { host, permits } = this.#context
+    const { batch, pending } = round
     const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
     const isFull = (share: number): boolean =>
-      batch.length > share * lengthMax || host.clock.now() - beganMs > share * BATCH_MS_MAX
-    try {
-      for (const id of nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX)) {
-        batch.fire(id)
-        if (isFull(0.5)) break
+      host.clock.now() - beganMs > share * BATCH_MS_MAX || batch.length > share * lengthMax
+    for (const id of due) {
+      if (this.slow.isSlow(id)) {
+        if (id !== due[0] || !permits.seemsFree) break
+        round.alone = { work: id }
+        return
       }
-      for (const job of this.#jobs) {
-        const results: Result[] = []
-        pending.set(job, results)
-        for (const request of job.requests.slice(job.results.length)) {
-          results.push(resultOf(batch, request))
-          if (isFull(1)) return { batch, pending }
+      round.running = id
+      batch.fire(id)
+      if (isFull(0.5)) break
+    }
+    for (const job of this.#jobs) {
+      const results: Result[] = []
+      pending.set(job, results)
+      for (const request of job.requests.slice(job.results.length)) {
+        const result = this.#resultOf(round, request)
+        if (result === undefined) {
+          if (results.length === 0) round.alone = { work: JSON.parse(request) as Work, job }
+          return
         }
+        results.push(result)
+        if (isFull(1)) return
       }
-      return { batch, pending }
-    } finally {
-      batch.undo()
     }
   }
 
-  async #replicate(batch: Batch, base: number, timeoutMs: number): Promise<boolean> {
-    const upload = new Upload(this.#context, base)
-    for (const line of batch.lines()) if (!(await upload.write(line))) return false
-    return upload.commit({ timeoutMs })
+  /** Returns `undefined` if the request must run alone. */
+  #resultOf(round: Round, text: string): Result | undefined {
+    try {
+      const request = JSON.parse(text) as Request
+      if (request.type !== 'call') return round.batch.run(request)
+      round.running = request
+      if (!this.slow.isSlow(request) || round.batch.appliedResponseTo(request) !== undefined)
+        return round.batch.run(request)
+      if (this.#context.permits.seemsFree) return undefined
+      return new QuorateError('UNAVAILABLE', `"${request.name}" waits for another slow function`)
+    } catch (error) {
+      return error as Error
+    }
   }
 
-  #report({ outcomes }: Batch): void {
-    for (const { kind, name, failure, thrown } of outcomes) {
-      this.#context.onRun?.(kind, failure !== undefined)
-      if (failure !== undefined) logFailure(this.#context, { kind, name, failure, thrown })
-    }
+  async #runAlone(work: Work, job: Job | undefined): Promise<void> {
+    const result = await this.slow.run(work)
+    if (job === undefined || result === undefined) return
+    addResult(job, result)
+    this.#finishWhere((each) => each === job && job.results.length === job.requests.length)
+    this.#endTurnOf(job.user)
   }
 
   /** Users take turns at the front of a batch, so that one user's slow commands do not make the others' expire. */
@@ -195,14 +255,6 @@ function addResult(job: Job, result: Result): void {
   job.results.push(
     isDropped ? new QuorateError('OUTCOME_UNKNOWN', 'the response did not fit') : result,
   )
-}
-
-function resultOf(batch: Batch, request: string): Result {
-  try {
-    return batch.run(JSON.parse(request) as Request)
-  } catch (error) {
-    return error as Error
-  }
 }
 
 /** The unknown outcome of another entry says nothing about the requests that were waiting behind it. */

@@ -41,7 +41,7 @@ export interface Ledger {
   readonly revision: LogIndex
   /** The fields that `initial` has had in this version. */
   readonly initial: Container
-  /** The host that is migrating the state. */
+  /** The host that is migrating the state, or the claim of a slow command; see `claims.ts`. */
   readonly migrator?: NodeId
   /** The first pages of a batch. */
   readonly staged?: { readonly upload: string; readonly pages: readonly string[] }

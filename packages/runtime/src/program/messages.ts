@@ -62,6 +62,10 @@ export interface Response {
 /** The response to a call whose session has ended. */
 export const EXPIRED = '{"expired":true}'
 
+/** The response to a slow query that has not run, and must be retried. A host of release 0.3.0 passes the error to its caller. */
+export const POSTPONED =
+  '{"error":{"name":"QuorateError","message":"the query is slow, and waits while a slow function blocks a host","code":"UNAVAILABLE"}}'
+
 /** The UTF-8 of a message. Short ones share buffers, because allocating one costs more than encoding. */
 export function bytesOf(text: string): Uint8Array {
   const bytes = pool.allocate(text.length)

@@ -15,10 +15,15 @@ import type { Ledger } from './machine.ts'
 /** A migration has thrown, has left a state that is not JSON, or has no space for its copy. */
 export class MigrationError extends Error {}
 
-/** Yields the JSON of the changes in steps, some of them empty. The state must not change meanwhile. */
+/**
+ * Yields the JSON of the changes in steps, some of them empty. The state must not change meanwhile.
+ *
+ * @param limit - runs a migration function, and returns whether it has finished. If not, the steps end at once.
+ */
 export function* migrationSteps(
   { machine, checkGrowth }: ProgramContext,
   from: Ledger,
+  limit: (work: () => void) => boolean,
 ): Generator<readonly string[]> {
   const { tree, state, program } = machine
   const fields = newFields(from.initial, program.initial)
@@ -41,7 +46,7 @@ export function* migrationSteps(
     )
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
-      migrate(copy['state'], migration)
+      if (!limit(migrate.bind(undefined, copy['state'], migration))) return
     }
     addMissing(copy, fields)
     yield* tree.captured((capture) => diff(capture, ['state'], state, copy['state'] as Container))

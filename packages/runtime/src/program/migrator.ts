@@ -5,14 +5,18 @@
 import { QuorateError, backoffMs } from '@quorate/core'
 import type { LogIndex } from '@quorate/core'
 import { Exclusive } from '../time/exclusive.ts'
+import { retry } from '../time/retry.ts'
+import { slowClaimOf } from './claims.ts'
 import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import type { Step } from './entries.ts'
 import type { Ledger } from './machine.ts'
 import { MigrationError, migrationSteps } from './migration.ts'
 import { majorityVersion, surveyMembers } from './peers.ts'
+import { keyOf } from './permits.ts'
 import { Upload, catchUp, propose } from './proposer.ts'
 import { stackOf } from './stacks.ts'
+import { runWithin, stoppedError } from './time-limits.ts'
 
 /** A claim ends after this long without progress. A slow migration can make its host seem unreachable, so each expiry doubles that limit. */
 const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
@@ -33,6 +37,8 @@ export class Migrator {
   readonly #context: ProgramContext
   #retryAtMs = 0
   #isMigrating = false
+  /** Which limit a migration function has exceeded. After the long one, this host does not try again. */
+  #exceeded: 'short' | 'long' | undefined
   /** Whether the local state has been current since the start, so that its version means something. */
   #hasCaughtUp = false
   /** Whether this host was in a minority with its version. */
@@ -60,18 +66,21 @@ export class Migrator {
     return this.hasWork && !this.#isEarly && this.#silentSurveys < SILENT_SURVEYS_MAX
   }
 
-  /** Whether a host is migrating the state. */
+  /** Whether a host is migrating the state, or running a slow command on it. */
   get isClaimed(): boolean {
-    const { machine, host } = this.#context
+    const { machine, host, permits } = this.#context
     const migrator = machine.ledger?.migrator
     if (migrator === undefined) return false
+    if (slowClaimOf(machine) !== undefined) return true
     if (migrator === host.id) return this.#isMigrating
     const nowMs = host.clock.now()
     if (this.#progress[0] !== machine.ledger) this.#progress = [machine.ledger, nowMs]
     const revision = machine.ledger?.revision as LogIndex
-    const limitMs = host.reachable(migrator)
-      ? CLAIM_MS.reachable
-      : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
+    const isBlocked = permits.current?.host === migrator && permits.current.key !== undefined
+    const limitMs =
+      host.reachable(migrator) || isBlocked
+        ? CLAIM_MS.reachable
+        : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
     const workMs = machine.tree.bytes / CLAIM_BYTES_PER_MS
     if (nowMs - this.#progress[1] >= limitMs + workMs) this.#expired.add(revision)
     return !this.#expired.has(revision)
@@ -91,7 +100,7 @@ export class Migrator {
     } catch (error) {
       if (!(error instanceof MigrationError)) throw error
       this.failure = `${error.message}; keep the hosts of the previous version running, and correct the cause`
-      this.#retryAtMs = host.clock.now() + RETRY_MS
+      this.#retryAtMs = this.#exceeded === 'long' ? Infinity : host.clock.now() + RETRY_MS
       const fields = { ...this.#context.logFields, error: error.cause, stack: stackOf(error.cause) }
       host.logger.error(fields, this.failure)
       await this.#release()
@@ -104,23 +113,59 @@ export class Migrator {
       await new Upload(this.#context, machine.ledger.revision).commit({})
   }
 
+  get #isWanted(): boolean {
+    const { machine } = this.#context
+    return machine.version < machine.program.version && !this.isClaimed
+  }
+
   async #isDue(): Promise<boolean> {
-    const { machine, host } = this.#context
+    const { machine, host, permits, replica } = this.#context
+    // Taking over an expired claim would discard the work of a host that is still migrating.
+    if (
+      permits.current?.group === replica.group &&
+      machine.ledger?.migrator === permits.current.host
+    )
+      return false
     const { version } = machine.program
-    const isWanted = (): boolean => machine.version < version && !this.isClaimed
-    if (host.clock.now() < this.#retryAtMs || !isWanted()) return false
+    if (host.clock.now() < this.#retryAtMs || !this.#isWanted) return false
     const survey = await surveyMembers(this.#context)
     const majority = majorityVersion(this.#context, survey)
     this.#isEarly ||= majorityVersion(this.#context, survey, version) < version
     // A silent voter may be upgraded, and about to connect.
     this.#silentSurveys = majority < version ? this.#silentSurveys + 1 : 0
-    return majority >= version && isWanted()
+    return majority >= version && this.#isWanted
   }
 
   async #migrate(): Promise<void> {
-    const { machine, host, logFields } = this.#context
+    const { machine, host, permits, replica, name, store = name } = this.#context
+    const { limits, migrations, version } = machine.program
+    const limitMs = limits.migrationTimeoutMs
     await catchUp(this.#context)
-    if (!(await this.#isDue()) || machine.ledger === undefined) return
+    if (!(await this.#isDue())) return
+    if (this.#exceeded === undefined) {
+      await this.#claimAndUpload((work) => {
+        if (!permits.runBriefly(limitMs, work)) this.#exceeded = 'short'
+        return this.#exceeded === undefined
+      })
+      return
+    }
+    const key = keyOf(`${store}/${limitMs}/${Object.values(migrations).map(String).join()}`)
+    const run = { group: replica.group, key, limitMs, survivesCrash: true }
+    const ending = await permits.run(run, async () => {
+      let hasFinished = true
+      await this.#claimAndUpload((work) => (hasFinished = runWithin(host.clock, limitMs, work)))
+      return hasFinished
+    })
+    if (ending !== 'stopped') return
+    this.#exceeded = 'long'
+    const what = `the migration from version ${machine.version} to ${version}`
+    const cause = stoppedError(what, limits, 'migrationTimeoutMs')
+    throw new MigrationError(cause.message, { cause })
+  }
+
+  async #claimAndUpload(limit: (work: () => void) => boolean): Promise<void> {
+    const { machine, host, logFields } = this.#context
+    if (machine.ledger === undefined || !this.#isWanted) return
     const { version, revision } = machine.ledger
     this.#isMigrating = true
     try {
@@ -128,31 +173,45 @@ export class Migrator {
       if (!(await propose(this.#context, claim, undefined, {}))) return
       await catchUp(this.#context)
       const { ledger } = machine
-      if (ledger?.migrator !== host.id || !(await this.#upload(ledger))) return
+      if (ledger?.migrator !== host.id || !(await this.#upload(ledger, limit))) return
       this.failure = undefined
       const fields = { ...logFields, from: version, to: machine.program.version }
       host.logger.info(fields, 'a shard of a store was migrated')
-      await catchUp(this.#context, { timeoutMs: COMMIT_MS })
     } finally {
       this.#isMigrating = false
     }
   }
 
   /** Resolves with whether the migrated state was applied. */
-  async #upload(from: Ledger): Promise<boolean> {
+  async #upload(from: Ledger, limit: (work: () => void) => boolean): Promise<boolean> {
     const { version, initial } = this.#context.machine.program
     const upload = new Upload(this.#context, from.revision)
-    for (const changes of migrationSteps(this.#context, from)) {
+    let hasFinished = true
+    const steps = migrationSteps(this.#context, from, (work) => (hasFinished = limit(work)))
+    for (const changes of steps) {
       if (!(await upload.write(lineOf(changes)))) return false
       await this.#nextTurn(from.revision)
     }
+    if (!hasFinished) return false
     const last = JSON.stringify(['version', version, initial] satisfies Step)
-    return (await upload.write(lineOf([last]))) && upload.commit({ timeoutMs: COMMIT_MS })
+    if (!(await upload.write(lineOf([last])))) return false
+    // A slow migration has cost this host its leadership, which must not make it run again.
+    return retry(
+      this.#context.host.clock,
+      'the migration',
+      { timeoutMs: COMMIT_MS },
+      async (left) => {
+        const isApplied = await upload.commit(left)
+        await catchUp(this.#context, left)
+        return isApplied || this.#context.machine.version === version
+      },
+    )
   }
 
   async #nextTurn(revision: LogIndex): Promise<void> {
     const { machine, host, replica } = this.#context
     await new Promise<void>((resolve) => host.clock.defer(resolve))
+    await this.#context.permits.resting
     if (machine.ledger?.revision !== revision || replica.status !== 'open')
       throw new QuorateError('CONFLICT', 'the migration was interrupted')
   }

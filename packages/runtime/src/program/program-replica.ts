@@ -9,12 +9,13 @@ import { BackgroundJob } from './background.ts'
 import type { ProgramContext, ProgramEnvironment } from './context.ts'
 import { Executor, notRun } from './executor.ts'
 import type { ProgramMachine } from './machine.ts'
-import { isErrorResponse, parse } from './messages.ts'
-import type { Invocation } from './messages.ts'
+import { RESPONSES_LENGTH_MAX } from './messages.ts'
 import { Migrator } from './migrator.ts'
 import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } from './peers.ts'
 import type { Report } from './peers.ts'
+import { permitsOf } from './permits.ts'
 import { catchUp, declare } from './proposer.ts'
+import { Queries } from './queries.ts'
 import { encodeResults, linesOf } from './request-batcher.ts'
 import { logFailure } from './stacks.ts'
 import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
@@ -24,14 +25,15 @@ const POLL_MS = 500
 /** A follower suspects its leader once a timer is this late. */
 const OVERDUE_MS = 1_000
 const BACKGROUND: CallOptions = { timeoutMs: 2_000 }
-/** A page of queries ends after this many characters of responses, this time, or this many requests to a delegate. */
-const PAGE = { length: 262_144, ms: 10, delegated: 16 }
+/** Most queries of a page that are sent to a delegate. */
+const DELEGATED_MAX = 16
 
 export class ProgramReplica {
   readonly machine: ProgramMachine
   readonly #context: ProgramContext
   readonly #executor: Executor
   readonly #migrator: Migrator
+  readonly #queries: Queries
   readonly #jobs: readonly BackgroundJob[]
   readonly #listeners = new Set<() => void>()
   #leader: NodeId | undefined
@@ -46,16 +48,22 @@ export class ProgramReplica {
       machine,
       replica,
       random,
+      permits: permitsOf(host),
       isLeader: () => this.#leader === host.id,
     }
     this.machine = machine
     this.#context = context
+    this.#queries = new Queries(context)
     this.#migrator = new Migrator(context)
     this.#executor = new Executor(context, () => {
       if (this.#migrator.isClaimed)
         throw new QuorateError('UNAVAILABLE', `${name} is being migrated`)
     })
     this.#jobs = [
+      this.#job(
+        () => this.#executor.slow.abandonedInMs(),
+        () => this.#executor.slow.endAbandonedClaim(),
+      ),
       this.#job(
         () => this.#timerDueInMs(),
         () => this.#fireTimers(),
@@ -69,7 +77,8 @@ export class ProgramReplica {
         () => upgradeStep(context),
       ),
     ]
-    machine.onFailure = (failure) => logFailure(context, failure)
+    // A query runs under a time limit, which must not stop the logger halfway.
+    machine.onFailure = (failure) => queueMicrotask(() => logFailure(context, failure))
     machine.onChange = () => {
       for (const job of this.#jobs) job.update()
       for (const listener of this.#listeners) listener()
@@ -153,27 +162,17 @@ export class ProgramReplica {
 
   /** Runs the first of several queries, one per line, and responds with a line for each that has run. */
   async queryMany(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const { clock } = this.#context.host
     const queries = linesOf(message)
-    const page = (items: readonly string[], respond: (item: string) => string): Uint8Array => {
-      const [responses, untilMs] = [[] as string[], clock.now() + PAGE.ms]
-      let length = 0
-      for (const item of items) {
-        const response = respond(item)
-        responses.push(response)
-        length += response.length
-        if (length > PAGE.length || clock.now() > untilMs) break
-      }
-      return encodeUtf8(responses.join('\n'))
-    }
-    const here = await this.whenReadable('quorum', options, () =>
-      page(queries, (query) => this.#respondTo(JSON.parse(query) as Invocation)),
-    )
-    if (here !== undefined) return here
+    await this.#context.replica.readBarrier('quorum', options)
+    const here = await this.#queries.runPage(queries, options)
+    if (here !== undefined) return encodeUtf8(here.join('\n'))
     const delegated = queries
-      .slice(0, PAGE.delegated)
+      .slice(0, DELEGATED_MAX)
       .map((query) => this.#askDelegate('query', encodeUtf8(query), options).then(decodeUtf8))
-    return page(await Promise.all(delegated), (response) => response)
+    let page = ''
+    for (const response of await Promise.all(delegated))
+      if (page.length <= RESPONSES_LENGTH_MAX) page += `\n${response}`
+    return encodeUtf8(page.slice(1))
   }
 
   /** Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version. */
@@ -182,14 +181,8 @@ export class ProgramReplica {
     options: CallOptions,
     read: () => T,
   ): Promise<T | undefined> {
-    const { machine, replica } = this.#context
-    await replica.readBarrier(mode, options)
-    for (;;) {
-      if (machine.applying !== undefined) await machine.applying
-      else if (machine.version > 0 && machine.version !== machine.program.version) return undefined
-      else if (machine.ledger === undefined || machine.fitsProgram) return read()
-      else await declare(this.#context, options)
-    }
+    await this.#context.replica.readBarrier(mode, options)
+    return this.#queries.whenReadable(options, read)
   }
 
   /** Handles a request of another replica. */
@@ -231,15 +224,11 @@ export class ProgramReplica {
     return encodeResults(await this.#executor.run(requests, message.length, timeoutOf(options)))
   }
 
-  #queryHere(query: Uint8Array, options: CallOptions): Promise<Uint8Array | undefined> {
-    const invocation = parse<Invocation>(query)
-    return this.whenReadable('quorum', options, () => encodeUtf8(this.#respondTo(invocation)))
-  }
-
-  #respondTo(invocation: Invocation): string {
-    const response = this.machine.answer(invocation)
-    this.#context.onRun?.('query', isErrorResponse(response))
-    return response
+  async #queryHere(query: Uint8Array, options: CallOptions): Promise<Uint8Array | undefined> {
+    const text = decodeUtf8(query)
+    await this.#context.replica.readBarrier('quorum', options)
+    const response = await this.#queries.runOne(text, options)
+    return response === undefined ? undefined : encodeUtf8(response)
   }
 
   async #mustReplay(options: CallOptions): Promise<boolean> {

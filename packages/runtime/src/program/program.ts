@@ -5,6 +5,8 @@ import type { Container } from '../json/values.ts'
 import { isPromise } from '../time/waiting.ts'
 import { resultResponse } from './messages.ts'
 import type { Invocation } from './messages.ts'
+import { timeLimitsOf } from './time-limits.ts'
+import type { TimeLimitOptions, TimeLimits } from './time-limits.ts'
 
 const ARGUMENTS_MAX = 131_072
 
@@ -17,6 +19,7 @@ export interface Program {
   readonly initial: Container
   readonly commands: Functions
   readonly queries: Functions
+  readonly limits: TimeLimits
   /** By the version that they lead to; `null` if the state stays as it is. */
   readonly migrations: Readonly<Record<number, ((state: never) => unknown) | null>>
   /**
@@ -29,18 +32,21 @@ export interface Program {
 }
 
 /** @throws TypeError unless `initial` is a JSON object or array, and all commands are functions */
-export function programOf(definition: {
-  readonly initial: unknown
-  readonly commands: Functions
-  readonly queries?: Functions | undefined
-}): Program {
+export function programOf(
+  definition: TimeLimitOptions & {
+    readonly initial: unknown
+    readonly commands: Functions
+    readonly queries?: Functions | undefined
+  },
+): Program {
   const { commands, queries = {} } = definition
   const initial = copyOf(definition.initial, 'initial')
   if (!isContainer(initial))
     throw new TypeError('initial must be an object or array, such as { count: 0 }')
   if (!isContainer(commands) || Object.values(commands).some((one) => typeof one !== 'function'))
     throw new TypeError('commands must be an object of functions')
-  return { version: 1, initial, commands, queries, migrations: {}, hasContext: false }
+  const limits = timeLimitsOf(definition)
+  return { version: 1, initial, commands, queries, limits, migrations: {}, hasContext: false }
 }
 
 /** Calls a function and returns its response. Throws what the function throws. */

@@ -1,5 +1,6 @@
 // Proposes the entries of a program from any replica, and splits effects that exceed one entry into pages.
 import type { CallOptions, LogIndex } from '@quorate/core'
+import { checkNoSlowClaim } from './claims.ts'
 import type { ProgramContext } from './context.ts'
 import { APPLIED, encodeEntry, pageLength } from './entries.ts'
 import type { Header } from './entries.ts'
@@ -28,9 +29,22 @@ export async function catchUp(
 
 /** Records this host's `initial`, and waits until the local state has it. */
 export async function declare(context: ProgramContext, options: CallOptions = {}): Promise<void> {
+  checkNoSlowClaim(context)
   const { version, initial } = context.machine.program
   await propose(context, { type: 'declare', version, initial }, undefined, options)
   await catchUp(context, options)
+}
+
+/** Proposes a whole batch, and resolves with whether it was applied. */
+export async function proposeLines(
+  context: ProgramContext,
+  lines: Iterable<string>,
+  base: LogIndex,
+  options: CallOptions,
+): Promise<boolean> {
+  const upload = new Upload(context, base)
+  for (const line of lines) if (!(await upload.write(line))) return false
+  return upload.commit(options)
 }
 
 /** The effects of one batch or migration on their way into the log. */

@@ -1,9 +1,9 @@
 // The caller's side of a program: numbers the calls of a session and retries them, so that each runs once.
-import { QuorateError, encodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8, exactJson, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { timeoutOf, within } from '../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
-import { parse } from './messages.ts'
+import { POSTPONED } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry } from '../time/retry.ts'
 
@@ -83,9 +83,10 @@ export class SessionClient {
     const { query } = this.#group
     if (query === undefined) throw new TypeError('commandClient needs the option query for this')
     const bytes = encodeUtf8(`{${this.#invocationOf(name, args)}}`)
-    return valueOf(
-      parse(await retry(this.#group.clock, name, options, (left) => query(bytes, left))),
+    const response = await retry(this.#group.clock, name, options, async (left) =>
+      unlessPostponed(decodeUtf8(await query(bytes, left))),
     )
+    return valueOf(JSON.parse(response) as Response)
   }
 
   #invocationOf(name: string, args: readonly unknown[]): string {
@@ -118,6 +119,12 @@ export function invocationOf(name: string, args: readonly unknown[]): string {
   for (const [at, value] of args.entries())
     if (value !== undefined) members += `"${at}":${exactJson(value, `arguments.${at}`)},`
   return `"name":${JSON.stringify(name)},"args":{${members}"length":${args.length}}`
+}
+
+/** Returns the response to a query. Throws a retryable error if the query has not run. */
+export function unlessPostponed(response: string): string {
+  if (response === POSTPONED) valueOf(JSON.parse(response) as Response)
+  return response
 }
 
 /** The value of a response. Throws its error. */

@@ -19,6 +19,7 @@ import { programOf } from '../program/program.ts'
 import { requestBatcher } from '../program/request-batcher.ts'
 import { retry } from '../time/retry.ts'
 import { SessionClient } from '../program/session-client.ts'
+import { runWithin, stoppedError } from '../program/time-limits.ts'
 import { snapshotPolicyOf } from '../program/upgrade.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import type { StateDefinition, StateFunctions } from './command-machine.ts'
@@ -43,6 +44,14 @@ export interface ReplicateOptions<State, Commands> extends Omit<
    * @defaultValue The defaults of {@link SnapshotPolicy}.
    */
   readonly snapshots?: SnapshotPolicy | undefined
+  /**
+   * Time limit of a command, or of the selector of a watch or quorum read, in milliseconds: at least 250, or `Infinity` to never stop one.
+   *
+   * A function that exceeds it changes nothing, and fails with `LIMIT_EXCEEDED`.
+   *
+   * @defaultValue `90_000`
+   */
+  readonly functionTimeoutMs?: number | undefined
 }
 
 /** Functions of a state as callers see them: without the state, and asynchronous. */
@@ -198,7 +207,15 @@ export type ReplicatedGroup<State, Commands> = Replicated<State, Commands> &
 
 /** How long `close` waits for commands in flight. */
 const DRAIN_MS = 1_000
-const OPTIONS = ['group', 'consensus', 'voters', 'initial', 'commands', 'snapshots']
+const OPTIONS = [
+  'group',
+  'consensus',
+  'voters',
+  'initial',
+  'commands',
+  'snapshots',
+  'functionTimeoutMs',
+]
 const CALL_OPTIONS = ['timeoutMs', 'signal']
 const READ_OPTIONS = [...CALL_OPTIONS, 'mode']
 /** With `then`, the result would be taken for a promise. */
@@ -241,9 +258,9 @@ export async function replicate<State extends object, Commands extends StateFunc
   options: ReplicateOptions<State, Commands>,
 ): Promise<ReplicatedGroup<State, Commands>> {
   rejectUnknownOptions(options, OPTIONS, 'replicate')
-  const { group, consensus, voters, initial, commands, snapshots } = options
+  const { group, consensus, voters, commands, snapshots } = options
   const { clock, random, limits } = host
-  const stateMachine = new ProgramMachine(programOf({ initial, commands }), clock)
+  const stateMachine = new ProgramMachine(programOf(options), clock)
   const names = Object.keys(commands)
   const taken = names.find((name) => RESERVED.includes(name))
   if (taken !== undefined) {
@@ -290,7 +307,11 @@ export async function replicate<State extends object, Commands extends StateFunc
     },
     async read(select, how = {}) {
       rejectUnknownOptions(how, READ_OPTIONS, 'read')
-      return read(select, how)
+      // Setting a limit would take many times as long as a read that needs no quorum.
+      return read(
+        (how.mode ?? 'quorum') === 'quorum' ? limited(select, program, clock) : select,
+        how,
+      )
     },
     with(how) {
       rejectUnknownOptions(how, CALL_OPTIONS, 'with')
@@ -305,6 +326,20 @@ export async function replicate<State extends object, Commands extends StateFunc
   }
   const methods = groupMethods(replica as HostedReplica, program, clock, closed.signal, read)
   return Object.assign(handle, methods, handle.with({}))
+}
+
+/** A selector runs only in its caller's process, and may have side effects there, so it gets the long limit at once. */
+function limited<State, T>(
+  select: (state: State) => T,
+  { machine }: ProgramReplica,
+  clock: Clock,
+): (state: State) => T {
+  const { limits } = machine.program
+  return (state) => {
+    let value: T | undefined
+    if (runWithin(clock, limits.functionTimeoutMs, () => (value = select(state)))) return value as T
+    throw stoppedError(`the selector ${select.name || 'of a read or watch'}`, limits)
+  }
 }
 
 function groupMethods<State>(
@@ -325,7 +360,7 @@ function groupMethods<State>(
       const source: Source<T> = {
         listen: (changed) => program.onChange(changed),
         async read(signal) {
-          const value = await read(select, { ...next, signal })
+          const value = await read(limited(select, program, clock), { ...next, signal })
           next = { mode: 'local', timeoutMs: Infinity }
           return { value, identity: JSON.stringify(value) }
         },

@@ -58,6 +58,7 @@ export function createTurns(clock: Clock): Turns {
       now: () => clock.now(),
       wallNow: () => clock.wallNow(),
       setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
+      ...(clock.runWithin && { runWithin: clock.runWithin.bind(clock) }),
       defer(job) {
         jobs.push(job)
         schedule()

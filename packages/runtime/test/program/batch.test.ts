@@ -9,6 +9,7 @@ import { Executor } from '../../src/program/executor.ts'
 import { NOT_REPLAYED, ProgramMachine } from '../../src/program/machine.ts'
 import { EXPIRED } from '../../src/program/messages.ts'
 import type { Request } from '../../src/program/messages.ts'
+import { Permits } from '../../src/program/permits.ts'
 import { programOf } from '../../src/program/program.ts'
 import { encodeResults, linesOf, requestBatcher } from '../../src/program/request-batcher.ts'
 import { TimerQueue } from '../../src/program/timers.ts'
@@ -63,6 +64,11 @@ async function opened(): Promise<ProgramMachine> {
   await apply(machine, { type: 'declare', version: 1, initial })
   await run(machine, { type: 'open', nonce: 7, initial, user: 'ada' }).commit()
   return machine
+}
+
+function executorOf(context: { host: object; [part: string]: unknown }): Executor {
+  const permits = new Permits({ ...context.host, random: createRandom(1), serve() {} } as never)
+  return new Executor({ ...context, permits, isLeader: () => true } as never, () => {})
 }
 
 test('of two batches that have read one revision, only the first is applied', async () => {
@@ -165,7 +171,7 @@ test('a stale batch runs again on the new state, with the original arguments', a
     },
   }
   const host = { clock: systemClock(), limits: defaultLimits }
-  const executor = new Executor({ machine, replica, host, isLeader: () => true } as never, () => {})
+  const executor = executorOf({ machine, replica, host })
   const request = JSON.stringify({ ...call(2, 'ada', 'take'), args: [[10]] })
   expect(await executor.run([request], 0, 60_000)).toEqual(['{"value":11}'])
 })
@@ -205,10 +211,7 @@ test('a user who fills the queue with slow commands neither keeps out nor outlas
     clock: { now: () => (nowMs += 30) },
     limits: { ...defaultLimits, pendingCallsMax: 50 },
   }
-  const executor = new Executor(
-    { machine, replica: { propose }, host, isLeader: () => true } as never,
-    () => {},
-  )
+  const executor = executorOf({ machine, replica: { propose }, host })
   const flood = Array.from({ length: 50 }, (_, at) => JSON.stringify(call(at + 1)))
   const flooding = executor.run(flood, 0, 60_000)
   expect(() => executor.run(flood, 0, 60_000)).toThrow('too many commands')
@@ -227,10 +230,9 @@ test('a response that exceeds its message is kept only by the session, also in a
     replica: { propose },
     host,
     random: createRandom(1),
-    isLeader: () => true,
   }
   const requests = [1, 2].map((seq) => JSON.stringify(call(seq, 'ada', 'long')))
-  const results = await new Executor(context as never, () => {}).run(requests, 0, 60_000)
+  const results = await executorOf(context).run(requests, 0, 60_000)
   const response = JSON.stringify({ value: commands.long() })
   expect(results).toMatchObject([response, { code: 'OUTCOME_UNKNOWN' }])
   const restored = newMachine()

@@ -10,6 +10,8 @@ export const HOSTS: readonly string[] = ['a', 'b', 'c']
 
 /** The hosts that a deployment runs on. */
 export interface Driver {
+  /** The longest pause between two calls of one caller. Default 200. */
+  readonly pauseMsMax?: number
   start(id: string, version: number): Promise<void>
   kill(id: string): Promise<void>
   /** Rejects with the code `KILLED` if the host is down or goes down. */
@@ -38,16 +40,20 @@ export class Deployment {
     this.#random = createRandom(seed)
   }
 
-  async run(): Promise<void> {
+  /** @param faults - further faults, which must end before the state is checked */
+  async run(faults?: Promise<unknown>): Promise<void> {
     await Promise.all(HOSTS.map((id) => this.#driver.start(id, 1)))
     for (let shard = 0; shard < SHARDS; shard++) await this.#call('a', shard, 'award', 1)
     const load = Array.from({ length: 6 }, (_, n) => this.#load(this.#random.fork(`load/${n}`)))
     try {
       for (const version of [2, 3]) await this.#rollOut(version)
+      await faults
     } finally {
       this.#isLoading = false
       await Promise.all(load)
     }
+    // Timers fire in order, so all earlier ones are done once these are settled.
+    for (let shard = 0; shard < SHARDS; shard++) await this.#call('a', shard, 'award', 501)
     assert.deepEqual(this.#failures, [])
     for (let shard = 0; shard < SHARDS; shard++) await this.#check(shard)
     assert.deepEqual(await this.#driver.verify('a'), [
@@ -82,7 +88,7 @@ export class Deployment {
       const host = HOSTS[random.below(HOSTS.length)]!
       const name = this.#versions.get(host)! > 1 && random.below(3) === 0 ? 'bonus' : 'award'
       await this.#call(host, random.below(SHARDS), name, random.below(1_000))
-      await this.#driver.sleep(random.below(200))
+      await this.#driver.sleep(random.below(this.#driver.pauseMsMax ?? 200))
     }
   }
 

@@ -13,6 +13,8 @@ export interface Dump {
   readonly order: readonly string[]
   /** How often the timer of each award has fired. */
   readonly settled: Record<string, number>
+  /** The labels of the slow commands that have taken effect. */
+  readonly worked: readonly string[]
   readonly versions: readonly number[]
 }
 
@@ -22,6 +24,7 @@ interface State {
   awards?: Record<string, Award>
   order: string[]
   settled: Record<string, number>
+  worked: string[]
   versions: number[]
 }
 
@@ -49,7 +52,12 @@ function scaled(
   )
 }
 
-export function release(version: number, newToken: () => string): StoreDefinition {
+/** @param spend - blocks a simulated host */
+export function release(
+  version: number,
+  newToken: () => string,
+  spend?: (label: string, ms: number) => void,
+): StoreDefinition {
   const field = version === 1 ? 'byId' : 'awards'
   const unit = version === 3 ? 100 : 1
   function award(this: CommandContext, state: State, id: string, asked: number): Award {
@@ -65,14 +73,33 @@ export function release(version: number, newToken: () => string): StoreDefinitio
     version,
     shards: SHARDS,
     snapshots: { everyEntries: 50, keepEntries: 5 },
-    initial: { [field]: {}, order: [], settled: {}, versions: [version] } as State,
-    migrations: Object.fromEntries(Object.entries(MIGRATIONS).slice(0, version - 1)),
+    initial: { [field]: {}, order: [], settled: {}, worked: [], versions: [version] } as State,
+    functionTimeoutMs: spend && 2_000,
+    migrations: Object.fromEntries(
+      Object.entries(MIGRATIONS)
+        .slice(0, version - 1)
+        .map(([to, migrate]) => [
+          to,
+          (state: State) => {
+            migrate(state)
+            spend?.(`migration-${to}`, 1_500)
+          },
+        ]),
+    ),
     commands: {
       award,
+      work(state: State, label: string, ms: number) {
+        state.worked.push(label)
+        spend?.(label, ms)
+      },
+      planWork(_: State, label: string, ms: number) {
+        this.schedule(label, 0, 'work', label, ms)
+      },
       ...(version > 1 && { bonus: award }),
       settle: (state: State, id: string) => (state.settled[id] = (state.settled[id] ?? 0) + 1),
     },
     queries: {
+      scan: (_, label: string, ms: number) => spend?.(label, ms),
       dump: (state): Dump => ({
         ...state,
         awards: scaled(state[field]!, (points) => points / unit),

@@ -57,8 +57,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'programs-minority-migrates',
     file: 'packages/runtime/src/program/migrator.ts',
-    find: 'return majority >= version && isWanted()',
-    replace: 'return isWanted()',
+    find: 'return majority >= version && this.#isWanted',
+    replace: 'return this.#isWanted',
     breaks: 'A minority with a new version can be rolled back.',
     killedBy: [
       {

@@ -2,6 +2,7 @@
 // The runs of a query are linearizable and sequential, so its results never go back in time.
 import { decodeUtf8, encodeUtf8, isQuorateError, sleep } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
+import { POSTPONED } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { TAGS, tagged } from '../tags.ts'
 import type { QueryQueue } from './query-queue.ts'
@@ -126,7 +127,12 @@ export class ShardSubscriptions {
     while (shared.subscribers.size > 0) {
       const joined = [...shared.joining]
       try {
-        return this.#publish(shared, await queue.run(shared.share.user, shared.query), joined)
+        const response = await queue.run(shared.share.user, shared.query)
+        if (response !== POSTPONED) return this.#publish(shared, response, joined)
+        // The retry is a new run, because the other subscriptions wait for this one to end.
+        await sleep(clock, RETRY_MS, this.#closing.signal)
+        shared.isStale = true
+        return
       } catch (error) {
         if (isPermanent(error)) return this.#fail(shared, error as Error)
         if (clock.now() - beganMs >= STALLED_AFTER_MS)

@@ -1,7 +1,7 @@
 // Passes the calls of remote users from this host to the shards of one store, and holds the host's subscriptions.
 import { QuorateError, checkInteger, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, ShardId, Unsubscribe } from '@quorate/core'
-import { AGAIN, invocationOf, linesOf } from '@quorate/runtime/internal'
+import { AGAIN, invocationOf, linesOf, unlessPostponed } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import { QueryQueue } from '../queries/query-queue.ts'
@@ -84,7 +84,8 @@ export class StoreGateway {
     { timeoutMs }: CallOptions,
   ): Promise<Uint8Array> {
     const checked = this.#checkedQuery(user, shard, decodeUtf8(query))
-    return encodeUtf8(await this.#readersOf(shard).queue.run(user ?? '', checked, timeoutMs))
+    const response = await this.#readersOf(shard).queue.run(user ?? '', checked, timeoutMs)
+    return encodeUtf8(unlessPostponed(response))
   }
 
   subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {

@@ -1,0 +1,202 @@
+// Slow and endless commands, timers, queries and migrations on simulated hosts.
+import { expect, test } from 'vitest'
+import { defineStore, hostStore } from '../../src/index.ts'
+import type { Cluster } from '../../src/index.ts'
+import { Blocking } from '../support/blocking.ts'
+import { machineOf, simulated } from '../support/world.ts'
+import type { World } from '../support/world.ts'
+
+const [SLOW, ENDLESS] = [2_500, 1e9]
+const CALL = { timeoutMs: 40_000 }
+
+function open(cluster: Cluster, blocking: Blocking, changes: object) {
+  blocking.install(cluster.host)
+  const definition = defineStore({
+    name: 'jobs',
+    functionTimeoutMs: 4_000,
+    migrationTimeoutMs: 9_000,
+    initial: { count: 0 },
+    commands: {
+      add: (state) => ++state.count,
+      work(state, durations: number[]) {
+        state.count++
+        blocking.spend('work', durations.pop()!)
+        return state.count
+      },
+      paused(state) {
+        blocking.spend('paused', blocking.starts.length === 0 ? ENDLESS : 0)
+        return ++state.count
+      },
+      plan(_, ms: number) {
+        this.schedule('job', 500, 'work', [ms])
+      },
+    },
+    queries: {
+      count: (state) => state.count,
+      scan(state, ms: number) {
+        blocking.spend('scan', ms)
+        return state.count
+      },
+    },
+    ...changes,
+  })
+  return hostStore(cluster, definition)
+}
+
+type Jobs = ReturnType<typeof open>
+interface Scene extends World<Jobs> {
+  readonly blocking: Blocking
+  readonly shard: (id?: string) => ReturnType<Jobs['shard']>
+  /** Waits until a host is blocked, and resolves with it and the two others. */
+  readonly blocked: () => Promise<[string, string, string]>
+  readonly deploy: (hosts: string, changes: object) => Promise<void>
+}
+
+function scene(scenario: (scene: Scene) => Promise<void>, shards = 1): Promise<void> {
+  const [blocking, changes] = [new Blocking(), new Map<string, object>()]
+  return simulated(
+    (cluster) => open(cluster, blocking, { shards, ...changes.get(cluster.host.id) }),
+    async (world) => {
+      blocking.sim = world.sim
+      await world.on('a').part.all(CALL).count()
+      await scenario({
+        ...world,
+        blocking,
+        shard: (id = 'a') => world.on(id).part.shard(0, CALL),
+        async blocked() {
+          await world.eventually(() => expect(blocking.long()).not.toEqual([]))
+          const { host } = blocking.long()[0]!
+          return [host, ...['a', 'b', 'c'].filter((id) => id !== host)] as never
+        },
+        async deploy(hosts, next) {
+          for (const id of hosts) {
+            changes.set(id, next)
+            world.sim.crash(id)
+            await world.start(id)
+          }
+        },
+      })
+    },
+  )
+}
+
+const messageOf = (call: Promise<unknown>): Promise<unknown> =>
+  call.catch((error: Error) => error.message)
+const migrating = ({ spend }: Blocking, ms: number): object => ({
+  version: 2,
+  migrations: { 2: (state: { count: number }) => spend(`${(state.count += 100)}`, ms) },
+})
+
+test('a slow command takes effect once, with its original arguments, between its neighbours', () =>
+  scene(async ({ shard, blocking, blocked }) => {
+    await shard().add()
+    const calls = Promise.all([shard().add(), shard().work([SLOW])])
+    const [, other] = await blocked()
+    expect([await shard(other).add(), await calls]).toEqual([4, [2, 3]])
+    expect(blocking.long()).toHaveLength(1)
+    expect(blocking.starts[1]!.fromMs).toBeGreaterThan(blocking.starts[0]!.fromMs)
+  }))
+
+test('an endless command is undone, fails by name, and starts on one host', () =>
+  scene(async ({ shard, blocking, on }) => {
+    await expect(shard().work([ENDLESS])).rejects.toThrow('"work" did not finish within 4000 ms')
+    expect(await shard().add()).toBe(1)
+    expect(new Set(blocking.starts.map(({ host }) => host)).size).toBe(1)
+    expect(await on('a').cluster.admin.verify()).toMatchObject([{ problems: [] }])
+  }))
+
+test('a command that is stopped by a pause of its process succeeds without a claim', () =>
+  scene(async ({ shard, on }) => {
+    await shard().add()
+    const revision = async (): Promise<number> =>
+      shard()
+        .count()
+        .then(() =>
+          Math.max(...['a', 'b', 'c'].map((id) => machineOf(on(id).part).ledger?.revision ?? 0)),
+        )
+    const before = await revision()
+    expect([await shard().paused(), await revision()]).toEqual([2, before + 1])
+  }))
+
+test('slow timers of all shards take effect once, and block one host at a time', () =>
+  scene(async ({ on, blocking, eventually }) => {
+    const { part } = on('a')
+    await Promise.all([0, 1, 2].map((at) => part.shard(at, CALL).plan(SLOW)))
+    await eventually(async () => expect(await part.all(CALL).count()).toEqual([1, 1, 1]))
+    const runs = blocking.long()
+    expect(runs.map((run, at) => run.fromMs >= (runs[at - 1]?.untilMs ?? 0))).toEqual([
+      true,
+      true,
+      true,
+    ])
+  }, 3))
+
+test.each(['restart', 'loss'])(
+  'an endless timer is not tried again after the %s of its host',
+  (fate) =>
+    scene(async ({ shard, blocking, blocked, sim, deploy, on }) => {
+      await shard().plan(ENDLESS)
+      const [host, other] = await blocked()
+      const starts = blocking.starts.length
+      sim.crash(host, true)
+      // The proposal that the simulation has let through early must lose to a new leader.
+      await shard(other).count()
+      if (fate === 'restart') await deploy('abc', {})
+      const timeoutMs = fate === 'restart' ? 10_000 : 40_000
+      expect(await on(other).part.shard(0, { timeoutMs }).add()).toBe(1)
+      expect(blocking.starts).toHaveLength(starts)
+    }),
+)
+
+test('a release with a new field waits for a slow command', () =>
+  scene(async ({ shard, blocking, blocked, deploy }) => {
+    await shard().plan(3_900)
+    const [, second, third] = await blocked()
+    await deploy(second + third, { initial: { count: 0, more: 0 } })
+    expect([await shard(second).count(), blocking.long().length]).toEqual([1, 1])
+  }))
+
+test('retries and watches do not carry an endless query to another host, and other queries go on', () =>
+  scene(async ({ shard, blocking, blocked, on, sim }) => {
+    const first = messageOf(shard().scan(ENDLESS))
+    const [, other] = await blocked()
+    const watched = messageOf(on(other).part.watch.shard(0, CALL).scan(ENDLESS).next())
+    const second = messageOf(shard(other).scan(ENDLESS))
+    expect(await shard(other).count()).toBe(0)
+    expect(sim.nowMs).toBeLessThan(blocking.long()[0]!.untilMs)
+    for (const call of [first, second, watched]) expect(await call).toMatch('"scan" did not finish')
+    expect(blocking.starts).toHaveLength(2)
+    expect(await shard().scan(SLOW)).toBe(0)
+  }))
+
+test('an endless query of all shards blocks one host once, even if that host restarts', () =>
+  scene(async ({ blocking, blocked, on, deploy }) => {
+    void messageOf(on('a').part.all(CALL).scan(ENDLESS))
+    const [host, other] = await blocked()
+    await deploy(host, {})
+    for (const at of [0, 1, 2])
+      await expect(on(other).part.shard(at, CALL).scan(ENDLESS)).rejects.toThrow('"scan" was slow')
+    expect(blocking.long()).toHaveLength(1)
+  }, 3))
+
+test.each([
+  ['runs once', 1],
+  ['runs again after a crash', 2],
+])('a slow migration %s, and takes effect once', (_, runs) =>
+  scene(async ({ shard, blocking, blocked, deploy, sim }) => {
+    await shard().add()
+    await deploy('abc', migrating(blocking, 8_000))
+    const [host, other] = await blocked()
+    if (runs > 1) sim.crash(host, true)
+    expect([await shard(other).add(), blocking.long().length]).toEqual([102, runs])
+  }),
+)
+
+test('an endless migration blocks one host once, and the old version keeps serving', () =>
+  scene(async ({ shard, blocking, deploy, pass, on }) => {
+    await shard().add()
+    await deploy('ab', migrating(blocking, ENDLESS))
+    await pass(20_000)
+    expect([await shard('c').add(), blocking.long().length]).toEqual([2, 1])
+    expect(JSON.stringify(await on('c').cluster.status())).toContain('raise migrationTimeoutMs')
+  }))

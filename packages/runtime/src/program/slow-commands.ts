@@ -1,0 +1,174 @@
+// Runs a command or timer that has exceeded the short limit: alone, under a permit and a claim. Also ends the claims that
+// failed hosts have left behind.
+import { QuorateError } from '@quorate/core'
+import type { LogIndex } from '@quorate/core'
+import { Recent } from '../time/recent.ts'
+import { retry } from '../time/retry.ts'
+import { Batch } from './batch.ts'
+import { slowClaimOf } from './claims.ts'
+import type { SlowClaim, Subject } from './claims.ts'
+import type { ProgramContext } from './context.ts'
+import type { CallRequest } from './messages.ts'
+import { reportOutcomes } from './outcomes.ts'
+import { keyOf } from './permits.ts'
+import { catchUp, propose, proposeLines } from './proposer.ts'
+import { withStack } from './stacks.ts'
+import { GRACE_MS, interruptedError, runWithin, stoppedError } from './time-limits.ts'
+import type { StoredTimers } from './timers.ts'
+
+/** A single stop may be due to garbage collection, or to a pause of the process. */
+const STOPS_UNTIL_SLOW = 2
+const STOPS_TTL_MS = 60_000
+
+/** A call, or the id of a timer. */
+export type Work = CallRequest | string
+
+export class SlowCommands {
+  readonly #context: ProgramContext
+  /** How often each call or timer was stopped at the short limit. */
+  readonly #stops: Recent<number>
+  #isRunning = false
+  /** A claim that this host has proposed without running its function. It may still be applied. */
+  #unusedClaim: string | undefined
+  /** When this host first saw the ledger. Each staged page makes a new one. */
+  #progress: { readonly ledger: unknown; readonly atMs: number } | undefined
+
+  constructor(context: ProgramContext) {
+    this.#context = context
+    this.#stops = new Recent(context.host.clock, STOPS_TTL_MS)
+  }
+
+  countStop(work: Work): void {
+    this.#stops.set(idOf(work), (this.#stops.get(idOf(work)) ?? 0) + 1)
+  }
+
+  isSlow(work: Work): boolean {
+    return !this.#stops.isEmpty && (this.#stops.get(idOf(work)) ?? 0) >= STOPS_UNTIL_SLOW
+  }
+
+  /** Resolves with the result of a call, or with `undefined` if it has not started and should stay queued. */
+  async run(work: Work): Promise<string | Error | undefined> {
+    const { machine, replica, permits, host } = this.#context
+    const limitMs = machine.program.limits.functionTimeoutMs
+    const claim = { host: host.id, limitMs, subject: this.#subjectOf(work) }
+    let result: string | Error | undefined
+    // A host that is cut off would get a permit, since nobody could object.
+    await catchUp(this.#context)
+    this.#isRunning = true
+    try {
+      await permits.run({ group: replica.group, limitMs }, async () => {
+        if (await this.#claim(claim)) result = await this.#runClaimed(work, claim)
+        return true
+      })
+    } finally {
+      this.#isRunning = false
+    }
+    return result
+  }
+
+  /** The time until the current claim counts as abandoned; `Infinity` without one. */
+  abandonedInMs(): number {
+    const { machine, host } = this.#context
+    const claim = slowClaimOf(machine)
+    if (claim === undefined) return Infinity
+    if (claim.host === host.id) return this.#isRunning ? 1_000 : 0
+    // A blocked host looks like a dead one, so only the time tells them apart.
+    if (this.#progress === undefined || this.#progress.ledger !== machine.ledger)
+      this.#progress = { ledger: machine.ledger, atMs: host.clock.now() }
+    return this.#progress.atMs + claim.limitMs + GRACE_MS - host.clock.now()
+  }
+
+  /** Fails the function of an abandoned claim. This runs no code of the program, so a host of any version can do it. */
+  async endAbandonedClaim(): Promise<void> {
+    const { machine } = this.#context
+    await catchUp(this.#context)
+    if (this.abandonedInMs() > 0) return
+    const { subject } = slowClaimOf(machine) as SlowClaim
+    const batch =
+      machine.ledger?.migrator === this.#unusedClaim
+        ? new Batch(this.#context, undefined)
+        : this.#failure(subject, interruptedError(`the command "${subject.name}"`))
+    await this.#commit(batch, GRACE_MS)
+  }
+
+  /** Resolves with whether this host holds the claim. */
+  async #claim(claim: SlowClaim): Promise<boolean> {
+    const { machine } = this.#context
+    const text = (this.#unusedClaim = JSON.stringify(claim))
+    // No revision is 0, so this replaces no other claim.
+    const entry = { type: 'claim', host: text, version: machine.program.version, base: 0 } as const
+    await propose(this.#context, entry, undefined, {})
+    await catchUp(this.#context)
+    return machine.ledger?.migrator === text && machine.fitsProgram
+  }
+
+  async #runClaimed(work: Work, { subject, limitMs }: SlowClaim): Promise<string | Error> {
+    const { machine, host, timeMs, logFields } = this.#context
+    const fields = { ...logFields, command: subject.name, limitMs }
+    host.logger.warn(fields, 'a slow command blocks this host and pauses its shard')
+    let batch = new Batch(this.#context, timeMs?.())
+    let hasFinished: boolean
+    try {
+      hasFinished = runWithin(host.clock, limitMs, () =>
+        typeof work === 'string' ? batch.fire(work) : batch.run(work),
+      )
+    } finally {
+      batch.undo()
+    }
+    this.#unusedClaim = undefined
+    this.#stops.delete(idOf(work))
+    if (!hasFinished) {
+      const error = stoppedError(`the command "${subject.name}"`, machine.program.limits)
+      batch = this.#failure(subject, error)
+    }
+    const cause = await this.#commit(batch, limitMs + GRACE_MS).catch((error: unknown) => error)
+    // Only the session knows whether this batch has ended the claim, or that of another host.
+    const response = typeof work === 'string' ? undefined : batch.appliedResponseTo(work)
+    if (response !== undefined)
+      return withStack(response, work as CallRequest, batch.outcomes[0]?.thrown)
+    return new QuorateError('OUTCOME_UNKNOWN', 'a slow command has no result yet', { cause })
+  }
+
+  /** A batch in which the function throws `error` instead of running. */
+  #failure(subject: Subject, error: Error): Batch {
+    const { machine, host, logFields, timeMs } = this.#context
+    host.logger.error({ ...logFields, command: subject.name }, error.message)
+    const nowMs = Math.max(timeMs?.() ?? 0, subject.type === 'timer' ? subject.at : 0)
+    const batch = new Batch(this.#context, nowMs, error)
+    const timers = machine.tree.root['timers'] as StoredTimers
+    if (subject.type === 'call') batch.run({ ...subject, args: [] })
+    else
+      for (const id of Object.keys(timers))
+        if (timers[id]?.at === subject.at && keyOf(id) === subject.idHash) batch.fire(id)
+    batch.undo()
+    return batch
+  }
+
+  /** The host has probably lost its leadership. The batch is valid through any leader, and at most one copy is applied. */
+  async #commit(batch: Batch, timeoutMs: number): Promise<void> {
+    const { machine, host } = this.#context
+    const base = machine.ledger?.revision as LogIndex
+    let attempts = 0
+    await retry(host.clock, 'a slow command', { timeoutMs }, async (left) => {
+      attempts++
+      const isApplied = await proposeLines(this.#context, batch.lines(), base, left)
+      await catchUp(this.#context, left)
+      // An earlier attempt may have been applied without a response.
+      if (isApplied || attempts > 1) reportOutcomes(this.#context, batch)
+    })
+  }
+
+  #subjectOf(work: Work): Subject {
+    if (typeof work !== 'string') {
+      const { type, name, session, seq, floor, user } = work
+      return { type, name, session, seq, floor, user }
+    }
+    const timers = this.#context.machine.tree.root['timers'] as StoredTimers
+    const { name = '', at = 0 } = timers[work] ?? {}
+    return { type: 'timer', name, at, idHash: keyOf(work) }
+  }
+}
+
+function idOf(work: Work): string {
+  return typeof work === 'string' ? keyOf(work) : `${work.session}/${work.seq}/${work.user}`
+}

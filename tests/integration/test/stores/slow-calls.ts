@@ -1,0 +1,58 @@
+// Slow and endless commands, timers and queries as faults of a simulated deployment.
+import type { Random } from '@quorate/core'
+import { assert } from 'vitest'
+import type { Blocking } from '../../../../packages/cluster/test/support/blocking.ts'
+import { HOSTS } from './deployment.ts'
+import type { Driver } from './deployment.ts'
+import { SHARDS } from './releases.ts'
+import type { Dump } from './releases.ts'
+
+/** A command, a command that sets a timer, and a query. */
+const NAMES = ['work', 'planWork', 'scan']
+
+export class SlowCalls {
+  readonly kills: { readonly host: string; readonly atMs: number }[] = []
+  readonly #driver: Driver
+  readonly #blocking: Blocking
+
+  constructor(driver: Driver, blocking: Blocking) {
+    this.#driver = driver
+    this.#blocking = blocking
+  }
+
+  /** Makes one call at a random time. Resolves with a check for the end of the deployment. */
+  async call(label: string, isEndless: boolean, random: Random): Promise<() => Promise<void>> {
+    await this.#driver.sleep(2_000 + random.below(12_000))
+    const [host, name] = [HOSTS[random.below(3)]!, NAMES[random.below(3)]!]
+    const shard = random.below(SHARDS)
+    const outcome = await this.#driver
+      .call(host, shard, name, [label, isEndless ? 1e9 : 1_500])
+      .then(
+        () => 'done',
+        (error: Error & { code?: string }) => (error.code === 'KILLED' ? 'unknown' : error.message),
+      )
+    return async () => {
+      const { worked } = (await this.#driver.call('a', shard, 'dump', [])) as Dump
+      const [effects, runs] = [
+        worked.filter((id) => id === label).length,
+        this.#blocking.long(label),
+      ]
+      const starts = this.#blocking.starts.filter((start) => start.label === label)
+      const hasLostHost = starts.some((start) =>
+        this.kills.some((kill) => kill.host === start.host && kill.atMs >= start.fromMs),
+      )
+      const facts = JSON.stringify({ name, outcome, effects, starts, kills: this.kills })
+      // Hosts remember an endless query only until they restart, and a slow one may be retried.
+      if (name !== 'scan' || (isEndless && !hasLostHost)) assert.isAtMost(runs.length, 1, facts)
+      assert.isAtMost(effects, isEndless || !['done', 'unknown'].includes(outcome) ? 0 : 1, facts)
+      if (outcome === 'unknown' || (hasLostHost && outcome.includes('its host failed'))) return
+      assert.match(
+        outcome,
+        isEndless && name !== 'planWork' ? /did not finish within 2000/ : /^done$/,
+        facts,
+      )
+      if (!isEndless && (name === 'work' || (name === 'planWork' && !hasLostHost)))
+        assert.equal(effects, 1, facts)
+    }
+  }
+}
