@@ -48,6 +48,9 @@ catalogs:
     '@types/express-session':
       specifier: 1.19.0
       version: 1.19.0
+    '@types/lodash':
+      specifier: 4.17.28
+      version: 4.17.28
     '@types/node':
       specifier: 20.19.43
       version: 20.19.43
@@ -147,6 +150,9 @@ catalogs:
     lmdb:
       specifier: 3.5.6
       version: 3.5.6
+    lodash:
+      specifier: 4.18.1
+      version: 4.18.1
     lua-redis-wasm:
       specifier: 1.5.0
       version: 1.5.0
@@ -1056,6 +1062,13 @@ importers:
       '@quorate/core':
         specifier: workspace:^
         version: link:../core
+    devDependencies:
+      '@types/lodash':
+        specifier: 'catalog:'
+        version: 4.17.28
+      lodash:
+        specifier: 'catalog:'
+        version: 4.18.1
 
   packages/session:
     dependencies:

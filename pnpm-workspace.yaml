@@ -22,6 +22,7 @@ catalog:
   '@types/better-sqlite3': 7.6.13
   '@types/express': 5.0.6
   '@types/express-session': 1.19.0
+  '@types/lodash': 4.17.28
   '@types/node': 20.19.43
   '@types/sql.js': 1.4.11
   '@types/ws': 8.18.2
@@ -54,6 +55,7 @@ catalog:
   keyv-6: npm:keyv@6.2.0
   keyv-oldest: npm:keyv@5.5.3
   knip: 6.44.2
+  lodash: 4.18.1
   lua-redis-wasm: 1.5.0
   node-cron: 4.6.2
   node-cron-oldest: npm:node-cron@4.6.0

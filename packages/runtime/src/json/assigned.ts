@@ -1,54 +1,100 @@
 // The application's own objects that a command has assigned to the state. In `const user = (state.users[name] ??= {})`,
-// `user` is the literal itself and no proxy, yet it must behave like a part of the state until the command ends.
+// `user` is the literal itself and no proxy, yet it must behave like a part of the state until the command ends (ADR 101).
+//
+// One rule holds at every depth: what is added to the state, or to an adopted object, is adopted. An adopted object
+// inherits nothing, so any key is safe. It is reset afterwards, since release 0.3.0 recommended constants as defaults.
 import { isContainer } from './values.ts'
 import type { Container } from './values.ts'
 
-/** Commands are synchronous, so only one has assigned objects at a time. */
-let adopt: ((value: unknown) => void) | undefined
+const { getPrototypeOf } = Object
 
-/** A prototype without properties that sees each new property, as in `user.tags ??= {}`. */
-const WATCHER: object = new Proxy(Object.create(null) as object, {
-  set(_target, key, value: unknown, receiver: object) {
-    adopt?.(value)
-    const property = { value, writable: true, enumerable: true, configurable: true }
-    return Reflect.defineProperty(receiver, key, property)
+/** Commands are synchronous, so only one has adopted objects at a time. */
+let running: { add(value: unknown): void } | undefined
+
+/**
+ * The prototype of adopted objects, which is the only way to see a new property of a literal. Objects inherit nothing
+ * from it. Asked directly, it has the `constructor` by which lodash and Immer recognize plain objects.
+ */
+const WATCHER: object = new Proxy(
+  Object.create(null, { constructor: { value: Object, configurable: true } }) as Container,
+  {
+    has: () => false,
+    get: (target, key: string, receiver) => (receiver === WATCHER ? target[key] : undefined),
+    set(_target, key, value: unknown, receiver: object) {
+      running?.add(value)
+      const property = { value, writable: true, enumerable: true, configurable: true }
+      return Reflect.defineProperty(receiver, key, property)
+    },
   },
-})
+)
 
+/** Adopted arrays get their own `push`. With another prototype they would be slow, and not deeply equal to other arrays. */
+const WATCHED_PUSH: PropertyDescriptor = {
+  configurable: true,
+  value(this: unknown[], ...items: unknown[]): number {
+    for (const item of items) {
+      running?.add(item)
+      this[this.length] = item
+    }
+    return this.length
+  },
+}
+
+/**
+ * Stands in for `Object.getPrototypeOf` while objects are adopted. A deep merge or clone that compares the prototype with
+ * `null` and `Object.prototype` would otherwise take them for class instances, and silently replace or share them.
+ */
+export function visiblePrototypeOf(value: unknown): unknown {
+  const prototype: unknown = getPrototypeOf(value)
+  return prototype === WATCHER ? null : prototype
+}
+
+/** Does nothing if the application has frozen `Object`, or has replaced the function itself. */
+function exchangeGetPrototypeOf(from: unknown, to: unknown): void {
+  if (Object.getPrototypeOf === from) Reflect.set(Object, 'getPrototypeOf', to)
+}
+
+/** The objects that one command has adopted. `restore` is correct wherever `add` or `restore` itself was interrupted. */
 export class AssignedObjects {
-  /** The members of each object when it was assigned. */
+  /** The members of each object when it was adopted. */
   readonly #before = new Map<Container, Container>()
-  /** The objects whose prototypes are removed, so that any key is safe. */
-  readonly #stripped: Container[] = []
   readonly #isState: (value: Container) => boolean
 
   constructor(isState: (value: Container) => boolean) {
     this.#isState = isState
   }
 
-  /** Adds a value and everything in it. Members get no watcher, since deep merges would not take them for plain objects. */
-  add(value: unknown, replacement: object | null = WATCHER): void {
+  /** Adopts a value and everything in it. Class instances are left alone, for `Draft.finish` to refuse. */
+  add(value: unknown): void {
     if (!isContainer(value) || this.#isState(value) || this.#before.has(value)) return
-    const prototype: unknown = Object.getPrototypeOf(value)
-    if (prototype !== Object.prototype && prototype !== null && !Array.isArray(value)) return
-    if (prototype === Object.prototype && Reflect.setPrototypeOf(value, replacement))
-      this.#stripped.push(value)
+    const [isArray, prototype] = [Array.isArray(value), Reflect.getPrototypeOf(value)]
+    if (!isArray && prototype !== Object.prototype && prototype !== null) return
     const members = (Array.isArray(value) ? value.slice() : { ...value }) as Container
-    if (this.#before.size === 0) adopt = (member) => this.add(member)
     this.#before.set(value, members)
-    for (const member of Object.values(members)) this.add(member, null)
+    if (this.#before.size === 1) {
+      running = { add: (member) => this.add(member) }
+      exchangeGetPrototypeOf(getPrototypeOf, visiblePrototypeOf)
+    }
+    if (isArray && !Object.hasOwn(value, 'push'))
+      Reflect.defineProperty(value, 'push', WATCHED_PUSH)
+    if (prototype === Object.prototype && !isArray) Reflect.setPrototypeOf(value, WATCHER)
+    for (const member of Object.values(members)) this.add(member)
   }
 
   /** Makes the objects what they were. One may be a constant, which would carry this command's changes into the next. */
   restore(): void {
-    adopt = undefined
+    if (this.#before.size === 0) return
+    running = undefined
+    exchangeGetPrototypeOf(visiblePrototypeOf, getPrototypeOf)
     for (const [object, members] of this.#before) {
       for (const key of Object.keys(object))
         if (!Object.hasOwn(members, key)) Reflect.deleteProperty(object, key)
       for (const key of Object.getOwnPropertyNames(members))
         if (object[key] !== members[key]) Reflect.set(object, key, members[key])
+      if (Reflect.getPrototypeOf(object) === WATCHER)
+        Reflect.setPrototypeOf(object, Object.prototype)
+      else if (object['push'] === WATCHED_PUSH.value) Reflect.deleteProperty(object, 'push')
     }
-    for (const object of this.#stripped.splice(0)) Reflect.setPrototypeOf(object, Object.prototype)
     this.#before.clear()
   }
 }

@@ -52,13 +52,14 @@ export class Capture {
     return copy
   }
 
-  /** Roughly the length of a value's JSON; counting stops above `max`. */
-  sizeOf(value: unknown, max: number): number {
+  /** Roughly the length of a value's JSON; counting stops above `max`. `Infinity` if it has more than `levels` levels. */
+  sizeOf(value: unknown, max: number, levels: number): number {
     let size = 8 + (typeof value === 'string' ? value.length : 0)
     if (!isContainer(value)) return size
+    if (levels <= 0) return Infinity
     for (const key of this.keysOf(value)) {
       if (size > max) break
-      size += `${key}`.length + this.sizeOf(this.member(value, key), max - size)
+      size += `${key}`.length + this.sizeOf(this.member(value, key), max - size, levels - 1)
     }
     return size
   }

@@ -5,7 +5,7 @@ import type { Path } from './changes.ts'
 import type { Capture } from './capture.ts'
 import { isInteger } from './key-index.ts'
 import { LINE_SIZE } from './snapshot.ts'
-import { DEPTH_MAX, emptyLike, isContainer } from './values.ts'
+import { STATE_DEPTH_MAX, TOO_DEEP, emptyLike, isContainer } from './values.ts'
 import type { Container } from './values.ts'
 
 /** What comparing one member counts towards a step. */
@@ -14,7 +14,7 @@ const MEMBER_COST = 16
 /**
  * Yields the JSON of the changes from `before` to `after`; a step may have none. Neither tree may change meanwhile.
  *
- * @throws TypeError if `after` is not JSON
+ * @throws TypeError if `after` is not JSON, or is too deep
  */
 export function* diff(
   capture: Capture,
@@ -29,6 +29,8 @@ export function* diff(
 
 class Differ {
   readonly #capture: Capture
+  /** The containers of `after` that are being compared. */
+  readonly #ancestors = new Set<Container>()
   #changes: string[] = []
   #cost = 0
 
@@ -42,7 +44,10 @@ class Differ {
   }
 
   *compare(path: Path, before: Container, after: Container): Generator<readonly string[]> {
-    if (path.length > 2 * DEPTH_MAX) throw new TypeError('the state is circular or too deep')
+    if (path.length > STATE_DEPTH_MAX) throw new TypeError(TOO_DEEP)
+    if (this.#ancestors.has(after))
+      throw new TypeError('the state is circular; link its objects by id')
+    this.#ancestors.add(after)
     const at = JSON.stringify(path)
     const isArray = Array.isArray(after)
     if (isArray && after.length < (before['length'] as number))
@@ -60,10 +65,11 @@ class Differ {
         if (old !== undefined) this.#add(deleteText(at, key))
         old = undefined
       }
-      const base = this.#replace(at, key, old, value)
+      const base = this.#replace(at, key, old, value, STATE_DEPTH_MAX - path.length)
       if (base !== undefined) yield* this.compare([...path, `${key}`], base, value as Container)
       if (this.#isStepOver()) yield this.take()
     }
+    this.#ancestors.delete(after)
   }
 
   /** Returns the keys that both objects have, in their previous order, without integers. */
@@ -83,11 +89,19 @@ class Differ {
   }
 
   /** Sets a value whole, or returns the container that its members must be compared with. */
-  #replace(at: string, key: string | number, old: unknown, value: unknown): Container | undefined {
+  #replace(
+    at: string,
+    key: string | number,
+    old: unknown,
+    value: unknown,
+    levels: number,
+  ): Container | undefined {
     if (value === old && value !== undefined) return undefined
     if (isPlain(value) && isContainer(old) && Array.isArray(old) === Array.isArray(value))
       return old
-    const isLarge = isPlain(value) && this.#capture.sizeOf(value, LINE_SIZE / 8) > LINE_SIZE / 8
+    // A value of more than `levels` levels counts as large, so that `compare` descends into it and refuses it.
+    const isLarge =
+      isPlain(value) && this.#capture.sizeOf(value, LINE_SIZE / 8, levels) > LINE_SIZE / 8
     const empty = isLarge ? emptyLike(value) : undefined
     this.#add(setText(at, key, exactJson(empty ?? value, `the state's ${key}`)))
     return empty

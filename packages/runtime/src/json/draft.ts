@@ -3,9 +3,14 @@
 // Writes go to the state itself, and are undone before anything else can see them. The undo must be exact, or the replica
 // that runs a command would order its keys unlike the others. A deleted key therefore stays in place with the value
 // `undefined`, and the proxy hides it; a key that is added again is listed last, although it has not moved.
+//
+// A time limit or a stack overflow can end a function in the middle of a trap, and the function may catch the overflow.
+// So a trap records how to undo a write before it writes, and a record without its write has no effect.
 import { AssignedObjects } from './assigned.ts'
 import { effectsOf } from './effects.ts'
 import type { Effects, Visited, Written } from './effects.ts'
+import { isInteger } from './key-index.ts'
+import type { KeyIndex } from './key-index.ts'
 import { checkKey, isContainer } from './values.ts'
 import type { Container } from './values.ts'
 
@@ -25,46 +30,47 @@ export class Draft {
   readonly #written = new Map<Container, Undoable>()
   readonly #added: AddedKeys | undefined
   readonly #assigned: AssignedObjects | undefined
+  readonly #index: KeyIndex | undefined
+  readonly #traps: ProxyHandler<Container>
   #isWritable: boolean
-  readonly #traps: ProxyHandler<Container> = {
-    get: (target, key) => this.#get(target, key as string),
-    set: (target, key, value) => this.#set(target, key, value),
-    deleteProperty: (target, key) => this.#set(target, key, undefined),
-    has: (target, key) => target[key as string] !== undefined,
-    getOwnPropertyDescriptor: (target, key) => this.#descriptorOf(target, key as string),
-    defineProperty: () => false,
-    preventExtensions: () => false,
-    setPrototypeOf: () => false,
-  }
+  /** Whether the written properties may hold the function's own objects. */
+  #holdsAssigned = true
 
   /**
    * @param added - shared by the drafts of a batch; without it, the draft is read-only
    * @param guardsAssigned - whether assigned objects are treated as {@link AssignedObjects}
+   * @param index - lists the keys of large objects as they were before the batch
    */
-  constructor(root: Container, added?: AddedKeys, guardsAssigned: boolean = false) {
+  constructor(
+    root: Container,
+    added?: AddedKeys,
+    guardsAssigned: boolean = false,
+    index?: KeyIndex,
+  ) {
     if (guardsAssigned) this.#assigned = new AssignedObjects((value) => this.#visited.has(value))
     this.#added = added
     this.#isWritable = added !== undefined
-    // A query has no deleted keys to hide, and enumerates faster without the trap.
-    if (this.#isWritable) this.#traps.ownKeys = (target) => this.#keysOf(target)
+    this.#index = index
+    this.#traps = this.#trapsOf(undefined)
     this.root = this.#visit(root, undefined, '').proxy
   }
 
   /**
    * Ends the writes and describes them. Assigned values are replaced by copies, so that no object is in two places.
    *
-   * @throws TypeError if an assigned value is not JSON; call `undo` then
+   * @throws TypeError if an assigned value is not JSON, or makes the state too deep; call `undo` then
    */
   finish(): Effects {
     this.#isWritable = false
     const effects = effectsOf([...this.#written.values()], (value) =>
       isContainer(value) ? (this.#visited.get(value)?.target ?? value) : value,
     )
+    this.#holdsAssigned = false
     this.#assigned?.restore()
     return effects
   }
 
-  /** Restores the state. Later drafts of the batch must be undone first. */
+  /** Restores the state. Later drafts of the batch must be undone first. If it is interrupted, call it again. */
   undo(): void {
     this.#isWritable = false
     for (const [target, { previous, created, added, addedBefore }] of this.#written) {
@@ -74,41 +80,80 @@ export class Draft {
       added.length = addedBefore
     }
     this.#assigned?.restore()
-    // A callback that outlives its command must get read-only proxies for the assigned keys too.
     this.#written.clear()
+  }
+
+  /** @param large - the object that the traps serve instead of their proxy's target */
+  #trapsOf(large: Container | undefined): ProxyHandler<Container> {
+    const traps: ProxyHandler<Container> = {
+      get: (target, key) => this.#get(large ?? target, key as string),
+      set: (target, key, value) => this.#set(large ?? target, key, value),
+      deleteProperty: (target, key) => this.#delete(large ?? target, key),
+      has: (target, key) => (large ?? target)[key as string] !== undefined,
+      getOwnPropertyDescriptor: (target, key) => this.#descriptorOf(large ?? target, key as string),
+      defineProperty: () => this.#isWritable && refuseReflection(),
+      preventExtensions: refuseReflection,
+      setPrototypeOf: refuseReflection,
+    }
+    // A query has no deleted keys to hide, and lists a small object faster without the trap.
+    if (this.#isWritable || large !== undefined)
+      traps.ownKeys = (target) => this.#keysOf(large ?? target)
+    return traps
   }
 
   #visit(target: Container, parent: Visited | undefined, key: string): Visited {
     const depth = parent === undefined ? 0 : parent.depth + 1
-    const visited = { target, parent, key, depth, proxy: new Proxy(target, this.#traps) }
+    // Engines check the result of `ownKeys` against all keys of the proxy's target, which they sort first. A large object
+    // therefore has a small stand-in as the target. Its one member is for `console.log`, which bypasses traps.
+    const proxy =
+      this.#index?.isLarge(target) === true
+        ? new Proxy({ __proto__: null, members: target }, this.#trapsOf(target))
+        : new Proxy(target, this.#traps)
+    const visited = { target, parent, key, depth, proxy }
+    if (this.#isWritable) this.#visited.set(proxy, visited)
     this.#visited.set(target, visited)
-    if (this.#isWritable) this.#visited.set(visited.proxy, visited)
     return visited
   }
 
   #get(target: Container, key: string): unknown {
     const value = target[key]
-    // An assigned value is a new object or already a proxy, and must keep its identity.
-    if (!isContainer(value) || this.#written.get(target)?.previous.has(key) === true) return value
+    if (!isContainer(value) || this.#isAssigned(target, key)) return value
     // An untrusted index of "__proto__" must not reach the prototype of arrays.
     if (value === (Array.prototype as unknown)) return undefined
     return (this.#visited.get(value) ?? this.#visit(value, this.#visited.get(target), key)).proxy
   }
 
+  /**
+   * An assigned value is the function's own object or already a proxy, and must keep its identity. Any other container
+   * needs a proxy, or writes to it would bypass the log. That includes the previous value after a failed write.
+   */
+  #isAssigned(target: Container, key: string): boolean {
+    const previous = this.#holdsAssigned ? this.#written.get(target)?.previous : undefined
+    return previous?.has(key) === true && previous.get(key) !== target[key]
+  }
+
+  #delete(target: Container, key: string | symbol): true {
+    // Writing `undefined` beyond the end of an array would extend it.
+    if (this.#isWritable && !Object.hasOwn(target, key)) return true
+    return this.#set(target, key, undefined)
+  }
+
   #set(target: Container, key: string | symbol, value: unknown): true {
     if (!this.#isWritable) throw new TypeError('only a running command can change the state')
     checkKey(target, key)
+    this.#assigned?.add(value)
     const { previous, created, added } = this.#written.get(target) ?? this.#beginWrites(target)
     if (!Array.isArray(target)) {
       if (!(key in target)) created.push(key)
       if (target[key] === undefined) added.push(key)
     } else if (key === 'length') {
-      for (let at = Math.max(0, Math.ceil(Number(value))); at < target.length; at++)
+      const end = Math.min(target.length, previous.get('length') as number)
+      // For an invalid length, the assignment below throws.
+      for (let at = Number(value) >>> 0; at < end; at++)
         if (!previous.has(`${at}`)) previous.set(`${at}`, target[at])
     }
     if (!previous.has(key)) previous.set(key, target[key])
     target[key] = value
-    this.#assigned?.add(value)
     return true
   }
 
@@ -125,21 +170,37 @@ export class Draft {
 
   /** Hides deleted keys, and keeps descriptors from exposing the state. */
   #descriptorOf(target: Container, key: string): PropertyDescriptor | undefined {
-    const descriptor = Reflect.getOwnPropertyDescriptor(target, key)
-    if (descriptor?.value === undefined) return undefined
-    if (!isContainer(descriptor.value)) return descriptor
+    const value = target[key]
+    if (value === undefined) return undefined
+    if (Array.isArray(target) && (key === 'length' || !Object.hasOwn(target, key)))
+      return Reflect.getOwnPropertyDescriptor(target, key)
+    if (!isContainer(value)) return { value, writable: true, enumerable: true, configurable: true }
+    // A getter, because `Object.keys` asks for every descriptor, and must not cost a proxy for each member.
     return { configurable: true, enumerable: true, get: () => this.#get(target, key) }
   }
 
-  #keysOf(target: Container): (string | symbol)[] {
+  /** The keys in the order of a plain object: integers ascending, then the others as they were added. */
+  #keysOf(target: Container): string[] {
+    const stored =
+      this.#index?.isLarge(target) === true
+        ? this.#index.keysOf(target).map(String)
+        : Object.getOwnPropertyNames(target)
     const added = this.#added?.get(target)
-    if (added === undefined) return Reflect.ownKeys(target)
-    // An object, because it lists integer keys first.
-    const ordered = Object.create(null) as Container
-    for (const key of [...Object.keys(target), ...added]) {
-      delete ordered[key]
-      if (target[key] !== undefined) ordered[key] = true
-    }
-    return Object.keys(ordered)
+    if (added === undefined) return stored
+    // A key that was added twice has the position of its last addition.
+    const last = new Set([...added].reverse())
+    const keys = stored
+      .filter((key) => !last.has(key))
+      .concat([...last].reverse())
+      .filter((key) => target[key] !== undefined)
+    if (!added.some(isInteger)) return keys
+    const integers = keys.filter(isInteger).sort((a, b) => Number(a) - Number(b))
+    return integers.concat(keys.filter((key) => !isInteger(key)))
   }
+}
+
+function refuseReflection(): never {
+  throw new TypeError(
+    'the state cannot be frozen, or get a prototype or property descriptor; change it by assignment, or work on a copy from JSON.parse(JSON.stringify(part))',
+  )
 }

@@ -2,7 +2,7 @@
 import { exactJson } from '@quorate/core'
 import { arrangeText, deleteText, setText } from './changes.ts'
 import type { Move } from './changes.ts'
-import { DEPTH_MAX, checkDense, footprint, withoutPrototypes } from './values.ts'
+import { STATE_DEPTH_MAX, TOO_DEEP, checkDense, footprint, withoutPrototypes } from './values.ts'
 import type { Container } from './values.ts'
 
 /** A container that a function has reached, and its position before the function ran. */
@@ -45,11 +45,16 @@ export function effectsOf(written: Written[], unwrap: Unwrap): Effects {
     else effects.addObject(one, path)
   }
   for (const [target, key, value] of effects.finalValues) target[key] = value
+  // Only now are the removed values free of proxies and of the function's own objects.
+  for (const [target, key, value] of effects.removed)
+    effects.growth -= footprint(target, key, value)
   return effects
 }
 
-function pathOf({ parent, key }: Visited): string[] {
-  return parent === undefined ? [] : [...pathOf(parent), key]
+function pathOf(visited: Visited): string[] {
+  const path: string[] = []
+  for (let at = visited; at.parent !== undefined; at = at.parent) path.push(at.key)
+  return path.reverse()
 }
 
 class EffectList implements Effects {
@@ -57,13 +62,15 @@ class EffectList implements Effects {
   growth = 0
   /** What replaces the assigned values, once all of them have been read through their proxies. */
   readonly finalValues: [Container, string | number, unknown][] = []
+  readonly removed: [Container, string | number, unknown][] = []
   readonly #unwrap: Unwrap
 
   constructor(unwrap: Unwrap) {
     this.#unwrap = unwrap
   }
 
-  addObject({ visited: { target }, previous, added, addedBefore }: Written, path: string): void {
+  addObject({ visited, previous, added, addedBefore }: Written, path: string): void {
+    const { target } = visited
     const appended = new Set<string>()
     for (const key of added.slice(addedBefore)) {
       appended.delete(key)
@@ -76,15 +83,16 @@ class EffectList implements Effects {
         this.finalValues.push([target, key, before])
         continue
       }
-      this.growth -= footprint(target, key, before)
+      this.removed.push([target, key, before])
       if (isDeleted) this.changes.push(deleteText(path, key))
-      else this.#set(target, path, key)
+      else this.#set(visited, path, key)
     }
-    for (const key of appended) this.#set(target, path, key)
+    for (const key of appended) this.#set(visited, path, key)
   }
 
   /** `shift`, `splice` and `sort` assign every element. Elements that only move are logged by their positions. */
-  addArray({ visited: { target }, previous }: Written, path: string): void {
+  addArray({ visited, previous }: Written, path: string): void {
+    const { target } = visited
     const array = target as unknown as unknown[]
     checkDense(array, previous)
     const indexes = [...previous.keys()].slice(1).map(Number)
@@ -109,13 +117,13 @@ class EffectList implements Effects {
     }
     if (moves.length > 0 || array.length < (previous.get('length') as number))
       this.changes.push(arrangeText(path, array.length, moves))
-    for (const [at, before] of unplaced) this.growth -= footprint(target, at, before)
-    for (const at of assigned) this.#set(target, path, at)
+    for (const [at, before] of unplaced) this.removed.push([target, at, before])
+    for (const at of assigned) this.#set(visited, path, at)
   }
 
-  #set(target: Container, path: string, key: string | number): void {
+  #set({ target, depth }: Visited, path: string, key: string | number): void {
     const text = exactJson(target[key], `the state's ${key}`)
-    const copy: unknown = withoutPrototypes(JSON.parse(text), DEPTH_MAX)
+    const copy: unknown = withoutPrototypes(JSON.parse(text), STATE_DEPTH_MAX - depth, TOO_DEEP)
     this.changes.push(setText(path, key, text))
     this.finalValues.push([target, key, copy])
     this.growth += footprint(target, key, copy)

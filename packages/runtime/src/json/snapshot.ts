@@ -1,9 +1,9 @@
 // A JSON tree of any size as lines of about 64 KiB, since engines limit the length of a string. A line lists
-// [depth, key, value] in document order; a large container is listed empty, followed by its members.
+// [depth, key, value] in document order; a large or deep container is listed empty, followed by its members.
 import { ByteWriter, QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Capture } from './capture.ts'
 import { Tree } from './tree.ts'
-import { emptyLike, isContainer, withoutPrototypes } from './values.ts'
+import { STATE_DEPTH_MAX, emptyLike, isContainer, withoutPrototypes } from './values.ts'
 import type { Container } from './values.ts'
 
 /** Roughly the most JSON that is processed in one step. */
@@ -16,21 +16,30 @@ type Item = readonly [depth: number, key: string, value: unknown]
 function* itemsOf(capture: Capture, root: object): Generator<readonly Item[]> {
   const items: Item[] = []
   let size = 0
-  function* members(parent: Container, depth: number): Generator<readonly Item[]> {
-    for (const key of capture.keysOf(parent)) {
-      const value = capture.member(parent, key)
-      const valueSize = capture.sizeOf(value, LINE_SIZE)
-      const isSplit = valueSize > LINE_SIZE && isContainer(value)
-      items.push([depth, `${key}`, isSplit ? emptyLike(value) : capture.restored(value)])
-      size += `${key}`.length + valueSize
-      if (size > LINE_SIZE) {
-        yield items.splice(0)
-        size = 0
-      }
-      if (isSplit) yield* members(value, depth + 1)
+  const opened = (parent: Container): [Container, Iterator<string | number, unknown>] => [
+    parent,
+    capture.keysOf(parent)[Symbol.iterator](),
+  ]
+  // The containers that are being listed, outermost first. A stored state can be too deep for recursion.
+  const open = [opened(root as Container)]
+  for (let innermost; (innermost = open.at(-1)) !== undefined;) {
+    const [parent, keys] = innermost
+    const { done, value: key } = keys.next()
+    if (done === true) {
+      open.pop()
+      continue
     }
+    const value = capture.member(parent, key)
+    const valueSize = capture.sizeOf(value, LINE_SIZE, STATE_DEPTH_MAX)
+    const isSplit = valueSize > LINE_SIZE && isContainer(value)
+    items.push([open.length - 1, `${key}`, isSplit ? emptyLike(value) : capture.restored(value)])
+    size += `${key}`.length + valueSize
+    if (size > LINE_SIZE) {
+      yield items.splice(0)
+      size = 0
+    }
+    if (isSplit) open.push(opened(value))
   }
-  yield* members(root as Container, 0)
   yield items
 }
 

@@ -9,7 +9,7 @@ export class Tree {
   readonly root: Container = emptyLike({})
   /** An estimate of its heap. */
   bytes = 0
-  readonly #index = new KeyIndex()
+  readonly index: KeyIndex = new KeyIndex()
   /** Weak, because an iterator that is never started cannot release its capture. */
   #captures: WeakRef<Capture>[] = []
 
@@ -30,13 +30,13 @@ export class Tree {
     if (Array.isArray(target)) return
     if (value === undefined) {
       delete target[key]
-      this.#index.deleted(target, `${key}`)
-    } else if (before === undefined) this.#index.added(target, `${key}`)
+      this.index.deleted(target, `${key}`)
+    } else if (before === undefined) this.index.added(target, `${key}`)
   }
 
   /** Reads the members of the root as they are now, however late the result is iterated. */
   captured<T>(read: (capture: Capture) => Iterable<T>): Generator<T> {
-    const capture = new Capture(this.#index)
+    const capture = new Capture(this.index)
     this.#captures.push(new WeakRef(capture))
     return this.#releasing(capture, read(capture))
   }

@@ -9,6 +9,7 @@ import { valueAt, watchErasure } from '../json/new-fields.ts'
 import type { Field } from '../json/new-fields.ts'
 import { copyOf } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
+import { BuiltInGuard } from './built-in-guard.ts'
 import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import type { Step } from './entries.ts'
@@ -39,6 +40,7 @@ export class Batch {
   readonly #context: Pick<ProgramContext, 'machine' | 'checkGrowth'>
   readonly #nowMs: number | undefined
   readonly #failure: Error | undefined
+  readonly #builtIns: BuiltInGuard
   readonly #steps: string[] = []
   readonly #drafts: Draft[] = []
   readonly #added: AddedKeys = new Map()
@@ -61,6 +63,7 @@ export class Batch {
     this.#failure = failure
     this.#context = context
     this.#nowMs = nowMs
+    this.#builtIns = new BuiltInGuard(context.machine.program)
   }
 
   /** The effects, in lines that are quick to apply. */
@@ -98,8 +101,11 @@ export class Batch {
       )
   }
 
+  /** Restores the state. It then throws if the batch must not be proposed; see {@link BuiltInGuard}. */
   undo(): void {
+    this.#builtIns.repair()
     for (const draft of this.#drafts.splice(0).reverse()) draft.undo()
+    this.#builtIns.end()
   }
 
   /** `state.stats = { count: 0 }` in old code drops a new `stats.max`. The release that has the field must add it again. */
@@ -159,14 +165,16 @@ export class Batch {
   #invoke(kind: Outcome['kind'], call: Invocation, freed: number = 0): string {
     const { tree, program, state, unknownFields } = this.#context.machine
     const erased = unknownFields.length > 0 ? watchErasure(state, unknownFields) : undefined
-    const draft = new Draft(tree.root, this.#added, program.hasContext)
+    const draft = new Draft(tree.root, this.#added, program.hasContext, tree.index)
     this.#drafts.push(draft)
     const self = program.hasContext ? this.#thisOf(draft, call.user) : program.commands
     let response: string
     let thrown: unknown
     try {
       if (this.#failure !== undefined) throw this.#failure
-      response = invoke(program, kind, call, draft.root['state'], self)
+      response = this.#builtIns.run(kind, () =>
+        invoke(program, kind, call, draft.root['state'], self),
+      )
       if (this.#timeError !== undefined) throw this.#timeError
       const { changes, growth } = draft.finish()
       if (growth > freed) this.#reserve(growth)
@@ -174,6 +182,7 @@ export class Batch {
       for (const change of changes) this.#add(change)
       if (erased !== undefined) this.#undeclare(erased())
     } catch (error) {
+      this.#builtIns.repair()
       thrown = error
       // The error's code may be a part of the draft.
       response = errorResponse(error)

@@ -3,6 +3,7 @@
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { Clock, Command, LogIndex, MaybePromise, NodeId, StateMachine } from '@quorate/core'
 import { ReplayDraft } from '../compat/replay-draft.ts'
+import { guardingBuiltIns } from '../json/built-ins.ts'
 import { Draft } from '../json/draft.ts'
 import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
 import type { Field } from '../json/new-fields.ts'
@@ -127,11 +128,16 @@ export class ProgramMachine implements StateMachine {
     return encodeUtf8(this.answer({ name, args, user }))
   }
 
-  /** The response of a query on the local state. */
-  answer(query: Invocation): string {
+  /**
+   * The response of a query on the local state.
+   *
+   * @param guardsBuiltIns - `false` if the caller guards the built-in objects for several queries at once
+   */
+  answer(query: Invocation, guardsBuiltIns: boolean = true): string {
     try {
       const context = { user: query.user }
-      return invoke(this.program, 'query', query, new Draft(this.state).root, context)
+      const run = (): string => invoke(this.program, 'query', query, this.#view(), context)
+      return guardsBuiltIns ? guardingBuiltIns(run) : run()
     } catch (error) {
       const failure = errorResponse(error)
       this.onFailure({ kind: 'query', name: query.name, failure, thrown: error })
@@ -141,7 +147,7 @@ export class ProgramMachine implements StateMachine {
 
   /** A copy of what `select` returns for the local state. */
   read<T>(select: (state: never) => T): T {
-    const response = valueResponse(select(new Draft(this.state).root as never))
+    const response = valueResponse(select(this.#view() as never))
     return (JSON.parse(response) as Response).value as T
   }
 
@@ -173,6 +179,11 @@ export class ProgramMachine implements StateMachine {
   revise(revision: LogIndex): void {
     if (this.ledger === undefined) return
     this.ledger = { version: this.ledger.version, revision, initial: this.ledger.initial }
+  }
+
+  /** The state for reading. Replayed commands bypass the tree, so its index holds only with a ledger. */
+  #view(): Container {
+    return new Draft(this.state, undefined, false, this.ledger && this.tree.index).root
   }
 
   #applyEntry({ index, payload }: Command): MaybePromise<Uint8Array> {

@@ -1,5 +1,6 @@
 // Computes the changes that bring a state to this host's version. Migration functions get a plain copy: a proxy for
 // each of a million records would block the host for many times as long.
+import { guardingBuiltIns } from '../json/built-ins.ts'
 import type { Change } from '../json/changes.ts'
 import { diff } from '../json/diff.ts'
 import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
@@ -46,7 +47,8 @@ export function* migrationSteps(
     )
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
-      if (!limit(migrate.bind(undefined, copy['state'], migration))) return
+      const work = migrate.bind(undefined, copy['state'], migration)
+      if (!guardingBuiltIns(() => limit(work))) return
     }
     addMissing(copy, fields)
     yield* tree.captured((capture) => diff(capture, ['state'], state, copy['state'] as Container))

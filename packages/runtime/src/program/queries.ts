@@ -1,6 +1,7 @@
 // Runs queries on the local state, in pages that share the short limit. A slow query runs alone under a permit. It needs no
 // claim, since it changes nothing.
 import type { CallOptions } from '@quorate/core'
+import { guardingBuiltIns, repairBuiltIns, saveBuiltIns } from '../json/built-ins.ts'
 import { Recent } from '../time/recent.ts'
 import { ignore, timeoutOf } from '../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
@@ -57,7 +58,7 @@ export class Queries {
 
   /** Resolves with the responses to the first queries: at least one, unless there are no queries. */
   async runPage(queries: readonly string[], options: CallOptions): Promise<string[] | undefined> {
-    const responses = await this.whenReadable(options, () => this.#runBriefly(queries))
+    const responses = await this.whenReadable(options, () => this.#runGuarded(queries))
     if (responses?.length === 0 && queries[0] !== undefined)
       responses.push(await this.#runSlowly(queries[0], options))
     for (const response of responses ?? [])
@@ -83,8 +84,20 @@ export class Queries {
     }
   }
 
+  /** A page shares one comparison of the built-in objects. After a change, it runs again to find the query that must fail. */
+  #runGuarded(queries: readonly string[]): string[] {
+    try {
+      return guardingBuiltIns(() => this.#runBriefly(queries, false))
+    } catch {
+      const responses = this.#runBriefly(queries, true)
+      // A query that is stopped skips its own repair.
+      repairBuiltIns()
+      return responses
+    }
+  }
+
   /** The page ends before a slow query. */
-  #runBriefly(queries: readonly string[]): string[] {
+  #runBriefly(queries: readonly string[], guardsEach: boolean): string[] {
     const { machine, host, permits } = this.#context
     const responses: string[] = []
     const untilMs = host.clock.now() + PAGE_MS_MAX
@@ -93,7 +106,7 @@ export class Queries {
       for (const query of queries) {
         const known = this.#responseToRetry(query)
         if (known === undefined && !this.#slow.isEmpty && this.#slow.get(this.#keyOf(query))) return
-        const response = known ?? machine.answer(JSON.parse(query) as Invocation)
+        const response = known ?? machine.answer(JSON.parse(query) as Invocation, guardsEach)
         length += response.length
         const isFull = host.clock.now() > untilMs || length > RESPONSES_LENGTH_MAX
         responses.push(response)
@@ -123,9 +136,11 @@ export class Queries {
       const fields = { ...logFields, query: invocation.name, limitMs }
       host.logger.warn(fields, 'a slow query blocks this host')
       const beganMs = host.clock.now()
+      saveBuiltIns()
       const hasFinished = runWithin(host.clock, limitMs, () => {
         response = machine.answer(invocation)
       })
+      repairBuiltIns()
       if (!hasFinished) host.logger.error(fields, 'a query was stopped at its time limit')
       if (host.clock.now() - beganMs < SHORT_LIMIT_MS) this.#slow.delete(key)
       return hasFinished

@@ -2,28 +2,15 @@
 import { createRandom, decodeUtf8 } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { expect, test, vi } from 'vitest'
-import type { Change } from '../../src/json/changes.ts'
 import { diff } from '../../src/json/diff.ts'
 import { Draft } from '../../src/json/draft.ts'
 import type { AddedKeys } from '../../src/json/draft.ts'
-import { encodeTree } from '../../src/json/snapshot.ts'
-import { Tree } from '../../src/json/tree.ts'
 import { copyOf, footprint, isContainer } from '../../src/json/values.ts'
 import type { Container } from '../../src/json/values.ts'
+import { applyAll, linesOf, stateOf, treeOf } from './trees.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const KEYS = ['a', 'b', 'c', '2', '10', 'constructor', 'length']
-
-function treeOf(state: unknown): Tree {
-  const tree = new Tree()
-  tree.put(tree.root, 'state', copyOf(state, 'state'))
-  return tree
-}
-const stateOf = ({ root }: Pick<Tree, 'root'>): Container => root['state'] as Container
-const linesOf = (tree: Tree, saved = { ...tree.root }): Generator<Uint8Array> =>
-  tree.captured((capture) => encodeTree(capture, saved))
-const applyAll = (tree: Tree, changes: readonly string[]): void =>
-  changes.forEach((text) => tree.apply(JSON.parse(text) as Change))
 
 /** Makes a few writes that depend only on the seed and on what it reads. */
 function mutate(state: Container, random: Random): void {

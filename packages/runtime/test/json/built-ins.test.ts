@@ -1,0 +1,123 @@
+// No key from a caller makes a command, timer, query or migration change a built-in object.
+import { createRandom } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { Batch } from '../../src/program/batch.ts'
+import type { ProgramContext } from '../../src/program/context.ts'
+import { encodeEntry } from '../../src/program/entries.ts'
+import { ProgramMachine } from '../../src/program/machine.ts'
+import { migrationSteps } from '../../src/program/migration.ts'
+import { Permits } from '../../src/program/permits.ts'
+import { programOf } from '../../src/program/program.ts'
+import { Queries } from '../../src/program/queries.ts'
+import type { Untyped } from './trees.ts'
+
+const initial = { count: 0, list: [], text: '' }
+
+function set(state: Untyped, path: string): void {
+  const keys = path.split('.')
+  const last = keys.pop()!
+  keys.reduce((object, key) => object[key], { ...state, own: {} })[last] = { mark: 1 }
+}
+const commands = {
+  add: (state: Untyped) => (state.last = { count: ++state.count }).count,
+  set: (state: Untyped, path: string) => set((state.count++, state), path),
+}
+
+async function opened(storedPath: string = ''): Promise<ProgramMachine> {
+  const program = programOf({ initial, commands, queries: { set } })
+  const migrations = { 2: (state: unknown) => set(state, storedPath) }
+  const machine = new ProgramMachine(
+    { ...program, migrations, hasContext: true },
+    { defer: (next) => void setImmediate(next) },
+  )
+  await machine.apply([
+    { index: 1, payload: encodeEntry({ type: 'declare', version: 1, initial }) },
+  ])
+  machine.sessions.open(7)
+  machine.tree.apply(['set', ['timers'], 'due', { at: 0, name: 'set', args: [storedPath] }])
+  return machine
+}
+
+function unlimited(work: () => void): boolean {
+  work()
+  return true
+}
+
+function runBatch(machine: ProgramMachine, names: string[], path: string): string[] {
+  const batch = new Batch({ machine }, 0)
+  try {
+    return names.map((name, at) =>
+      batch.run({ type: 'call', session: '1-7', seq: at + 1, floor: 1, name, args: [path] }),
+    )
+  } finally {
+    batch.undo()
+  }
+}
+
+test.for<[string, () => unknown]>([
+  ['own.__proto__.mark', () => 'mark' in {}],
+  ['own.__proto__.get', () => 'get' in {}],
+  ['own.constructor.prototype.toLocaleString', () => typeof {}.toLocaleString],
+  ['own.constructor.getPrototypeOf', () => Object.getPrototypeOf],
+  ['list.constructor.isArray', () => Array.isArray],
+  ['list.constructor.prototype.push', () => typeof [].push],
+  ['list.map.mark', () => 'mark' in [].map],
+  ['text.link.__proto__', () => 'mark' in Reflect.get(String.prototype, 'link')],
+  ['count.constructor.mark', () => 'mark' in Number],
+])('a function that writes to %s fails alone, and changes nothing', async ([path, observe]) => {
+  const [machine, before] = [await opened(path), observe()]
+  const refusal = expect.stringContaining('must not change the built-in')
+  expect(machine.answer({ name: 'set', args: [path] })).toEqual(refusal)
+  expect(() => [
+    ...migrationSteps({ machine } as ProgramContext, machine.ledger!, unlimited),
+  ]).toThrow('built-in')
+  const timers = new Batch({ machine }, 0)
+  timers.run({ type: 'call', session: '1-7', seq: 1, floor: 1, name: 'add', args: [] })
+  timers.fire('due')
+  timers.undo()
+  expect(timers.outcomes[1]?.failure).toEqual(refusal)
+  expect(runBatch(machine, ['set'], path)).toEqual([refusal])
+  const names = ['add', 'set', 'add']
+  expect(() => runBatch(machine, names, path)).toThrow(
+    expect.objectContaining({ code: 'PROPOSAL_DROPPED' }),
+  )
+  expect(runBatch(machine, names, path)).toEqual(['{"value":1}', refusal, '{"value":2}'])
+  expect([machine.state, observe()]).toEqual([initial, before])
+})
+
+test('in a page of queries, only the one that changes a built-in object fails', async () => {
+  const host = { clock: { now: () => 0 }, random: createRandom(1), serve() {} }
+  const [machine, permits] = [await opened(), new Permits(host as never)]
+  const queries = new Queries({ machine, host, permits, replica: { group: 'g' } } as never)
+  const page = ['count.constructor.mark', 'own.mark'].map((path) =>
+    JSON.stringify({ name: 'set', args: [path] }),
+  )
+  expect(await queries.runPage(page, {})).toEqual([
+    expect.stringContaining('built-in Number'),
+    '{}',
+  ])
+  expect('mark' in Number).toBe(false)
+})
+
+test('a query that throws after changing a built-in object changes nothing', () => {
+  const fail = (state: unknown): void =>
+    ['count.constructor.mark', 'no.such'].forEach((path) => set(state, path))
+  const machine = new ProgramMachine(programOf({ initial, commands, queries: { fail } }), {
+    defer: (next) => void setImmediate(next),
+  })
+  expect(machine.answer({ name: 'fail', args: [] })).toContain('built-in Number')
+  expect('mark' in Number).toBe(false)
+})
+
+test('a polyfill that the application installs between calls stays', async ({ onTestFinished }) => {
+  const machine = await opened()
+  runBatch(machine, ['add'], '')
+  onTestFinished(() =>
+    ['assigned', 'defined'].forEach((key) => Reflect.deleteProperty(Number, key)),
+  )
+  Object.assign(Number, { assigned: () => 1 })
+  expect(runBatch(machine, ['add'], '')).toEqual(['{"value":1}'])
+  Object.defineProperty(Number, 'defined', { value: () => 1, configurable: true })
+  machine.answer({ name: 'set', args: ['count.constructor.mark'] })
+  expect(['assigned', 'defined', 'mark'].map((key) => key in Number)).toEqual([true, true, false])
+})
