@@ -175,6 +175,8 @@ export { gatewayOf } from './store/remote/gateway.ts'
 export { unknownStore } from './store/remote/protocol.ts'
 export type { StoreDescription } from './store/remote/protocol.ts'
 export { isStoreDefinition, specOf } from './store/spec.ts'
+export { TIMER_ROWS_MAX, parseTimerMessage } from './store/timers/protocol.ts'
+export type { TimerAdmin, TimerPage, TimerRef, TimerRow } from './store/timers/protocol.ts'
 
 // Schemas: views validate their values as custom stores validate their arguments.
 export { issuePath, validateSync } from './standard-schema.ts'

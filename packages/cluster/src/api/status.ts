@@ -37,6 +37,12 @@ export interface StoreStatus {
   readonly shards: readonly StoreShardStatus[]
   /** Failed migrations, and shards whose version no host runs, each with its remedy. */
   readonly problems: readonly string[]
+  /**
+   * The number of timers that have ended because their command threw, by command; absent if there are none.
+   *
+   * A shard keeps the last 10 for each command, until their id is scheduled again or cancelled.
+   */
+  readonly failedTimers?: Readonly<Record<string, number>> | undefined
 }
 
 /** A custom store on one host. The counts are of the functions that the host has run since it opened the store. */

@@ -8,6 +8,8 @@ export interface StoreReport extends Omit<StoreHostStatus, 'id'> {
   readonly name: string
   /** Its running replicas. Version 0: unused. */
   readonly replicas: readonly (readonly [shard: ShardId, version: number, bytes: number])[]
+  /** The failed timers of its replicas. Release 0.3.0 reports none. */
+  readonly failedTimers?: readonly (readonly [shard: ShardId, command: string, count: number])[]
   /** The shards whose migration has failed here, with the first cause. */
   readonly failure?: { readonly shards: readonly ShardId[]; readonly cause: string } | undefined
 }

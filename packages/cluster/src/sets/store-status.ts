@@ -1,7 +1,7 @@
 // Adds versions, activity and deployment problems to the status of a custom store's set.
 import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
-import type { SetStatus, StoreHostStatus, StoreShardStatus } from '../api/status.ts'
+import type { SetStatus, StoreHostStatus, StoreShardStatus, StoreStatus } from '../api/status.ts'
 import { groupOfShard, holdersOf, shardNumber } from '../map/shards.ts'
 import type { PlacedSet } from '../protocol/shard-map.ts'
 import type { StoreReport } from './store-report.ts'
@@ -68,7 +68,7 @@ export function withStoreStatus(
     ...status,
     bytes: shards.reduce((sum, { bytes }) => sum + bytes, 0),
     unavailable: [...new Set([...status.unavailable, ...stranded])].sort((a, b) => a - b),
-    store: { hosts, shards, problems },
+    store: { hosts, shards, problems, ...failedTimersOf(shards, running) },
   }
 }
 
@@ -90,6 +90,20 @@ function shardsOf(
         shards[shard] = { ...known, version: version || undefined, bytes }
     }
   return shards
+}
+
+/** Counts each shard once: as its leader reports it, or else as any replica does. */
+function failedTimersOf(
+  shards: readonly StoreShardStatus[],
+  running: readonly (StoreReport & { readonly id: NodeId })[],
+): Pick<StoreStatus, 'failedTimers'> {
+  const reporting = new Set(running.flatMap(({ id, failedTimers }) => (failedTimers ? id : [])))
+  const sources = shards.map(({ leader = '' }) => (reporting.has(leader) ? leader : undefined))
+  const counts = new Map<string, number>()
+  for (const { id, failedTimers = [] } of running)
+    for (const [shard, command, count] of failedTimers)
+      if ((sources[shard] ??= id) === id) counts.set(command, (counts.get(command) ?? 0) + count)
+  return counts.size === 0 ? {} : { failedTimers: Object.fromEntries(counts) }
 }
 
 function listed(shards: readonly ShardId[]): string {

@@ -16,6 +16,7 @@ import { StoreMonitor } from './store-monitor.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
 import type { StoreShard } from './store-shard.ts'
+import { StoreTimers } from './timers/store-timers.ts'
 import { verifyStore } from './verify-store.ts'
 
 /**
@@ -113,7 +114,9 @@ export class CustomStore extends ShardCalls {
       subscribe: (...given) => this.gateway.subscribeEmbedded(...given),
     }
     super(spec, { ...channel, wantsStack: true })
-    this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host))
+    const exists = (): boolean => this.handle.sets().length > 0
+    const timers = new StoreTimers({ cluster, channel, shards: this.shards, exists })
+    this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), timers)
     this.spec = spec
     this.#hashing = this.gateway.hashing
     this.#monitor = new StoreMonitor(cluster, spec)
@@ -133,7 +136,7 @@ export class CustomStore extends ShardCalls {
       storeVersion: spec.program.version,
       checkSizes: async (sizes, within) =>
         this.#monitor.checkRestore((await this.#set(within)).id, sizes),
-      exists: () => this.handle.sets().length > 0,
+      exists,
       send: (shard, request, within) => this.send(shard, request, within),
     })
     this.#unregister = registerBackupSection(cluster.host, section)

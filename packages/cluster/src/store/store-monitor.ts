@@ -1,6 +1,7 @@
 // Connects the replicas of a custom store on one host to the status, the metrics and the quota.
 import { isQuorateError } from '@quorate/core'
 import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
+import { failedTimers } from '@quorate/runtime/internal'
 import type { ProgramEnvironment, ProgramReplica } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { SetShard } from '../api/sets.ts'
@@ -10,6 +11,7 @@ import type { StoreReport } from '../sets/store-report.ts'
 import type { StoreSpec } from './spec.ts'
 import { storeMeters } from './store-meters.ts'
 import type { StoreMeters } from './store-meters.ts'
+import { timersOf } from './timers/shard-timers.ts'
 
 interface Watched {
   /** Its number in the shard map. */
@@ -112,6 +114,7 @@ export class StoreMonitor {
         machine.version,
         machine.tree.bytes,
       ]),
+      failedTimers: running.flatMap(countFailedTimers),
       failure: cause === undefined ? undefined : { shards, cause },
     }
   }
@@ -137,4 +140,11 @@ export class StoreMonitor {
   #resized({ number, program }: Watched): void {
     this.#sets.quota.resized(number, program.machine.tree.bytes)
   }
+}
+
+function countFailedTimers({ number, program }: Watched): NonNullable<StoreReport['failedTimers']> {
+  const counts = new Map<string, number>()
+  for (const [, { name }] of failedTimers(timersOf(program.machine)))
+    counts.set(name, (counts.get(name) ?? 0) + 1)
+  return [...counts].map(([command, count]) => [indexInSet(number), command, count])
 }

@@ -12,6 +12,7 @@ import { ShardBackup } from './shard-backup.ts'
 import type { StoreSpec } from './spec.ts'
 import type { StoreMonitor } from './store-monitor.ts'
 import { TAGS, tagged } from './tags.ts'
+import { cancelShardTimer, listShardTimers } from './timers/shard-timers.ts'
 
 /** What the shards of a store share on one host. */
 export interface StoreContext {
@@ -73,6 +74,10 @@ export async function openStoreShard(
           return waits.answer(body, within)
         case TAGS.program:
           return program.answer(body)
+        case TAGS.listTimers:
+          return listShardTimers(replica, program, body, within)
+        case TAGS.cancelTimer:
+          return cancelShardTimer(program, body, within)
         case TAGS.mark:
           return replica.propose(request, within)
         case TAGS.digest:

@@ -14,6 +14,8 @@ export const TAGS = {
   program: 6,
   queries: 16,
   revision: 17,
+  listTimers: 32,
+  cancelTimer: 33,
   backup: 255,
 } as const
 

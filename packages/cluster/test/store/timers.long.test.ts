@@ -1,7 +1,9 @@
 // Durable timers through cancellation, failover, moves and restores.
+import { FAILURES_ID } from '@quorate/runtime/internal'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'
+import { gatewayOf } from '../../src/internal.ts'
 import { machineOf, simulated } from '../support/world.ts'
 
 const alarms = defineStore({
@@ -14,6 +16,13 @@ const alarms = defineStore({
       this.schedule(id, delayMs, 'ring', id, this.now() + delayMs)
       if (id === 'refused') throw new Error(id)
     },
+    run(_, id: string, command: string) {
+      this.schedule(id, 0, command)
+    },
+    refuse() {
+      throw new Error('refused')
+    },
+    date: (state) => new Date(state.rung.push('dated')),
     unset(_, id: string) {
       return this.cancel(id)
     },
@@ -74,3 +83,29 @@ test('a timer survives a restore into another cluster and a move to other hosts'
     expect(await on('d').part.shard(0).rung()).toEqual(['kept'])
   })
 })
+
+test('the last failures of each command stay in the status through a failover, until they are scheduled or cancelled', () =>
+  simulated(open, async ({ on, sim, pass, eventually, status }) => {
+    await on('a').part.shard(0).set('broken', 0)
+    for (let at = 10; at < 23; at++) await on('a').part.shard(0).run(`t${at}`, 'refuse')
+    await on('a').part.shard(0).run('dated', 'date')
+    await pass(500)
+    const [leader = ''] = Object.keys((await status('a'))?.leaders ?? {})
+    sim.crash(leader)
+    const id = leader === 'a' ? 'b' : 'a'
+    const [shard, { timers }] = [on(id).part.shard(0), gatewayOf(on(id).part)]
+    const failed = async () => (await status(id))?.store?.failedTimers
+    expect(await shard.rung()).toEqual(['dated'])
+    expect(await shard.unset(FAILURES_ID)).toBe(false)
+    await expect(shard.set(FAILURES_ID, 0)).rejects.toThrow('reserved')
+    await eventually(async () => expect(await failed()).toEqual({ ring: 1, refuse: 10 }))
+    expect((await timers.list({ limit: 2 }, 5_000)).rows).toMatchObject([
+      { id: 'broken', state: 'failed', error: 'Error: broken' },
+      { id: 't13' },
+    ])
+    await shard.run('broken', 'date')
+    expect(await shard.unset('t13')).toBe(false)
+    expect(await timers.cancel({ kind: 'timer', shard: 0, id: 't14' }, 5_000)).toBe(true)
+    await pass(500)
+    expect(await failed()).toEqual({ refuse: 8 })
+  }))

@@ -58,6 +58,8 @@ test('mutated frames get typed errors, and the store keeps working', () => {
     ['query', JSON.stringify(CALL)],
     ['stream', '\0\0\0'],
     ['locate', 'key'],
+    ['list-timers', '{"limit":1,"shard":0}'],
+    ['cancel-timer', '{"kind":"timer","shard":0,"id":"t"}'],
   ]
   const mutated = (id: number): Uint8Array => {
     const [kind, text] = samples[random.below(samples.length)]!
@@ -71,7 +73,12 @@ test('mutated frames get typed errors, and the store keeps working', () => {
   return simulated(
     async (cluster) => {
       const store = hostStore(cluster, counter)
-      await serveStores({ cluster, stores: [store], listener: listenerOf(cluster) })
+      await serveStores({
+        authorizeAdmin() {},
+        cluster,
+        stores: [store],
+        listener: listenerOf(cluster),
+      })
       return store
     },
     async ({ sim, on, pass }) => {

@@ -19,6 +19,15 @@ export function storeProblems(status: KvStatus): readonly string[] {
   )
 }
 
+/** A line for each store with failed timers. They are no problem of the cluster, since a command may throw on purpose. */
+export function failedTimerLines(status: KvStatus): readonly string[] {
+  return storesOf(status).flatMap(({ name, store: { failedTimers } }) => {
+    if (failedTimers === undefined) return []
+    const counts = Object.entries(failedTimers).map(([command, count]) => `${command} (${count})`)
+    return `store "${name}": timers have failed and will not run again: ${counts.join(', ')}; see "quorate stores timers ${name} --failed"`
+  })
+}
+
 /** The version of the state, such as `2`, or `1 (3 shards), 2 (1 shard)` during a migration. */
 export function stateVersions({ shards }: StoreStatus): string {
   const all = shards.flatMap(({ version }) => version ?? [])

@@ -2,11 +2,10 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Command } from 'commander'
-import { afterAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, describe, expect, it } from 'vitest'
 import { flatKey } from '@quorate/core'
-import { commandGroups } from '../../src/cli/command-groups.ts'
 import { defineStore, openStore } from '../../src/index.ts'
+import { runInProcess } from './in-process.ts'
 
 const folder = await mkdtemp(join(tmpdir(), 'quorate-commands-'))
 const counter = defineStore({
@@ -31,22 +30,7 @@ afterAll(async () => {
 /** The output, notes and error of a command. Spaces separate arguments, and `@name` is a file. */
 async function quorate(line: string): Promise<string> {
   const words = line.split(' ').map((word) => word.replace(/^@/, `${folder}/`))
-  const program = new Command().exitOverride().enablePositionalOptions()
-  const add = await commandGroups.find(({ names }) => names.includes(words[0]!))!.load()
-  add(program)
-  let text = ''
-  const spies = [process.stdout, process.stderr].map((stream) =>
-    vi.spyOn(stream, 'write').mockImplementation((chunk: string | Uint8Array, done?: unknown) => {
-      text += Buffer.from(chunk).toString()
-      if (typeof done === 'function') done()
-      return true
-    }),
-  )
-  await program
-    .parseAsync([...words, '--connect', store.clientAddress!], { from: 'user' })
-    .catch((error: Error) => (text += error.message))
-  for (const spy of spies) spy.mockRestore()
-  return text.trimEnd()
+  return runInProcess(words, store.clientAddress!)
 }
 
 describe('a dry run claims no effect', () => {

@@ -28,7 +28,7 @@ export function Locks({ demo, revision }: PageProps): JSX.Element {
     <List<LockRow>
       name="locks"
       hasTuples
-      kind={kind}
+      filter={`&kind=${kind}`}
       revision={revision}
       idOf={({ name }) => name}
       tools={<Segments label="Kind" options={KINDS} value={kind} set={setKind} />}

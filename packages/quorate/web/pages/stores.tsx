@@ -2,14 +2,18 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { StoreView } from '../../src/server/console/view.ts'
+import { useParameter } from '../data/use-route.ts'
 import { figure, size } from '../ui/format.ts'
 import type { Tone } from '../ui/parts.tsx'
 import { Alert, Badge, Card, Empty, Pager, Table } from '../ui/parts.tsx'
 import type { PageProps } from './page.ts'
+import { Timers } from './timers.tsx'
 
 const PAGE_SHARDS = 16
 
-export function Stores({ cluster: { view }, demo }: PageProps): JSX.Element {
+export function Stores({ cluster: { view }, demo, revision, onChange }: PageProps): JSX.Element {
+  const [selected] = useParameter('timers')
+  if (selected !== '') return <Timers store={selected} revision={revision} onChange={onChange} />
   if (view.stores.length === 0)
     return (
       <section class="card">
@@ -61,6 +65,7 @@ function Store({ store }: { store: StoreView }): JSX.Element {
     'Commands/s': rates && figure(rates.commands),
     'Queries/s': rates && figure(rates.queries),
     'Errors/s': rates && figure(rates.errors),
+    Timers: <a href={`#/stores?timers=${name}`}>List timers</a>,
   }
   const first = page * PAGE_SHARDS
   return (
@@ -68,6 +73,13 @@ function Store({ store }: { store: StoreView }): JSX.Element {
       {problems.map((problem) => (
         <Alert key={problem}>{problem}</Alert>
       ))}
+      {store.failedTimers && (
+        <Alert>
+          <a href={`#/stores?timers=${name}&state=failed`}>
+            Timers have failed and will not run again: {Object.keys(store.failedTimers).join(', ')}
+          </a>
+        </Alert>
+      )}
       <dl class="facts">
         {Object.entries(facts).map(([title, value]) => (
           <div key={title}>

@@ -1,4 +1,4 @@
-// A list from the host with prefix search, paging and live updates: keys, topics, blobs or locks.
+// A list from the host with prefix search, paging and live updates: keys, topics, blobs, locks or timers.
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { flatPrefix } from '@quorate/core'
@@ -16,8 +16,9 @@ const TYPING_MS = 200
 const REFRESH_MS_MIN = 2_000
 
 interface ListProps<Row> extends Omit<TableProps<Row>, 'rows'> {
-  readonly name: 'keys' | 'topics' | 'blobs' | 'locks'
-  readonly kind?: string
+  readonly name: 'keys' | 'topics' | 'blobs' | 'locks' | 'timers'
+  /** Further parameters of the request, each after an `&`. */
+  readonly filter?: string
   /** Whether the prefix can be a tuple. */
   readonly hasTuples?: boolean
   /** A change reads the list again. */
@@ -35,7 +36,7 @@ function delayOf(listing: Listing<unknown> | undefined): number {
 
 export function List<Row>({
   name,
-  kind = '',
+  filter = '',
   hasTuples = false,
   revision,
   empty,
@@ -55,7 +56,7 @@ export function List<Row>({
     type === 'tuple' && prefix !== ''
       ? (tupleIn(prefix) ?? tupleIn(prefix.replace(/,?\s*$/, ']')))
       : prefix
-  const search = `/api/console/${name}?prefix=${inUrl(flatPrefix(wanted ?? ''))}${kind && `&kind=${kind}`}`
+  const search = `/api/console/${name}?prefix=${inUrl(flatPrefix(wanted ?? ''))}${filter}`
   const [paging, setPaging] = useState({ search, starts: [] as readonly Bytes[] })
   const starts = paging.search === search ? paging.starts : []
   const start = starts.at(-1)
@@ -98,6 +99,7 @@ export function List<Row>({
           {error instanceof ApiError &&
             error.code === 'UNAUTHORIZED' &&
             !(error instanceof SignInRequired) &&
+            name !== 'timers' &&
             ' Search for a prefix that you may read.'}
         </Alert>
       )}

@@ -41,6 +41,22 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'remote-stores-writer-cancels-timers',
+    file: 'packages/quorate/src/server/stores/store-needs.ts',
+    find: "keyNeed('admin', key)",
+    replace: "keyNeed('write', key)",
+    breaks: 'Listing and cancelling timers needs admin.',
+    killedBy: [{ file: 'packages/quorate/test/cli/timers.test.ts', name: 'timers need admin' }],
+  },
+  {
+    id: 'remote-stores-caller-gets-stack',
+    file: 'packages/runtime/src/program/stacks.ts',
+    find: 'call.wantsStack !== true || ',
+    replace: '',
+    breaks: 'A remote caller never gets a stack.',
+    killedBy: [{ file: 'packages/cluster/test/store/errors.test.ts', name: 'the stack of a bug' }],
+  },
+  {
     id: 'remote-stores-result-after-revocation',
     file: 'packages/cluster/src/store/remote/store-session.ts',
     find: "this.#authorize('watch')",

@@ -31,6 +31,8 @@ import { specOf } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ClientSpec, StoreClient } from '../store-client.ts'
 import { TAGS } from '../tags.ts'
+import type { TimerAdmin } from '../timers/protocol.ts'
+import { remoteTimers } from '../timers/remote-timers.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription, StoreWelcome } from './protocol.ts'
 import { RemoteHosts } from './remote-hosts.ts'
@@ -143,7 +145,11 @@ export async function connectByName(
   name: string,
   addresses: readonly string[],
   options: RemoteStoreOptions,
-): Promise<{ readonly client: RemoteCalls; readonly description: StoreDescription }> {
+): Promise<{
+  readonly client: RemoteCalls
+  readonly description: StoreDescription
+  readonly timers: TimerAdmin
+}> {
   const hosts = remoteHosts(addresses, options, name)
   const welcome = await hosts.connect(options)
   const description = defined(
@@ -158,7 +164,7 @@ export async function connectByName(
     hasContext: true,
   }
   const spec = { program, partitioner: { shards, shardOf: () => Number.NaN } }
-  return { client: new RemoteCalls(spec, hosts, welcome), description }
+  return { client: new RemoteCalls(spec, hosts, welcome), description, timers: remoteTimers(hosts) }
 }
 
 /** A {@link RemoteStore} without types. */

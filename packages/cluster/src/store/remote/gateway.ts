@@ -13,6 +13,7 @@ import type { StoreSpec } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ShardChannel } from '../store-client.ts'
 import { TAGS, tagged } from '../tags.ts'
+import type { TimerAdmin } from '../timers/protocol.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription } from './protocol.ts'
 import { checkedCommands, checkedQuery } from './untrusted.ts'
@@ -32,6 +33,7 @@ export class StoreGateway {
   readonly spec: StoreSpec
   readonly description: StoreDescription
   readonly hashing: number
+  readonly timers: TimerAdmin
   readonly #channel: ShardChannel
   readonly #memory: SubscriptionMemory
   readonly #readers = new Map<ShardId, Readers>()
@@ -39,7 +41,12 @@ export class StoreGateway {
   readonly #clients = new Map<User, ShardCalls>()
   #closeReason: QuorateError | undefined
 
-  constructor(spec: StoreSpec, channel: ShardChannel, memory: SubscriptionMemory) {
+  constructor(
+    spec: StoreSpec,
+    channel: ShardChannel,
+    memory: SubscriptionMemory,
+    timers: TimerAdmin,
+  ) {
     const { name, partitioner, program } = spec
     this.spec = spec
     this.description = {
@@ -50,6 +57,7 @@ export class StoreGateway {
       queries: Object.keys(program.queries),
     }
     this.hashing = fingerprint(partitioner)
+    this.timers = timers
     this.#channel = channel
     this.#memory = memory
   }

@@ -8,7 +8,16 @@ import { malformed } from './untrusted.ts'
 
 const VERSION = 1
 /** Only append: a request encodes its kind by position. */
-const KINDS = ['hello', 'hosts', 'locate', 'commands', 'query', 'stream'] as const
+const KINDS = [
+  'hello',
+  'hosts',
+  'locate',
+  'commands',
+  'query',
+  'stream',
+  'list-timers',
+  'cancel-timer',
+] as const
 const TIMEOUT_MAX_MS = 60_000
 
 /**

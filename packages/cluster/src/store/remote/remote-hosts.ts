@@ -98,7 +98,7 @@ export class RemoteHosts {
 
   /** Sends a request with retries. Commands are not sent again once they may have run: their session does that. */
   call(request: Omit<StoreRequest, 'timeoutMs'>, options: CallOptions): Promise<Uint8Array> {
-    const write = request.kind === 'commands'
+    const write = request.kind === 'commands' || request.kind === 'cancel-timer'
     return this.#calls.run(
       {
         route: { shard: request.shard, epoch: 0, leader: '', members: [''] },

@@ -18,7 +18,13 @@ import type { HostedStore } from '../hosted-store.ts'
 import { gatewayOf } from './gateway.ts'
 import type { HostAddresses } from './protocol.ts'
 import { StoreSession } from './store-session.ts'
-import type { ServerContext, StoreAction, StoreCall, Watcher } from './store-session.ts'
+import type {
+  ServerContext,
+  StoreAction,
+  StoreAdminAction,
+  StoreCall,
+  Watcher,
+} from './store-session.ts'
 import { SubscriptionStream } from './subscription-stream.ts'
 
 const LIMITS: ServerLimits = {
@@ -46,10 +52,20 @@ export interface ServeStoresOptions {
    *
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
    *
-   * @defaultValue Every client that the listener accepts has full access.
+   * @defaultValue Every client that the listener accepts can call every function.
    */
   readonly authorize?:
     | ((action: StoreAction, connection: Connection) => MaybePromise<void>)
+    | undefined
+  /**
+   * Authorizes an operator's request to list or cancel timers, instead of `authorize`.
+   *
+   * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
+   *
+   * @defaultValue These requests are refused.
+   */
+  readonly authorizeAdmin?:
+    | ((action: StoreAdminAction, connection: Connection) => MaybePromise<void>)
     | undefined
 }
 
@@ -59,6 +75,7 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
   listener: true,
   advertise: true,
   authorize: true,
+  authorizeAdmin: true,
 }
 
 /**
@@ -120,7 +137,13 @@ export async function serveStores(options: ServeStoresOptions): Promise<Closeabl
 
 function contextOf(options: ServeStoresOptions): ServerContext {
   checkOptionNames('serveStores', options, OPTIONS)
-  const { stores, listener, advertise = '', authorize = () => {} } = options
+  const {
+    stores,
+    listener,
+    advertise = '',
+    authorize = () => {},
+    authorizeAdmin = refuseAdmin,
+  } = options
   requirePart(
     'the cluster of serveStores',
     options.cluster,
@@ -128,15 +151,21 @@ function contextOf(options: ServeStoresOptions): ServerContext {
     'kv.cluster of a managed store',
   )
   requirePart('the listener of serveStores', listener, ['start'], 'webSocketListener({ … })')
-  if (!Array.isArray(stores) || typeof advertise !== 'string' || typeof authorize !== 'function') {
+  if (
+    !Array.isArray(stores) ||
+    typeof advertise !== 'string' ||
+    typeof authorize !== 'function' ||
+    typeof authorizeAdmin !== 'function'
+  ) {
     const message =
-      'serveStores: stores must be an array, advertise a string, and authorize a function'
+      'serveStores: stores must be an array, advertise a string, and authorize and authorizeAdmin functions'
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   const cluster = options.cluster as Cluster & Pick<ServerContext, 'clusterIds'>
   const { host } = cluster
   return {
     host,
+    authorizeAdmin,
     authorize,
     gateways: new Map(stores.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
     frames: new FrameBuilder(),
@@ -175,4 +204,9 @@ function addressBook(cluster: Cluster): () => Promise<HostAddresses> {
     if (last === undefined || atMs - last.atMs > ADDRESS_MS) last = { atMs, addresses: askAll() }
     return last.addresses
   }
+}
+
+function refuseAdmin(): never {
+  const message = 'this server does not list or cancel timers: pass authorizeAdmin to serveStores'
+  throw new QuorateError('UNAUTHORIZED', message)
 }

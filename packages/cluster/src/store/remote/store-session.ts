@@ -9,9 +9,10 @@ import type { FrameBuilder } from '../../rpc/frames.ts'
 import type { ServedClient } from '../../rpc/server/served-client.ts'
 import type { ServedCall, Session } from '../../rpc/server/session.ts'
 import type { StreamSender, StreamServer } from '../../streams/stream-server.ts'
+import { parseTimerMessage } from '../timers/protocol.ts'
 import { callBudgetOf } from './call-budget.ts'
 import type { StoreGateway } from './gateway.ts'
-import { readRequest } from './protocol.ts'
+import { checkSize, readRequest } from './protocol.ts'
 import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
 import { malformed } from './untrusted.ts'
 
@@ -26,7 +27,19 @@ export interface StoreAction {
   readonly store: string
 }
 
-const OPERATIONS: Readonly<Record<StoreRequest['kind'], StoreAction['operation']>> = {
+/** An operator's request about a custom store, as passed to `authorizeAdmin`. */
+export interface StoreAdminAction {
+  /** What the operator asks for. A listing reveals the ids, users and errors of all timers. */
+  readonly operation: 'list-timers' | 'cancel-timer'
+  /** The name of the store. */
+  readonly store: string
+}
+
+type AdminKind = StoreAdminAction['operation']
+
+const OPERATIONS: Readonly<
+  Record<Exclude<StoreRequest['kind'], AdminKind>, StoreAction['operation']>
+> = {
   hello: 'describe',
   hosts: 'describe',
   locate: 'describe',
@@ -47,6 +60,7 @@ export interface ServerContext {
   readonly streams: StreamServer<Watcher>
   readonly frames: FrameBuilder
   authorize(action: StoreAction, connection: Connection): MaybePromise<void>
+  authorizeAdmin(action: StoreAdminAction, connection: Connection): MaybePromise<void>
   addresses(): Promise<HostAddresses>
   clusterIds(): readonly string[]
 }
@@ -123,8 +137,8 @@ export class StoreSession implements Session<StoreCall> {
   #run(call: StoreCall, request: StoreRequest): void {
     this.#handle(request).then(
       (body) => {
-        if (request.kind === 'query' && this.#client.isBacklogged)
-          this.#client.postpone(call, body.length)
+        const isRead = request.kind === 'query' || request.kind === 'list-timers'
+        if (isRead && this.#client.isBacklogged) this.#client.postpone(call, body.length)
         else this.#finish(call, okReply(0, body))
       },
       (error: unknown) => this.fail(call, error),
@@ -137,7 +151,10 @@ export class StoreSession implements Session<StoreCall> {
   }
 
   async #handle({ kind, shard, payload, timeoutMs }: StoreRequest): Promise<Uint8Array> {
-    await this.#authorize(OPERATIONS[kind])
+    if (kind === 'list-timers' || kind === 'cancel-timer') {
+      const store = this.#gateway?.spec.name ?? ''
+      await this.#server.authorizeAdmin({ operation: kind, store }, this.#client.connection)
+    } else await this.#authorize(OPERATIONS[kind])
     if (this.#client.isClosed) throw new QuorateError('CLOSED', 'the connection has ended')
     if (kind === 'hello') return encodeUtf8(JSON.stringify(this.#welcome()))
     if (kind === 'hosts') return encodeUtf8(JSON.stringify(await this.#server.addresses()))
@@ -154,8 +171,21 @@ export class StoreSession implements Session<StoreCall> {
       disconnection: () => this.#closed.signal,
     }
     return callBudgetOf(this.#server.host).run(call, (leftMs) =>
-      gateway[kind](this.user, shard, payload, { timeoutMs: leftMs }),
+      kind === 'commands' || kind === 'query'
+        ? gateway[kind](this.user, shard, payload, { timeoutMs: leftMs })
+        : this.#administer(gateway, kind, payload, leftMs),
     )
+  }
+
+  async #administer(
+    { timers }: StoreGateway,
+    kind: AdminKind,
+    payload: Uint8Array,
+    timeoutMs: number,
+  ): Promise<Uint8Array> {
+    checkSize(payload.length, this.#server.host.limits.commandBytesMax)
+    const method = kind === 'list-timers' ? 'list' : 'cancel'
+    return encodeUtf8(JSON.stringify(await timers[method](parseTimerMessage(payload), timeoutMs)))
   }
 
   #welcome(): StoreWelcome {

@@ -8,7 +8,13 @@ import {
   votersOf,
 } from '../../membership/availability.ts'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
-import { stateVersions, storeLimitShare, storeProblems, storesOf } from '../../membership/stores.ts'
+import {
+  failedTimerLines,
+  stateVersions,
+  storeLimitShare,
+  storeProblems,
+  storesOf,
+} from '../../membership/stores.ts'
 import { zoneLines } from '../../membership/zones.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { shownRange } from '../../output/keys.ts'
@@ -205,7 +211,9 @@ function storeLines(status: KvStatus): readonly string[] {
     store.hosts.map(({ id, version }) => `${id}:${version}`).join(' '),
   ])
   const title = ['store', 'shards', 'leaders', 'bytes', ...counts, 'state version', 'code version']
-  return rows.length === 0 ? [] : ['', ...table([title, ...rows]), ...storeProblems(status)]
+  return rows.length === 0
+    ? []
+    : ['', ...table([title, ...rows]), ...storeProblems(status), ...failedTimerLines(status)]
 }
 
 /** Names the groups that the cluster does not manage, after an empty line. */

@@ -1,6 +1,6 @@
 // stores: lists, calls and watches custom stores, without their definitions.
 import type { Command } from 'commander'
-import { connectByName, listStores } from '@quorate/cluster/internal'
+import { listStores } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
 import { withProxyPath } from '../../client/proxy-path.ts'
@@ -12,6 +12,7 @@ import { untilInterrupted } from '../../process/until-stopped.ts'
 import { connected, integer, refuseUnknown, withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
+import { addTimers, withStoreClient } from './timers.ts'
 
 interface CallFlags extends ClientOptions {
   readonly key?: string
@@ -29,7 +30,9 @@ type Job = (
 
 export function addStores(program: Command): void {
   const stores = withClient(
-    program.command('stores').description('list, call and watch custom stores'),
+    program
+      .command('stores')
+      .description('list, call and watch custom stores, and manage their timers'),
   )
     .allowExcessArguments()
     .action((options: ClientOptions, command: Command) => {
@@ -46,6 +49,7 @@ export function addStores(program: Command): void {
     .description('print the result of a query whenever it changes, until ctrl-C')
     .option('--count <count>', 'exit after this many results', integer(1, Number.MAX_SAFE_INTEGER))
     .action((...given: Given) => withStore(given, 'watch', watch))
+  addTimers(stores)
 }
 
 function withCall(command: Command): Command {
@@ -109,13 +113,7 @@ async function withStore(
   job: Job,
 ): Promise<void> {
   const { key, all, timeout: timeoutMs } = flags
-  const { client, description } = await connected(flags, (addresses, dialer) =>
-    connectByName(store, addresses.map(storesAddress), {
-      dialer: withProxyPath(dialer, addresses, STORES_PATH),
-      timeoutMs,
-    }),
-  )
-  try {
+  await withStoreClient(store, flags, async ({ client, description }) => {
     const shard = selectShard(description, {
       '--key': key === undefined ? undefined : await client.locate(key, { timeoutMs }),
       '--shard': flags.shard,
@@ -124,9 +122,7 @@ async function withStore(
     const named = { name, args: args.map(parseArgument), shard }
     checkCall(description, named, readOnly)
     await job(client, named, flags)
-  } finally {
-    await client.close()
-  }
+  })
 }
 
 /** A long numeric ID stays a string, because a number would lose digits. */

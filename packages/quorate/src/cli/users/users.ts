@@ -19,6 +19,7 @@ import { newToken } from '../../server/auth/tokens.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, refuseUnknown, withClient, withConnection } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
+import { timersOfUser, userTimerLines } from '../stores/timers.ts'
 
 const DAY_MS = 86_400_000
 const RIGHTS: readonly string[] = ['read', 'write', 'admin'] satisfies readonly KvRight[]
@@ -41,11 +42,13 @@ export function addUsers(program: Command): void {
     .option('--admin', 'grant every permission; the first user enables authentication')
     .option('--no-password', 'no password: the user signs in with a token or certificate')
     .action(addUser)
-  withClient(user.command('remove').description('remove a user with its tokens'))
+  withClient(
+    user
+      .command('remove')
+      .description('remove a user with its tokens, and list its remaining timers'),
+  )
     .argument('<name>')
-    .action((name: string, options: ClientOptions) =>
-      change(options, { type: 'remove', name }, `${name} is removed`),
-    )
+    .action(removeUser)
   withNewPassword(user.command('password').description('change a password'))
     .argument('[name]', 'the user (default: that of --user)')
     .action(changePassword)
@@ -109,6 +112,16 @@ async function addUser(
   const { admin } = options
   const text = `added user ${name}${admin === true ? ' as an admin; every client must sign in' : ''}`
   await change(options, { type: 'add', name, admin, password }, text)
+}
+
+/** Timers continue, since some must, such as those that release a user's holds. They are read last, when the user can add none. */
+async function removeUser(name: string, options: ClientOptions): Promise<void> {
+  const { behind } = await applyChange(options, { type: 'remove', name })
+  const timers = await timersOfUser(name, options)
+  printResult(options, { behind, ...(timers.length > 0 && { timers }) }, () => [
+    `${name} is removed`,
+    userTimerLines(name, timers),
+  ])
 }
 
 async function changePassword(given: string | undefined, options: PasswordOptions): Promise<void> {
@@ -190,20 +203,30 @@ async function turnOff(options: ClientOptions & { readonly yes?: true }): Promis
 }
 
 /** Makes a change, and says which hosts do not have it yet. */
+async function applyChange(
+  options: ClientOptions,
+  wanted: KvUserChange,
+): Promise<UserChangeResult> {
+  const changed = await withConnection(options, (client) =>
+    client.admin.changeUsers(wanted, { timeoutMs: options.timeout }),
+  )
+  const { behind } = changed
+  if (behind.length > 0) {
+    const hosts = behind.join(', ')
+    printNote(`not reached: ${hosts}; clients there are refused after 30 seconds`)
+  }
+  return changed
+}
+
+/** Makes a change, and prints its result. */
 async function change(
   options: ClientOptions,
   wanted: KvUserChange,
   text: string | ((changed: UserChangeResult) => Lines),
   result: object = {},
 ): Promise<void> {
-  const changed = await withConnection(options, (client) =>
-    client.admin.changeUsers(wanted, { timeoutMs: options.timeout }),
-  )
+  const changed = await applyChange(options, wanted)
   const { behind, remainingTokens } = changed
-  if (behind.length > 0) {
-    const hosts = behind.join(', ')
-    printNote(`not reached: ${hosts}; clients there are refused after 30 seconds`)
-  }
   const remainingGrants = changed.remainingGrants?.map((grant) => ({
     ...grant,
     prefix: prefixOf(grant, options),

@@ -1,4 +1,4 @@
-// The read-only routes behind the console, below /api/console/. The page writes through the public API.
+// The read-only routes behind the console, below /api/console/.
 import { randomUUID } from 'node:crypto'
 import type { Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
@@ -10,6 +10,7 @@ import { readOverview } from '../../membership/overview.ts'
 import { checkAdmin } from '../auth/access.ts'
 import type { Call } from '../http/call.ts'
 import type { HttpContext } from '../http/http.ts'
+import { listTimers } from '../http/timers.ts'
 import type { Activity } from '../monitor/activity.ts'
 import { peersOf } from '../monitor/availability.ts'
 import { clusterViewOf } from './cluster-view.ts'
@@ -79,6 +80,7 @@ export function openConsole(
     keys: paced(listKeys),
     topics: paced((call) => listTopics(call, topics)),
     blobs: paced(listBlobs),
+    timers: paced(listTimers),
     locks: paced(listLocks),
   }
   return {

@@ -87,6 +87,8 @@ export interface StoreView {
   readonly unavailable: readonly number[]
   readonly underReplicated: readonly number[]
   readonly problems: readonly string[]
+  /** By command. */
+  readonly failedTimers?: Readonly<Record<string, number>> | undefined
   /** Per second; absent without a recent view to compare with. */
   readonly rates?: Readonly<Record<'commands' | 'queries' | 'errors', number>> | undefined
 }
@@ -206,4 +208,16 @@ export interface LockRow {
     readonly ttlMs?: number | undefined
   }[]
   waiting: number
+}
+
+/** A waiting or failed timer of a custom store. */
+export interface TimerView {
+  readonly kind: string
+  readonly shard: number
+  readonly id: string
+  readonly state: 'waiting' | 'failed'
+  readonly name: string
+  readonly atMs: number
+  readonly user?: string
+  readonly error?: string
 }

@@ -22,6 +22,7 @@ import { Bodies } from './body.ts'
 import { failAsEvent } from './event-stream.ts'
 import { checkOrigin } from './origin.ts'
 import { ResponseMemory } from './response-memory.ts'
+import { cancelTimer } from './timers.ts'
 import { rawUrl } from './url-bytes.ts'
 import { textOf } from '../../json/bytes-json.ts'
 import type { Access } from '../auth/access.ts'
@@ -184,10 +185,11 @@ class HttpSide {
     const file = Object.hasOwn(FILES, path) ? FILES[path] : undefined
     if (file !== undefined && reads) return sendFile(response, ...file)
     if (path === '/api/cluster' && reads) return sendJson(response, 200, await view())
-    const read = this.#context.consoleRoutes?.get(path)
-    if (read !== undefined && reads) {
+    const cancels = path === '/api/timers/cancel' && request.method === 'POST'
+    const route = cancels ? cancelTimer : this.#context.consoleRoutes?.get(path)
+    if (route !== undefined && (reads || cancels)) {
       const rest = { bodies: this.#bodies, key: new Uint8Array(0), signInTtlMs: undefined }
-      return sendJson(response, 200, await read({ ...scope, request, response, query, ...rest }))
+      return sendJson(response, 200, await route({ ...scope, request, response, query, ...rest }))
     }
     if (path === '/api/key' && reads) {
       return this.#readKey(store, query.bytes('key') ?? new Uint8Array(0), response)

@@ -1,9 +1,9 @@
 // Serves the custom stores of a host on its client port, with the same certificates and users as its keys.
 import type { IncomingMessage } from 'node:http'
 import { serveStores } from '@quorate/cluster'
-import type { Cluster, HostedStore, ServeStoresOptions } from '@quorate/cluster'
+import type { Cluster, HostedStore, StoreAction, StoreAdminAction } from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
-import type { Closeable } from '@quorate/core'
+import type { Closeable, Connection } from '@quorate/core'
 import { webSocketListener } from '@quorate/transport-ws'
 import type { WebSocketListenerOptions } from '@quorate/transport-ws'
 import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
@@ -48,16 +48,29 @@ export async function serveCustomStores(
       throw error
     }
   }
-  const authorize: ServeStoresOptions['authorize'] = async (action, connection) => {
+  const authorize = async (
+    action: StoreAction | StoreAdminAction,
+    connection: Connection,
+  ): Promise<void> => {
     if (connection.identity?.startsWith('{"refusal":') === true) {
       const { refusal } = JSON.parse(connection.identity) as { refusal: string }
       throw new QuorateError('UNAUTHORIZED', refusal)
     }
-    await access.check(connection, `store-${action.operation}`, storeNeeds(action))
+    const audited = action.operation === 'cancel-timer' ? action.store : undefined
+    await access.check(connection, `store-${action.operation}`, storeNeeds(action), audited)
   }
   const listener = access.watch(
     webSocketListener({ ...clients, ...pages, authenticate, path: STORES_PATH }),
   )
   const advertise = context.advertise && storesAddress(context.advertise)
-  open.push(await serveStores({ cluster, stores: [...stores], listener, advertise, authorize }))
+  open.push(
+    await serveStores({
+      cluster,
+      stores: [...stores],
+      listener,
+      advertise,
+      authorize,
+      authorizeAdmin: authorize,
+    }),
+  )
 }

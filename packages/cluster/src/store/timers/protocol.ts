@@ -1,0 +1,117 @@
+// An operator's requests about the timers of a store, and their responses. They pass from a client to any host, and from
+// there to the leaders of the shards. Every row has a `kind` and a `state`, and cursors are opaque, so that other
+// background work can join the listing without a new request.
+import { QuorateError, checkInteger, decodeUtf8 } from '@quorate/core'
+import type { ShardId } from '@quorate/core'
+
+/** The most rows of a page. */
+export const TIMER_ROWS_MAX = 1_000
+
+/** Identifies a row. */
+export interface TimerRef {
+  readonly kind: 'timer'
+  readonly shard: ShardId
+  readonly id: string
+}
+
+/** A timer as operators see it. Its arguments are left out, because they can be large. */
+export interface TimerRow extends TimerRef {
+  readonly state: 'waiting' | 'failed'
+  /** The function that the timer runs. */
+  readonly name: string
+  /** When the timer is due, or when it has failed, in milliseconds since 1970. */
+  readonly atMs: number
+  readonly user?: string | undefined
+  readonly error?: string | undefined
+}
+
+/** Selects a page of the rows that match all given filters. */
+export interface TimerFilter {
+  readonly limit: number
+  /** The `next` of the previous page. */
+  readonly after?: string | undefined
+  readonly shard?: ShardId | undefined
+  /** The start of the ids. */
+  readonly prefix?: string | undefined
+  readonly user?: string | undefined
+  readonly state?: string | undefined
+}
+
+/** Rows in the order of shard and id. The order of due times would repeat or skip timers that fire between two pages. */
+export interface TimerPage {
+  readonly rows: readonly TimerRow[]
+  /** Present if more rows follow. */
+  readonly next?: string | undefined
+}
+
+/** The timers of one store. */
+export interface TimerAdmin {
+  list(filter: TimerFilter, timeoutMs: number): Promise<TimerPage>
+  /** Deletes a waiting or failed timer, and resolves with whether it existed. */
+  cancel(timer: TimerRef, timeoutMs: number): Promise<boolean>
+}
+
+/** The cursor of the page after a row. It needs no quotes in a shell or URL. */
+export function cursorAfter({ shard, id }: TimerRef): string {
+  const escaped = (character: string): string => `%${character.charCodeAt(0).toString(16)}`
+  return encodeURIComponent(JSON.stringify([shard, id])).replaceAll(/[!'()*~]/g, escaped)
+}
+
+/** The row after which a page starts. */
+export function parseCursor(cursor: string | undefined): { shard: ShardId; id?: string } {
+  if (cursor === undefined) return { shard: 0 }
+  try {
+    const [shard, id] = JSON.parse(decodeURIComponent(cursor)) as [number, unknown]
+    if (typeof id === 'string') return { shard: checkInteger('shard', shard, 0), id }
+  } catch {
+    // Reported below.
+  }
+  throw invalid('the cursor must be the one that the previous page has returned')
+}
+
+/** Validates a remote caller's filter. */
+export function checkFilter(filter: TimerFilter, shards: number): void {
+  const { limit, shard = 0, after, prefix, user, state, ...unknown } = filter
+  checkCommon(shard, shards, unknown)
+  checkInteger('the limit', limit, 1, TIMER_ROWS_MAX, 'INVALID_ARGUMENT')
+  if ([after, prefix, user, state].some((one) => one !== undefined && typeof one !== 'string'))
+    throw invalid('after, prefix, user and state must be strings')
+}
+
+/** Validates a remote caller's reference to a timer. */
+export function checkRef({ kind, shard, id, ...unknown }: TimerRef, shards: number): void {
+  checkCommon(shard, shards, unknown)
+  if (kind !== 'timer' || typeof id !== 'string')
+    throw invalid('kind must be "timer", and id must be a string')
+}
+
+/** The object in a request or response, without validation of its fields. */
+export function parseTimerMessage<Message>(bytes: Uint8Array): Message {
+  try {
+    const message: unknown = JSON.parse(decodeUtf8(bytes))
+    if (typeof message === 'object' && message !== null) return message as Message
+  } catch {
+    // Reported below.
+  }
+  throw invalid('a request about timers must be a JSON object')
+}
+
+/** The error for a host of release 0.3.0, which knows neither request. */
+export function timersNotSupported(): QuorateError {
+  const message = 'a host of release 0.3.0 cannot list or cancel timers: upgrade all hosts'
+  return new QuorateError('NOT_SUPPORTED', message)
+}
+
+/** Ignoring a field of a later release could select the wrong timer. */
+function checkCommon(shard: ShardId, shards: number, unknown: object): void {
+  checkInteger('the shard', shard, 0, shards - 1, 'INVALID_ARGUMENT')
+  const [field] = Object.keys(unknown)
+  if (field !== undefined)
+    throw invalid(
+      `this host does not know the field "${field.slice(0, 64)}": remove it, or upgrade the host`,
+    )
+}
+
+function invalid(message: string): QuorateError {
+  return new QuorateError('INVALID_ARGUMENT', message)
+}

@@ -1,0 +1,140 @@
+// stores timers and stores cancel: the timers of custom stores, for operators.
+import type { Command } from 'commander'
+import { TIMER_ROWS_MAX, connectByName, listStores } from '@quorate/cluster/internal'
+import type { TimerPage, TimerRow } from '@quorate/cluster/internal'
+import { isQuorateError } from '@quorate/core'
+import { storesAddress } from '../../client/addresses.ts'
+import { selectShard } from '../../client/untyped-calls.ts'
+import { printNote, printResult, shownText, table } from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { connected, integer, withClient } from '../options/options.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
+
+/** The timers per store that `user remove` shows. */
+const USER_ROWS = 10
+
+interface ListFlags extends ClientOptions {
+  readonly shard?: number
+  readonly prefix?: string
+  readonly owner?: string
+  readonly failed?: true
+  readonly limit: number
+  readonly after?: string
+}
+
+interface CancelFlags extends ClientOptions {
+  readonly key?: string
+  readonly shard?: number
+}
+
+/** The first timers of a user in one store. */
+interface UserTimers extends TimerPage {
+  readonly store: string
+}
+
+export function addTimers(stores: Command): void {
+  withClient(stores.command('timers'))
+    .description('print the waiting and failed timers of a store, by shard and id')
+    .argument('<store>')
+    .option('--shard <number>', 'only timers of this shard', integer(0, 8_191))
+    .option('--prefix <text>', 'only timers whose id has this prefix')
+    .option('--owner <user>', 'only timers that run as this user')
+    .option('--failed', 'only timers whose command has thrown')
+    .option('--limit <count>', 'the most timers of a page', integer(1, TIMER_ROWS_MAX), 100)
+    .option('--after <cursor>', 'continue after the page that has printed this cursor')
+    .action(list)
+  withTuples(withClient(stores.command('cancel')), '--key')
+    .description('cancel a waiting timer, or dismiss a failed timer')
+    .argument('<store>')
+    .argument('<id>', 'the id of the timer')
+    .option('--key <key>', 'use the shard of this key')
+    .option('--shard <number>', 'use this shard', integer(0, 8_191))
+    .action(cancel)
+}
+
+/** Runs a job with a connection to a store. */
+export async function withStoreClient<Result>(
+  store: string,
+  options: ClientOptions,
+  job: (connection: Awaited<ReturnType<typeof connectByName>>) => Promise<Result>,
+): Promise<Result> {
+  const connection = await connected(options, (addresses, dialer) =>
+    connectByName(store, addresses.map(storesAddress), { dialer, timeoutMs: options.timeout }),
+  )
+  try {
+    return await job(connection)
+  } finally {
+    await connection.client.close()
+  }
+}
+
+async function list(store: string, flags: ListFlags): Promise<void> {
+  const { shard, prefix, owner: user, failed, limit, after, timeout } = flags
+  const filter = { shard, prefix, user, state: failed && 'failed', limit, after }
+  const page = await withStoreClient(store, flags, ({ timers }) => timers.list(filter, timeout))
+  printResult(flags, page, () => (page.rows.length === 0 ? 'no timers found' : tableOf(page.rows)))
+  if (page.next !== undefined && flags.json !== true)
+    printNote(`more timers follow: add --after ${page.next}`)
+}
+
+function cancel(store: string, id: string, flags: CancelFlags): Promise<void> {
+  const { key, timeout: timeoutMs } = flags
+  return withStoreClient(store, flags, async ({ client, description, timers }) => {
+    const shard = selectShard(description, {
+      '--key': key === undefined ? undefined : await client.locate(key, { timeoutMs }),
+      '--shard': flags.shard,
+    }) as number
+    const timer = { kind: 'timer', shard, id } as const
+    if (!(await timers.cancel(timer, timeoutMs))) {
+      const message = `shard ${shard} has no timer ${JSON.stringify(id)}; see "quorate stores timers ${store}"`
+      throw new CommandEnd('notFound', message)
+    }
+    printResult(flags, timer, () => `cancelled timer ${shownText(id)} of shard ${shard}`)
+  })
+}
+
+/** The waiting timers of a removed user. A failure only prints a note, because the removal has succeeded. */
+export async function timersOfUser(
+  user: string,
+  options: ClientOptions,
+): Promise<readonly UserTimers[]> {
+  const { timeout: timeoutMs } = options
+  const unchecked = (where: string, { message }: Error): [] => {
+    printNote(`could not check ${where} for timers that still run as ${user}: ${message}`)
+    return []
+  }
+  const stores = await connected(options, (addresses, dialer) =>
+    listStores(addresses.map(storesAddress), { dialer, timeoutMs }),
+  ).catch((error: Error) =>
+    isQuorateError(error, 'NOT_SUPPORTED') ? [] : unchecked('custom stores', error),
+  )
+  const found: UserTimers[] = []
+  for (const { name: store } of stores) {
+    const page = await withStoreClient(store, options, ({ timers }) =>
+      timers.list({ user, state: 'waiting', limit: USER_ROWS }, timeoutMs),
+    ).catch((error: Error) => ({ rows: unchecked(`store "${store}"`, error) }))
+    if (page.rows.length > 0) found.push({ store, ...page })
+  }
+  return found
+}
+
+/** The report of {@link timersOfUser}. */
+export function userTimerLines(user: string, found: readonly UserTimers[]): Lines {
+  return found.map(({ store, rows, next }) => [
+    `these timers of store "${store}" still run as ${user}:`,
+    tableOf(rows).map((line) => `  ${line}`),
+    next === undefined ? [] : `  and more: see "quorate stores timers ${store} --owner ${user}"`,
+    `  "quorate stores cancel ${store} ID --shard NUMBER" cancels a timer`,
+  ])
+}
+
+function tableOf(rows: readonly TimerRow[]): readonly string[] {
+  const cells = rows.map(({ kind, shard, id, name, state, atMs, user = '', error = '' }) => {
+    // A delay can lead beyond the last date that JavaScript has.
+    const time = (new Date(atMs).toJSON() as string | null) ?? 'never'
+    return [kind, `${shard}`, shownText(id), name, state, time, user, error]
+  })
+  return table([['kind', 'shard', 'id', 'function', 'state', 'time', 'user', 'error'], ...cells])
+}

@@ -1,0 +1,114 @@
+// The waiting and failed timers of one custom store, each with a button that cancels it.
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import type { TimerView } from '../../src/server/console/view.ts'
+import { inUrl, request } from '../data/api.ts'
+import { useParameter } from '../data/use-route.ts'
+import { moment, printable } from '../ui/format.ts'
+import { List } from '../ui/list.tsx'
+import { Alert, Badge, Dialog, Empty, Segments } from '../ui/parts.tsx'
+import type { PageProps } from './page.ts'
+
+const STATES = { '': 'All', waiting: 'Waiting', failed: 'Failed' }
+const VERBS = { waiting: 'Cancel', failed: 'Dismiss' }
+
+type TimersProps = Pick<PageProps, 'revision' | 'onChange'> & { readonly store: string }
+
+export function Timers({ store, revision, onChange }: TimersProps): JSX.Element {
+  const [state, setState] = useParameter('state', Object.keys(STATES))
+  const [selected, select] = useState<TimerView>()
+  const close = (): void => {
+    select(undefined)
+    onChange()
+  }
+  return (
+    <>
+      <h2>
+        <a href="#/stores">Stores</a> / Timers of {store}
+      </h2>
+      <List<TimerView>
+        name="timers"
+        filter={`&store=${inUrl(store)}&state=${state}`}
+        revision={revision}
+        idOf={({ kind, shard, id }) => `${kind}/${shard}/${id}`}
+        tools={<Segments label="State" options={STATES} value={state} set={setState} />}
+        empty={
+          <Empty title={`No ${state} timers`} hint="Commands set timers with `this.schedule`." />
+        }
+        columns={[
+          ['ID', ({ id }) => <span class="mono key">{printable(id)}</span>],
+          ['Shard', ({ shard }) => shard, 'minor'],
+          ['Function', ({ name }) => printable(name), 'minor'],
+          ['User', ({ user }) => printable(user ?? '–'), 'minor'],
+          ['State', (row) => <State row={row} />, 'grow'],
+          [
+            'Time',
+            ({ atMs }) => (Number.isNaN(new Date(atMs).getTime()) ? 'never' : moment(atMs)),
+            'number minor',
+          ],
+          [
+            'Action',
+            (row) => <button onClick={() => select(row)}>{VERBS[row.state]}</button>,
+            'number',
+          ],
+        ]}
+      />
+      {selected && <Confirmation store={store} row={selected} close={close} />}
+    </>
+  )
+}
+
+function State({ row: { state, error = '' } }: { row: TimerView }): JSX.Element {
+  return (
+    <span title={error}>
+      <Badge tone={state === 'failed' ? 'warn' : 'info'}>{state}</Badge> {error && printable(error)}
+    </span>
+  )
+}
+
+function Confirmation({
+  store,
+  row,
+  close,
+}: {
+  store: string
+  row: TimerView
+  close: () => void
+}): JSX.Element {
+  const { kind, shard, id, name, state, error } = row
+  const [isBusy, setBusy] = useState(false)
+  const [problem, setProblem] = useState<string>()
+  const fail = (message: string): void => {
+    setProblem(message)
+    setBusy(false)
+  }
+  const confirm = (): void => {
+    setBusy(true)
+    request<{ existed: boolean }>(`/api/timers/cancel?store=${inUrl(store)}`, {
+      kind,
+      shard,
+      id,
+    }).then(
+      ({ existed }) => (existed ? close() : fail(`The ${kind} has already run or been cancelled`)),
+      ({ message }: Error) => fail(message),
+    )
+  }
+  const action = `${VERBS[state]} ${kind}`
+  return (
+    <Dialog title={action} close={close}>
+      <div class="stack">
+        <p>
+          The {kind} <code>{printable(id)}</code> of shard {shard}{' '}
+          {error === undefined ? `will not run ${name}.` : `has failed with ${printable(error)}`}
+        </p>
+        {problem && <Alert>{problem}.</Alert>}
+        <div class="buttons end">
+          <button onClick={close}>Close</button>
+          <button class="danger" disabled={isBusy} onClick={confirm}>
+            {action}
+          </button>
+        </div>
+      </div>
+    </Dialog>
+  )
+}

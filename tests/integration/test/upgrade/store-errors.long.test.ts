@@ -1,0 +1,99 @@
+// Stacks and failed timers in a cluster in which one host still runs release 0.3.0, as gateway and as leader.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { inspect } from 'node:util'
+import { gatewayOf } from '@quorate/cluster/internal'
+import { silentLogger } from '@quorate/core'
+import { connectStore, defineStore, openStore } from 'quorate'
+import { expect, onTestFinished, test } from 'vitest'
+import { hasReleases, V0_3_0 } from '../../../../scripts/releases.mjs'
+import { freePorts, runCommand } from '../support/processes.ts'
+import { buildRelease } from './released-build.ts'
+
+const CALL = { timeoutMs: 60_000 }
+const POLL = { timeout: 60_000 }
+const current = { defineStore, openStore }
+const priceOf = (state: object): number => (state as { total: { cents: number } }).total.cents
+const errorOf = (call: Promise<unknown>): Promise<unknown> =>
+  call.catch((error: unknown) => inspect(error))
+
+async function openHost(library: typeof current, options: object) {
+  const orders = library.defineStore({
+    name: 'orders',
+    initial: {},
+    commands: {
+      charge: (state) => priceOf(state),
+      later(_, delayMs: number) {
+        this.schedule('t', delayMs, 'charge')
+      },
+    },
+    queries: { price: (state) => priceOf(state) },
+  })
+  const host = { logger: silentLogger }
+  const store = await library.openStore({
+    ...options,
+    shards: 1,
+    clients: 0,
+    stores: [orders],
+    host,
+  })
+  return { store, orders, shard: store.use(orders).shard(0, CALL) }
+}
+
+test.skipIf(!hasReleases())(
+  'a host of 0.3.0 passes on no stack, and replicates failed timers',
+  { timeout: 300_000 },
+  async () => {
+    const released = (await import((await buildRelease(V0_3_0)).library)) as typeof current
+    const data = await mkdtemp(join(tmpdir(), 'quorate-store-errors-'))
+    const ports = await freePorts(2)
+    const peers = { a: `ws://127.0.0.1:${ports[0]}`, b: `ws://127.0.0.1:${ports[1]}` }
+    const hosts = await Promise.all([
+      openHost(current, { id: 'a', data, peers }),
+      openHost(released, { id: 'b', data, peers }),
+    ])
+    onTestFinished(async () => {
+      await Promise.all(hosts.map(({ store }) => store.close()))
+      await rm(data, { recursive: true, force: true })
+    })
+    const [upgraded, old] = hosts
+    async function lead(id: string): Promise<boolean> {
+      const leader = hosts
+        .flatMap(({ store }) => store.host.replicas())
+        .find((one) => /^kv-s\d+-0$/.test(one.group) && one.consensus().role === 'leader')
+      if (leader?.id !== id) await leader?.transferLeadership(id)
+      return leader?.id === id
+    }
+    const failed = async () => (await upgraded.store.kv.status()).sets?.[0]?.store?.failedTimers
+
+    await upgraded.shard.later(3_600_000)
+    await expect.poll(() => lead('a'), POLL).toBe(true)
+    expect(await errorOf(upgraded.shard.charge())).toContain('priceOf')
+    const address = old.store.clientAddress!
+    await using remote = await connectStore(upgraded.orders, address, CALL)
+    const calls = [
+      remote.shard(0).charge(),
+      remote.shard(0).price(),
+      remote.watch.shard(0).price().next(),
+    ]
+    for (const text of await Promise.all(calls.map(errorOf)))
+      expect(text).toMatch(/^TypeError(?!.*priceOf)/s)
+    expect(inspect(await runCommand('stores', 'timers', 'orders', '--connect', address))).toContain(
+      'upgrade all hosts',
+    )
+    await old.shard.later(0)
+    await expect.poll(failed, POLL).toEqual({ charge: 1 })
+    expect(
+      await upgraded.store.kv.cluster!.admin.verify({ restore: false, ...CALL }),
+    ).toMatchObject([{ problems: [] }])
+
+    await expect.poll(() => lead('b'), POLL).toBe(true)
+    await expect(upgraded.shard.charge()).rejects.toThrow(TypeError)
+    expect(await failed()).toEqual({ charge: 1 })
+    const { timers } = gatewayOf(upgraded.store.use(upgraded.orders))
+    await expect(timers.list({ limit: 1 }, CALL.timeoutMs)).rejects.toThrow('upgrade')
+    await old.shard.later(3_600_000)
+    await expect.poll(failed, POLL).toBeUndefined()
+  },
+)
