@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { chromium } from 'playwright-core'
+import { CHROMIUM_FLAGS } from '../../scripts/chromium-flags.mjs'
 import { main } from '../../scripts/setup.mjs'
 
 const usage = `usage: node apps/lab/measure.mjs [--chromium /usr/bin/chromium] [--runs 5]
@@ -119,8 +120,7 @@ await main(async () => {
   if (values.help) return console.log(usage)
   if (!/^[1-9]\d*$/.test(values.runs))
     throw new Error(`--runs is "${values.runs}"; it has to be a whole number from 1`)
-  const args = ['--no-sandbox', '--disable-gpu', '--disable-background-networking']
-  const browser = await chromium.launch({ executablePath: values.chromium, args })
+  const browser = await chromium.launch({ executablePath: values.chromium, args: CHROMIUM_FLAGS })
   const folder = mkdtempSync(join(tmpdir(), 'quorate-measure-'))
   try {
     execFileSync(process.execPath, [fileURLToPath(new URL('build.mjs', import.meta.url)), folder])

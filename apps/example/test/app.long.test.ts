@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { chromium } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { CHROMIUM_TEST_FLAGS } from '../../../scripts/chromium-flags.mjs'
 import { hasSqlite } from '../../../packages/storage-sqlite/test/support/driver.ts'
 
 const PATIENT = { timeout: 60_000, interval: 100 }
@@ -109,8 +110,7 @@ it('a host that restarts empty has no vote until a majority readmits it', async 
 
 // Skipped without Chromium, except where tools are required.
 it.skipIf(lacksBrowser)('the page swaps both parts under writes, and loses none', async () => {
-  const args = ['--no-sandbox', '--disable-gpu', '--disable-background-networking']
-  const browser = await chromium.launch({ executablePath, args })
+  const browser = await chromium.launch({ executablePath, args: CHROMIUM_TEST_FLAGS })
   onTestFinished(() => browser.close())
   const page = await browser.newPage({ reducedMotion: 'reduce' })
   page.setDefaultTimeout(PATIENT.timeout)

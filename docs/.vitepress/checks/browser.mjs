@@ -1,6 +1,7 @@
 // Checks the built site in headless Chromium: search ranking, navigation, narrow screens and script errors.
 import { spawnSync } from 'node:child_process'
 import { chromium } from 'playwright-core'
+import { CHROMIUM_TEST_FLAGS } from '../../../scripts/chromium-flags.mjs'
 
 /** @import { Page } from 'playwright-core' */
 
@@ -36,10 +37,7 @@ export async function browserProblems(origin) {
     encoding: 'utf8',
   }).stdout.trim()
   if (executablePath === '') throw new Error('`chromium` must be in PATH to check the site')
-  const browser = await chromium.launch({
-    executablePath,
-    args: ['--disable-gpu', '--disable-quic'],
-  })
+  const browser = await chromium.launch({ executablePath, args: CHROMIUM_TEST_FLAGS })
   /** @type {string[]} */
   const problems = []
   try {

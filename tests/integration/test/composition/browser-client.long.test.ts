@@ -42,6 +42,7 @@ use().then(tell, (error) => tell(String(error)))
 
 const STORE_PAGE = `
 import { connectStore, defineStore } from 'quorate'
+import { CHROMIUM_TEST_FLAGS } from '../../../../scripts/chromium-flags.mjs'
 
 const tell = (text) => fetch('/told', { method: 'POST', body: text })
 const door = defineStore({ name: 'door', initial: {}, commands: { ring() {} }, queries: { last() {} } })
@@ -99,10 +100,8 @@ async function openPage(url: string): Promise<() => Promise<void>> {
     'chromium',
     [
       '--headless',
-      '--no-sandbox',
-      '--disable-gpu',
       '--no-first-run',
-      '--disable-background-networking',
+      ...CHROMIUM_TEST_FLAGS,
       '--remote-debugging-port=0',
       `--user-data-dir=${profile}`,
       url,

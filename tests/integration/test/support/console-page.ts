@@ -3,27 +3,18 @@ import { execFileSync } from 'node:child_process'
 import axe from 'axe-core'
 import type { Browser, Page } from 'playwright-core'
 import { chromium } from 'playwright-core'
+import { CHROMIUM_TEST_FLAGS } from '../../../../scripts/chromium-flags.mjs'
 import { hasChromium } from './chromium.ts'
 
 /** Whether browser tests are skipped on this machine. */
 export const lacksBrowser: boolean = process.env['QUORATE_REQUIRE_TOOLS'] !== '1' && !hasChromium()
-
-const FLAGS = [
-  '--disable-gpu',
-  '--disable-quic',
-  '--disable-software-rasterizer',
-  // A page does not live long enough to repay the optimization of axe.
-  '--js-flags=--max-optimized-bytecode-size=0',
-  // Even without a window, Chromium renders the popups of its address bar in a process of their own.
-  '--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup',
-]
 
 /** Starts the system's Chromium. */
 export function launchBrowser(): Promise<Browser> {
   const executablePath = execFileSync('sh', ['-c', 'command -v chromium'], {
     encoding: 'utf8',
   }).trim()
-  return chromium.launch({ executablePath, args: FLAGS })
+  return chromium.launch({ executablePath, args: CHROMIUM_TEST_FLAGS })
 }
 
 /** Opens the console; `problems` must stay empty. */
