@@ -32,8 +32,9 @@ export function certificateGate(
         : undefined
     if (clock.now() - loggedMs >= LOG_INTERVAL_MS) {
       loggedMs = clock.now()
+      const alarm = expiry === undefined ? {} : { alarm: 'credential-expired' }
       logger.warn(
-        { reason: expiry ?? fault, address: socket.remoteAddress },
+        { reason: expiry ?? fault, address: socket.remoteAddress, ...alarm },
         'a Redis client was rejected',
       )
     }

@@ -51,7 +51,7 @@ export const logCodec: Codec<LogRequest, LogWelcome> = {
     )
   },
   sizeOf: ({ bytes }) => bytes.length,
-  // Hosts drop responses that a full connection cannot take, so a retry is sent while other frames arrive.
+  // Hosts up to 0.3.0 drop responses that a full connection cannot take, so a retry is sent while other frames arrive.
   isSame: (pending, retry, isStalled) =>
     pending === retry || (isStalled && pending.bytes === retry.bytes),
   ping: { bytes: pack({ op: 'endpoint' }), timeoutMs: PING_TIMEOUT_MS },

@@ -2,7 +2,7 @@
 import type { Logger } from '@quorate/core'
 import { silentLogger } from '@quorate/core'
 
-/** Prints errors, and warnings with the field `alarm` (quota, disk space, certificate expiry), to standard error. */
+/** Prints errors, and warnings with the field `alarm` (quota, disk space, expiry of certificates and tokens), to standard error. */
 export function errorLogger(host: string): Logger {
   // Unlike a write to the stream, the console survives a closed pipe.
   const print: Logger['error'] = (fields, message) =>

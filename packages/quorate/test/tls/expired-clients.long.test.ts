@@ -6,8 +6,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { Command } from 'commander'
-import { afterAll, beforeAll, expect, it, vi } from 'vitest'
-import { silentLogger } from '@quorate/core'
+import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { webSocketDialer } from '@quorate/transport-ws'
 import type { RunningHost } from '../../src/cli/host/run-host.ts'
 import { runHost } from '../../src/cli/host/run-host.ts'
@@ -15,6 +14,7 @@ import { servedHost, withServe } from '../../src/cli/host/serve.ts'
 import { withConnection } from '../../src/cli/options/options.ts'
 import { STORES_PATH } from '../../src/client/addresses.ts'
 import type { NodeOptions } from '../../src/config/host-options.ts'
+import { errorLogger } from '../../src/host/error-logger.ts'
 import { connect, connectStore, defineStore } from '../../src/index.ts'
 import { askHost } from '../../src/membership/ask-host.ts'
 import { hashPassword } from '../../src/server/auth/passwords.ts'
@@ -55,12 +55,18 @@ beforeAll(async () => {
   const command = withServe(new Command())
     .exitOverride()
     .parse([...flags, '--data', data], { from: 'user' })
-  host = await runHost(servedHost(command.opts<NodeOptions>()), {
-    ...silentLogger,
-    warn: (fields, message) => void log.push(`${message} ${JSON.stringify(fields)}`),
-  })
+  // The default logger of `openStore` prints the least.
+  host = await runHost(servedHost(command.opts<NodeOptions>()), errorLogger('a'))
   const password = await hashPassword('correct horse')
   await host.kv.admin.changeUsers({ type: 'add', name: 'ada', admin: true, password })
+})
+beforeEach(() => {
+  const printing = vi
+    .spyOn(console, 'error')
+    .mockImplementation((_format, _host, message: string, fields) => {
+      log.push(`${message} ${JSON.stringify(fields)}`)
+    })
+  return () => printing.mockRestore()
 })
 afterAll(async () => {
   await host.close()
