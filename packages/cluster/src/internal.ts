@@ -139,6 +139,7 @@ export { isCutOff, watchRedundancy } from './hosts/redundancy.ts'
 export { isAvailable, reachesQuorum } from './hosts/availability.ts'
 export { hasJoined, isStrictlyReady, readinessRuleOf } from './sets/readiness.ts'
 export type { Obstacle, Readiness, ReadinessRule } from './sets/readiness.ts'
+export { soleReplicas } from './sets/sole-replicas.ts'
 export { Suspicion } from './hosts/suspicion.ts'
 export { ClusterTime } from './time/cluster-time.ts'
 

@@ -17,6 +17,7 @@ import {
   ROLLING_REPLICAS_MIN,
   setAsidePath,
 } from './storage-swap.ts'
+import { unreplicatedIn } from './unreplicated.ts'
 
 const CONVERTIBLE: readonly unknown[] = ['consensus', 'storage', 'shards', 'redisSlots']
 /** How the host record refuses options; it is the only witness if there is no address table. */
@@ -54,7 +55,10 @@ export async function storedParts(data: string, id: string): Promise<StoredParts
   return {
     plan,
     hasPeers,
-    isReplicated: table !== undefined && replicaCount(table) >= ROLLING_REPLICAS_MIN,
+    isReplicated:
+      table !== undefined &&
+      replicaCount(table) >= ROLLING_REPLICAS_MIN &&
+      unreplicatedIn(join(data, id)) === undefined,
     isOnDisk: hasStateDatabase(join(data, id, 'state')),
     storage: await storedStorage(join(data, id)),
   }

@@ -32,6 +32,7 @@ import { stateOf } from './state.ts'
 import { checkPairing, checkStorageChoice, pairStorage } from './storage-pairing.ts'
 import { planStores } from './stores.ts'
 import { planTopics } from './topics.ts'
+import { recordUnreplicated } from './unreplicated.ts'
 
 const FOLLOW_MS = 1_000
 const JOIN_TIMEOUT_MS = 60_000
@@ -106,6 +107,8 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
       whenStarted,
     }
     const directory = layout && (await openDirectory(parts, options, layout))
+    if (directory && kv.cluster && options.data !== undefined && options.isVolatile !== true)
+      open.push(recordUnreplicated(kv.cluster, join(options.data, host.id)))
     open.push(logOutages(host, directory))
     readinessOf(kv).add(() => (hasLeft(host, directory) ? REMOVED : undefined))
     await stores.checkDefinitions(host, kv, signal)

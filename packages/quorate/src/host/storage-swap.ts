@@ -8,6 +8,7 @@ import { presentHosts } from '../membership/host-table.ts'
 import { idOf, invalid } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
 import { isUsed } from './storage-pairing.ts'
+import { unreplicatedIn } from './unreplicated.ts'
 import { PROGRAM_WORDING } from './wording.ts'
 
 /** With fewer replicas, a shard has no quorum while one of its hosts is empty. */
@@ -52,9 +53,10 @@ export function checkSwap(options: StartOptions, table: HostFile | undefined): v
     throw refusal(
       `without ${id}.hosts.json it could create a new store; put that file back in ${data}`,
     )
-  if (replicaCount(table) < 2)
+  const unreplicated = replicaCount(table) < 2 ? 'its shards' : unreplicatedIn(join(old, id))
+  if (unreplicated !== undefined)
     throw refusal(
-      `no other host has a replica of its shards; ${undo} and start it again, to get the steps for backup and restore`,
+      `no other host has a replica of ${unreplicated}; ${undo} and start it again, to get the steps for backup and restore`,
     )
   const topics = `${id}.topics`
   if (existsSync(join(data, topics)))

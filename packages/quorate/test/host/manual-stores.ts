@@ -11,12 +11,15 @@ import type { RunningStore, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
 
 /** Each write of the log completes only after `gate`, and fails with it. */
-export function gated(storage: HostStorage, gate: () => Promise<void> | undefined): HostStorage {
+export function gated(
+  storage: HostStorage,
+  gate: (group: string) => Promise<void> | undefined,
+): HostStorage {
   const logOf = storage.group.bind(storage)
   storage.group = (...given) => {
     const log = logOf(...given)
     const write = log.write.bind(log)
-    log.write = (batch) => write(batch).then(gate)
+    log.write = (batch) => write(batch).then(() => gate(given[0]))
     return log
   }
   return storage

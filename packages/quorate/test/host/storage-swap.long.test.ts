@@ -25,7 +25,7 @@ import type { RunningStore, StoreOptions } from '../../src/index.ts'
 import { defineStore, openStore } from '../../src/index.ts'
 import { untilReady } from '../../src/server/monitor/readiness.ts'
 import { freePorts } from '../free-port.ts'
-import { manualStores } from './manual-stores.ts'
+import { gated, manualStores } from './manual-stores.ts'
 
 const IDS = ['a', 'b', 'c']
 const PATIENT = { timeoutMs: 120_000 }
@@ -214,6 +214,33 @@ it.each([
   expect((await (await start()).kv.get('key'))?.text()).toBe('value')
 })
 
+it('refuses a swap while the host has the only replica of a topic or custom store', async () => {
+  const single = defineStore({
+    name: 'single',
+    shards: 3,
+    replicas: 1,
+    initial: {},
+    commands: { touch: () => 1 },
+  })
+  const options = { data, topics: true, stores: [single] }
+  const store = await openAll(options)
+  await store.use(single).key('k').touch()
+  await store.topics!.createTopic('events', { partitions: 3, replicas: 1 })
+  await store.kv.cluster!.refresh()
+  await store.close()
+  const swap = () => open('a', { ...options, storage: memoryStorage({ disk: memoryDisk() }) })
+  await expect(swap()).rejects.toThrow('kv.backup()')
+  setAside('a')
+  await expect(swap()).rejects.toThrow('no other host has a replica of single, events;')
+  moveBack('a')
+  const again = await open('a', options)
+  await again.topics!.deleteTopic('events')
+  await again.kv.cluster!.refresh()
+  await again.close()
+  setAside('a')
+  await expect(swap()).rejects.toThrow('no other host has a replica of single;')
+})
+
 it('refuses a swap that leaves topics, blobs or the address table behind', async () => {
   const store = await openAll({ data, topics: true, blobs: true })
   await store.topics!.createTopic('events', { partitions: 1 })
@@ -246,6 +273,24 @@ it('a second host that is swapped too early stays unready, until its old data is
   await start('b')
   await run(on('a').ready())
   expect((await run(on('a').kv.get('key')))?.text()).toBe('value')
+})
+
+it('a swapped host is not ready until its peers have stored that the old disk is stale', async () => {
+  const { disks, run, start, startAll, on } = manualStores(IDS)
+  await startAll()
+  let recordWrite = Promise.resolve()
+  let resume!: () => void
+  const storage = gated(memoryStorage({ disk: disks.get('b')! }), (group) =>
+    /-(\d+|map)$/.test(group) ? undefined : recordWrite,
+  )
+  await run((await start('b', { storage })).ready())
+  recordWrite = new Promise((resolve) => (resume = resolve))
+  disks.delete('a')
+  await start('a')
+  await expect(run(on('a').ready({ timeoutMs: 5_000 })).finally(resume)).rejects.toThrow(
+    'not all peers have recorded',
+  )
+  await run(on('a').ready())
 })
 
 it('a peer refuses the old disk of a swapped host after all hosts have stopped', async () => {
