@@ -1,6 +1,6 @@
 // The flags of headless Chromium, for every test and script that starts it.
 
-/** Flags that do not slow a page's scripts, for measurements. */
+/** Flags that do not slow a page's scripts, for measurements and for the lab, which runs a simulator. */
 export const CHROMIUM_FLAGS = [
   '--no-sandbox',
   '--disable-background-networking',

@@ -12,7 +12,7 @@ import { build } from 'esbuild'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { chromium } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { CHROMIUM_TEST_FLAGS } from '../../../scripts/chromium-flags.mjs'
+import { CHROMIUM_FLAGS } from '../../../scripts/chromium-flags.mjs'
 import { readScene, writeScene } from '../src/page/address.ts'
 import { programOf } from '../src/page/program.ts'
 import { DEFAULTS } from '../src/engine/settings.ts'
@@ -78,7 +78,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
         },
       )
       origin = /http:\S+\//.exec(String(await once(server.stdout!, 'data')))![0]
-      browser = await chromium.launch({ executablePath: path, args: CHROMIUM_TEST_FLAGS })
+      browser = await chromium.launch({ executablePath: path, args: CHROMIUM_FLAGS })
       tab = await browser.newPage()
       tab.setDefaultTimeout(120_000)
       tab.on('request', (request) => void asked.push(request.url()))
