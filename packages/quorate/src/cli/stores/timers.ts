@@ -3,7 +3,8 @@ import type { Command } from 'commander'
 import { TIMER_ROWS_MAX, connectByName, listStores } from '@quorate/cluster/internal'
 import type { TimerPage, TimerRow } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
-import { storesAddress } from '../../client/addresses.ts'
+import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
+import { withProxyPath } from '../../client/proxy-path.ts'
 import { selectShard } from '../../client/untyped-calls.ts'
 import { printNote, printResult, shownText, table } from '../../output/report.ts'
 import type { Lines } from '../../output/report.ts'
@@ -61,7 +62,10 @@ export async function withStoreClient<Result>(
   job: (connection: Awaited<ReturnType<typeof connectByName>>) => Promise<Result>,
 ): Promise<Result> {
   const connection = await connected(options, (addresses, dialer) =>
-    connectByName(store, addresses.map(storesAddress), { dialer, timeoutMs: options.timeout }),
+    connectByName(store, addresses.map(storesAddress), {
+      dialer: withProxyPath(dialer, addresses, STORES_PATH),
+      timeoutMs: options.timeout,
+    }),
   )
   try {
     return await job(connection)
@@ -106,7 +110,10 @@ export async function timersOfUser(
     return []
   }
   const stores = await connected(options, (addresses, dialer) =>
-    listStores(addresses.map(storesAddress), { dialer, timeoutMs }),
+    listStores(addresses.map(storesAddress), {
+      dialer: withProxyPath(dialer, addresses, STORES_PATH),
+      timeoutMs,
+    }),
   ).catch((error: Error) =>
     isQuorateError(error, 'NOT_SUPPORTED') ? [] : unchecked('custom stores', error),
   )
