@@ -17,6 +17,7 @@ import {
 import { WebSocket, type ClientOptions } from 'ws'
 import { nodeConnection } from './client-socket.ts'
 import { addressLimit } from './dial.ts'
+import { dialRemedy } from './dial-remedy.ts'
 import { FRAGMENTS_MAX, payloadBytesMax } from './paced-sender.ts'
 import { answerPings } from './pongs.ts'
 import { positive } from './positive.ts'
@@ -110,7 +111,7 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       answerPings(ws)
       if (!isPatient) hurried.add(address)
       // In the turn in which it opens: the first frame may be right behind.
-      return opened(ws, address, { clock, timeoutMs, signal, lookup }, (socket) => {
+      return opened(ws, address, options.tls, { clock, timeoutMs, signal, lookup }, (socket) => {
         hurried.delete(address)
         const { connection, check } = nodeConnection(ws, socket, limits)
         connection.attach(handlers)
@@ -175,6 +176,7 @@ interface Wait {
 function opened(
   ws: WebSocket,
   address: string,
+  tls: SecureContextOptions | undefined,
   { clock, timeoutMs, signal, lookup }: Wait,
   connected: (socket: Socket) => Connection,
 ): Promise<Connection> {
@@ -197,9 +199,7 @@ function opened(
     }
     const onAbort = (): void => fail(abortError(signal as AbortSignal, `connecting to ${address}`))
     const onError = (cause: NodeJS.ErrnoException): void => {
-      // Node's message does not say whose certificate has expired.
-      const remedy =
-        cause.code === 'CERT_HAS_EXPIRED' ? ": renew the host's certificate or its CA" : ''
+      const remedy = dialRemedy(address, cause, tls)
       fail(new QuorateError('UNAVAILABLE', `${address}: ${cause.message}${remedy}`, { cause }))
     }
     const onRefused = (_request: unknown, response: IncomingMessage): void =>

@@ -1,0 +1,32 @@
+// A client whose TLS options are wrong is told the remedy.
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { defaultLimits, noMetrics, silentLogger, systemClock } from '@quorate/core'
+import { webSocketDialer, webSocketListener } from '../src/index.ts'
+import { authority } from './certificates.ts'
+import { Caller } from './rig.ts'
+
+let listener: ReturnType<typeof webSocketListener>
+
+beforeAll(async () => {
+  const ca = await authority('a CA')
+  listener = webSocketListener({ tls: await ca.issue({ dns: 'localhost' }) })
+  const context = {
+    clock: systemClock(),
+    limits: defaultLimits,
+    logger: silentLogger,
+    metrics: noMetrics,
+  }
+  await listener.start(context, () => new Caller())
+})
+afterAll(() => listener.close())
+
+test.each<[string, object | undefined, string]>([
+  ['ws', undefined, 'connect with wss://'],
+  ['wss', undefined, "needs the certificate of the host's CA"],
+  ['wss', { caFile: 'ca.crt' }, 'not their paths'],
+  ['wss', { ca: 'ca.crt' }, 'not their paths'],
+  ['wss', { cert: 'ada.crt', key: 'ada.key' }, 'not their paths'],
+])('a dial over %s with tls %j says "%s"', async (scheme, tls, remedy) => {
+  const address = `${scheme}://127.0.0.1:${listener.port}`
+  await expect(webSocketDialer({ tls }).dial(address, new Caller())).rejects.toThrow(remedy)
+})
