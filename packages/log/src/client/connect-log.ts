@@ -17,6 +17,7 @@ import { bufferBytesOf, LogClient } from './log-client.ts'
 import type { ClientContext } from './log-calls.ts'
 import { LogCalls } from './log-calls.ts'
 import { RemoteHosts } from './remote-hosts.ts'
+import { withTopicsPath } from './topics-path.ts'
 
 /**
  * Options of {@link connectLog}.
@@ -25,7 +26,7 @@ import { RemoteHosts } from './remote-hosts.ts'
  */
 export interface ConnectLogOptions extends CallOptions, ConnectionObserver {
   /**
-   * Addresses of hosts that run `serveLog`.
+   * Addresses of hosts: a client port, a proxy's path to that port, or the listener of `serveLog`.
    *
    * Each host serves all topics, and reports the other hosts.
    */
@@ -104,7 +105,7 @@ export async function connectLogOn(
   const logger = readableErrors(options.logger ?? silentLogger)
   const target = new RemoteHosts({
     addresses: [...addresses],
-    dialer,
+    dialer: withTopicsPath(dialer, addresses),
     clock,
     random,
     logger,

@@ -59,7 +59,7 @@ function amongHosts(dialer: ClientDialer, addresses: readonly string[]): ClientD
         return connection
       } catch (cause) {
         if (isQuorateError(cause) && cause.details['status'] === 404) without.add(address)
-        if (without.size < addresses.length) throw cause
+        if (!addresses.every((given) => without.has(given))) throw cause
         const message = `no topics are served at ${addresses.join(', ')}: start the hosts with --topics (openStore: topics: true), or connect to one of their topic-hosts`
         throw new QuorateError('NOT_SUPPORTED', message, { cause })
       }
