@@ -239,3 +239,16 @@ test('a response that exceeds its message is kept only by the session, also in a
   await restored.restore(Readable.from(machine.snapshot()))
   expect(run(restored, call(2)).responses).toEqual([response])
 })
+
+test('a request behind a full batch does not start after its deadline', async () => {
+  const machine = await opened()
+  let nowMs = 0
+  const propose = async (payload: Uint8Array) => {
+    nowMs += 1_000
+    return (await machine.apply([{ index: ++index, payload }]))[0]
+  }
+  const host = { clock: { now: () => (nowMs += 30) }, limits: defaultLimits }
+  const requests = [1, 2].map((seq) => JSON.stringify(call(seq)))
+  const results = await executorOf({ machine, replica: { propose }, host }).run(requests, 0, 500)
+  expect(results).toMatchObject(['{"value":1}', { code: 'PROPOSAL_DROPPED' }])
+})
