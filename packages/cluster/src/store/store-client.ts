@@ -13,6 +13,7 @@ import type {
 import type { Calls } from '@quorate/runtime'
 import { SessionClient, invocationOf, requestBatcher } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
+import { callKeyOf } from './call-key.ts'
 import { parsedValueOf, watchResults } from './queries/watch-results.ts'
 import type { Subscriber } from './queries/watch-results.ts'
 import type { StoreSpec } from './spec.ts'
@@ -20,6 +21,7 @@ import { TAGS, tagged } from './tags.ts'
 
 /** How long `close` waits for calls in flight. */
 const DRAIN_MS = 1_000
+const RECENT_KEYS_MAX = 256
 
 /**
  * Queries that run on every shard, and resolve with the results in the order of the shards.
@@ -129,6 +131,7 @@ export interface StoreClient<Commands, Queries> {
 export interface ClientSpec extends Pick<StoreSpec, 'partitioner'> {
   readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> & {
     readonly hasContext: boolean
+    readonly isPerKey?: boolean | undefined
   }
 }
 
@@ -160,8 +163,8 @@ function taggedQuery(query: Uint8Array): Uint8Array {
 export class ShardCalls {
   readonly shards: number
   readonly watch: StoreWatches<UntypedQueries> = {
-    key: (key, options) => this.watch.shard(this.#spec.partitioner.shardOf(flatKey(key)), options),
-    shard: (shard, options) => this.#watchesOf([this.#checked(shard)], false, options),
+    key: (key, options) => this.watchAt(...this.#locate(flatKey(key)), options),
+    shard: (shard, options) => this.watchAt(shard, undefined, options),
     all: (options) =>
       this.#watchesOf(
         Array.from({ length: this.shards }, (_, shard) => shard),
@@ -175,6 +178,9 @@ export class ShardCalls {
   readonly #sessions = new Map<ShardId, SessionClient>()
   /** The calls without options. */
   readonly #defaults: UntypedCalls[] = []
+  readonly #recentKeys = new Map<Key, UntypedCalls>()
+  /** The method of a session that calls each function. */
+  readonly #methods: Readonly<Record<string, 'call' | 'query'>>
   readonly #active = activeCalls(this)
   #draining: Promise<void> | undefined
 
@@ -182,26 +188,66 @@ export class ShardCalls {
     this.shards = spec.partitioner.shards
     this.#spec = spec
     this.#channel = channel
+    this.#methods = Object.fromEntries([
+      ...Object.keys(spec.program.commands).map((name) => [name, 'call'] as const),
+      ...Object.keys(spec.program.queries).map((name) => [name, 'query'] as const),
+    ])
   }
 
   key(key: Key | readonly KeyPart[], options?: CallOptions): UntypedCalls {
-    return this.shard(this.#spec.partitioner.shardOf(flatKey(key)), options)
+    const flat = flatKey(key)
+    const known = options === undefined ? this.#recentKeys.get(flat) : undefined
+    if (known !== undefined) return known
+    const [shard, sent] = this.#locate(flat)
+    if (sent === undefined) return this.shard(shard, options)
+    const calls = this.at(shard, sent, options)
+    if (this.#recentKeys.size === RECENT_KEYS_MAX) this.#recentKeys.clear()
+    if (options === undefined) this.#recentKeys.set(sent, calls)
+    return calls
   }
 
   shard(shard: ShardId, options?: CallOptions): UntypedCalls {
-    this.#checked(shard)
-    if (options === undefined) return (this.#defaults[shard] ??= this.#callsOf(shard, {}))
-    return this.#callsOf(shard, options)
+    if (options !== undefined) return this.at(shard, undefined, options)
+    return (this.#defaults[this.#checked(shard)] ??= this.at(shard, undefined))
   }
 
   all(options: CallOptions = {}): UntypedCalls {
-    return this.#bound(this.#spec.program.queries, options, (name, args) =>
-      Promise.all(
-        Array.from({ length: this.shards }, (_, shard) =>
-          this.#sessionOf(shard).query(name, args, options),
+    this.#requireKey(undefined)
+    rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
+    const query = async (name: string, ...args: unknown[]): Promise<unknown[]> =>
+      this.#active.run(() =>
+        Promise.all(
+          Array.from({ length: this.shards }, (_, shard) =>
+            this.#sessionOf(shard).query(name, args, options),
+          ),
         ),
-      ),
-    )
+      )
+    const names = Object.keys(this.#spec.program.queries)
+    return Object.fromEntries(names.map((name) => [name, query.bind(undefined, name)]))
+  }
+
+  /** The commands and queries of a key whose shard the caller knows, or of a shard without a key. */
+  at(shard: ShardId, key: string | undefined, options?: CallOptions): UntypedCalls {
+    this.#requireKey(key)
+    if (options !== undefined) rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
+    const session = this.#sessionOf(this.#checked(shard))
+    // This runs for most calls, and copying an object is much faster than adding its members one by one.
+    const calls: Record<string, unknown> = { ...this.#methods }
+    for (const name of Object.keys(calls)) {
+      const method = calls[name] as 'call' | 'query'
+      calls[name] = async (...args: unknown[]) =>
+        this.#active.run(() => session[method](name, args, options, key))
+    }
+    return calls as UntypedCalls
+  }
+
+  /** Like {@link at}, for subscriptions. */
+  watchAt(
+    shard: ShardId,
+    key: string | undefined,
+    options?: CallOptions,
+  ): WatchedQueries<Calls<UntypedQueries>> {
+    return this.#watchesOf([this.#checked(shard)], false, options, key)
   }
 
   /** Ends the subscriptions, refuses new calls, and waits for those in flight. */
@@ -222,14 +268,16 @@ export class ShardCalls {
     shards: readonly ShardId[],
     isAll: boolean,
     options: CallOptions = {},
+    key?: string,
   ): Watches {
+    this.#requireKey(key)
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a subscription')
     const read = (responses: readonly string[]): unknown =>
       isAll ? responses.map(parsedValueOf) : parsedValueOf(responses[0] as string)
     const watched = { clock: this.#channel.clock, shards, read, closed: this.#closing.signal }
     const watch = (name: string, ...args: unknown[]): AsyncIterableIterator<unknown> => {
       this.#active.check()
-      const query = `{${invocationOf(name, args)}}`
+      const query = `{${invocationOf(name, args, key)}}`
       const subscribe = (shard: ShardId, subscriber: Subscriber): Unsubscribe =>
         this.#channel.subscribe(shard, query, subscriber)
       return watchResults({ ...watched, subscribe }, options)
@@ -238,13 +286,18 @@ export class ShardCalls {
     return Object.fromEntries(names.map((name) => [name, watch.bind(undefined, name)])) as Watches
   }
 
-  #callsOf(shard: ShardId, options: CallOptions): UntypedCalls {
-    const { commands, queries } = this.#spec.program
-    const session = this.#sessionOf(shard)
-    return {
-      ...this.#bound(commands, options, (name, args) => session.call(name, args, options)),
-      ...this.#bound(queries, options, (name, args) => session.query(name, args, options)),
-    }
+  /** The shard of a key, and the key that its calls carry. */
+  #locate(key: Key): [ShardId, string | undefined] {
+    const { program, partitioner } = this.#spec
+    const sent = program.hasContext ? callKeyOf(key, program.isPerKey) : undefined
+    return [partitioner.shardOf(key), sent]
+  }
+
+  #requireKey(key: string | undefined): void {
+    if (key !== undefined || this.#spec.program.isPerKey !== true) return
+    const message =
+      'a call to a store with perKey must have a key: use key(), or keys() to list the keys'
+    throw new QuorateError('INVALID_ARGUMENT', message)
   }
 
   #sessionOf(shard: ShardId): SessionClient {
@@ -270,19 +323,5 @@ export class ShardCalls {
       })
     this.#sessions.set(shard, session)
     return session
-  }
-
-  #bound(
-    functions: object,
-    options: CallOptions,
-    call: (name: string, args: unknown[]) => Promise<unknown>,
-  ): UntypedCalls {
-    rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
-    return Object.fromEntries(
-      Object.keys(functions).map((name) => [
-        name,
-        async (...args: unknown[]) => this.#active.run(() => call(name, args)),
-      ]),
-    )
   }
 }

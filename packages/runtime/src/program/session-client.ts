@@ -36,13 +36,18 @@ export class SessionClient {
     this.#group = channel
   }
 
-  async call(name: string, args: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
+  async call(
+    name: string,
+    args: readonly unknown[],
+    options: CallOptions = {},
+    key?: string,
+  ): Promise<unknown> {
     if (this.#pending.size >= CALLS_MAX) {
       throw new QuorateError('LIMIT_EXCEEDED', `${CALLS_MAX} commands are already in flight`, {
         retryable: true,
       })
     }
-    const invocation = this.#invocationOf(name, args)
+    const invocation = this.#invocationOf(name, args, key)
     const seq = ++this.#seq
     // Only this session can tell whether an attempt without a response has run.
     let uncertainIn: string | undefined
@@ -79,18 +84,25 @@ export class SessionClient {
     return valueOf(response)
   }
 
-  async query(name: string, args: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
+  async query(
+    name: string,
+    args: readonly unknown[],
+    options: CallOptions = {},
+    key?: string,
+  ): Promise<unknown> {
     const { query } = this.#group
     if (query === undefined) throw new TypeError('commandClient needs the option query for this')
-    const bytes = encodeUtf8(`{${this.#invocationOf(name, args)}}`)
+    const bytes = encodeUtf8(`{${this.#invocationOf(name, args, key)}}`)
     const response = await retry(this.#group.clock, name, options, async (left) =>
       unlessPostponed(decodeUtf8(await query(bytes, left))),
     )
     return valueOf(JSON.parse(response) as Response)
   }
 
-  #invocationOf(name: string, args: readonly unknown[]): string {
-    return invocationOf(name, args) + (this.#group.wantsStack === true ? ',"wantsStack":true' : '')
+  #invocationOf(name: string, args: readonly unknown[], key?: string): string {
+    return (
+      invocationOf(name, args, key) + (this.#group.wantsStack === true ? ',"wantsStack":true' : '')
+    )
   }
 
   /** Concurrent calls share one request, which none of their signals may abort. */
@@ -114,11 +126,12 @@ export class SessionClient {
 }
 
 /** The JSON members of an invocation. Made once, since the caller may change the arguments before a retry. */
-export function invocationOf(name: string, args: readonly unknown[]): string {
+export function invocationOf(name: string, args: readonly unknown[], key?: string): string {
   let members = ''
   for (const [at, value] of args.entries())
     if (value !== undefined) members += `"${at}":${exactJson(value, `arguments.${at}`)},`
-  return `"name":${JSON.stringify(name)},"args":{${members}"length":${args.length}}`
+  const keyMember = key === undefined ? '' : `"key":${JSON.stringify(key)},`
+  return `"name":${JSON.stringify(name)},${keyMember}"args":{${members}"length":${args.length}}`
 }
 
 /** Returns the response to a query. Throws a retryable error if the query has not run. */

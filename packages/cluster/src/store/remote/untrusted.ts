@@ -1,6 +1,7 @@
 // Validates the requests of remote callers and encodes them again with the caller's user. Replicas trust what they get,
 // so no byte of a remote request may reach them in another way.
 import { QuorateError, decodeUtf8, isInteger } from '@quorate/core'
+import { isCallKey } from '../call-key.ts'
 
 const REQUESTS_MAX = 256
 const ARGUMENTS_MAX = 256
@@ -48,8 +49,9 @@ function requestOf(fields: Fields): object {
   return { type, session, seq, floor, ...invocationOf(fields) }
 }
 
-function invocationOf({ name, args }: Fields): object {
+function invocationOf({ name, key, args }: Fields): object {
   if (typeof name !== 'string' || name.length > NAME_LENGTH_MAX) throw malformed('an invalid name')
+  if (key !== undefined && !isCallKey(key)) throw malformed('an invalid key')
   if (!isObject(args) || !isInteger(args['length'], 0)) throw malformed('invalid arguments')
   const { length } = args
   if (length > ARGUMENTS_MAX || isDeeper(args, DEPTH_MAX + 1)) {
@@ -58,6 +60,7 @@ function invocationOf({ name, args }: Fields): object {
   }
   return {
     name,
+    key,
     args: Object.assign(
       { length },
       Array.from({ length }, (_, at) => args[at]),
