@@ -10,7 +10,14 @@ import type { DefineStoreOptions, StoreDefinition } from './definition.ts'
 import { checkSchemas, validated } from './schemas.ts'
 import { SPEC, checkSpec } from './spec.ts'
 
-type AnyOptions = DefineStoreOptions<unknown, Functions, Functions>
+type AnyOptions = DefineStoreOptions<unknown, Functions, Functions> & {
+  readonly perKey?: unknown
+  readonly internal?: readonly string[] | undefined
+  readonly tasks?: unknown
+}
+
+/** Records spread by themselves, so their store can start with enough shards for a cluster that grows. */
+const PER_KEY_SHARDS = 16
 
 const OPTIONS: OptionNames<AnyOptions> = {
   name: true,
@@ -18,6 +25,9 @@ const OPTIONS: OptionNames<AnyOptions> = {
   shards: true,
   partitioner: true,
   initial: true,
+  perKey: true,
+  internal: true,
+  tasks: true,
   migrations: true,
   commands: true,
   queries: true,
@@ -88,16 +98,26 @@ export function defineStore<
 function partitionerOf({
   shards,
   partitioner,
+  perKey,
 }: AnyOptions): NonNullable<AnyOptions['partitioner']> {
   if (partitioner !== undefined && shards !== undefined)
     throw invalid('pass shards or partitioner, not both')
-  const count = checkInteger('shards of defineStore', shards ?? 1, 1, SET_SHARDS_MAX)
+  const count = checkInteger(
+    'shards of defineStore',
+    shards ?? (perKey === undefined ? 1 : PER_KEY_SHARDS),
+    1,
+    SET_SHARDS_MAX,
+  )
   return partitioner ?? hashRing({ members: [], shards: count })
 }
 
 function versionedProgram(options: AnyOptions): Program {
-  const { initial, commands, queries, limits } = programOf(options)
-  const { version = 1, migrations = {}, schemas = {} } = options
+  const { perKey, version = 1, migrations = {}, schemas = {}, internal = [] } = options
+  if (perKey !== undefined && options.initial !== undefined)
+    throw invalid('pass perKey for a state per key, or initial for a state per shard, not both')
+  const { initial, isPerKey, commands, queries, limits } =
+    perKey === undefined ? programOf(options) : programOf({ ...options, initial: perKey }, 'perKey')
+  checkInternal(internal, commands)
   checkInteger('version of defineStore', version, 1)
   checkMigrations(version, migrations)
   const functions = { ...commands, ...queries }
@@ -111,6 +131,8 @@ function versionedProgram(options: AnyOptions): Program {
   return {
     version,
     initial,
+    isPerKey,
+    internal: [...internal],
     migrations,
     commands,
     queries,
@@ -118,6 +140,14 @@ function versionedProgram(options: AnyOptions): Program {
     validate: (name, args) => validated(schemas, name, args),
     hasContext: true,
   }
+}
+
+/** A misspelt name would leave the command open to remote callers. */
+function checkInternal(internal: unknown, commands: Functions): void {
+  if (!Array.isArray(internal)) throw invalid('internal must be an array of command names')
+  for (const name of internal)
+    if (typeof name !== 'string' || !Object.hasOwn(commands, name))
+      throw invalid(`internal must list only commands, got "${String(name)}"`)
 }
 
 /** A forgotten or deleted migration would silently relabel an old state, such as that of a backup. */

@@ -33,7 +33,10 @@ export async function openStoreShard(
 ): Promise<StoreShard> {
   const { cluster, spec, monitor, handle } = context
   const { host } = cluster
-  const machine = new ProgramMachine(spec.program, host.clock)
+  const machine = new ProgramMachine(spec.program, host.clock, {
+    shard: opening.shard,
+    shardOf: (key) => spec.partitioner.shardOf(key),
+  })
   const marked = new MarkedMachine(machine, host.clock)
   const stateMachine = new RestorableMachine(marked, (index) => machine.revise(index))
   const snapshots = snapshotPolicyOf(machine, spec.snapshots)

@@ -34,6 +34,13 @@ export class KeyIndex {
     return keys
   }
 
+  /** The keys in no order, without listing those of a large object at once. Keys that change meanwhile may be missed. */
+  *iterate(object: Container): Generator<string, void> {
+    const known = this.#indexed.get(object)
+    for (const keys of known === undefined ? [this.keysOf(object)] : [known.integers, known.names])
+      for (const key of keys) yield `${key}`
+  }
+
   added(object: Container, key: string): void {
     const known = this.#indexed.get(object)
     if (known === undefined) {

@@ -7,12 +7,19 @@ import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { ProgramContext } from './context.ts'
 import type { ProgramMachine } from './machine.ts'
-import type { CallRequest } from './messages.ts'
+import type { CallRequest, MigrateRequest } from './messages.ts'
 
-/** Identifies a call or timer. It must fit into an entry, so it has no arguments, and only a hash of the timer's id. */
+/** Identifies a call, a timer or a record's migration. It must fit into an entry, so it has no arguments, and only a hash of the timer's id. */
 export type Subject =
   | Omit<CallRequest, 'args'>
-  | { readonly type: 'timer'; readonly name: string; readonly at: number; readonly idHash: string }
+  | {
+      readonly type: 'timer'
+      readonly name: string
+      readonly at: number
+      readonly idHash: string
+      readonly key?: string | undefined
+    }
+  | (MigrateRequest & { readonly name: string })
 
 export interface SlowClaim {
   readonly host: NodeId

@@ -5,6 +5,7 @@ import type { LogIndex, NodeId } from '@quorate/core'
 import type { Change } from '../json/changes.ts'
 import { bytesOf } from './messages.ts'
 import type { Request } from './messages.ts'
+import type { Program } from './program.ts'
 
 /** Room in an entry for its header. */
 const HEADER_BYTES = 256
@@ -18,7 +19,8 @@ export type Step =
 
 /** Starts the replication of effects, and later adds the new fields of `initial` to the state. */
 export interface Declaration {
-  readonly type: 'declare'
+  /** Records have their own type, at which a replica of release 0.3.0 stops instead of taking them for one state. */
+  readonly type: 'declare' | 'declareRecords'
   readonly version: number
   readonly initial: object
 }
@@ -49,6 +51,10 @@ export type Header = Declaration | Claim | Page
 export const APPLIED: Uint8Array = Uint8Array.of(1)
 /** The result of an entry that was made for another revision, and was ignored. */
 export const STALE: Uint8Array = Uint8Array.of(0)
+
+export function declarationOf({ isPerKey, version, initial }: Program): Declaration {
+  return { type: isPerKey ? 'declareRecords' : 'declare', version, initial }
+}
 
 export function encodeEntry(header: Header, text?: string): Uint8Array {
   return bytesOf(JSON.stringify(header) + (text === undefined ? '' : `\n${text}`))

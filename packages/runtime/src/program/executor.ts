@@ -6,12 +6,13 @@ import { Batch } from './batch.ts'
 import { checkNoSlowClaim } from './claims.ts'
 import type { ProgramContext } from './context.ts'
 import { pageLength } from './entries.ts'
-import { RESPONSES_LENGTH_MAX } from './messages.ts'
-import type { Request } from './messages.ts'
+import { NOT_MIGRATED, RESPONSES_LENGTH_MAX } from './messages.ts'
+import type { BatchRequest, Request } from './messages.ts'
 import { reportOutcomes } from './outcomes.ts'
 import { catchUp, declare, proposeLines } from './proposer.ts'
 import { SlowCommands } from './slow-commands.ts'
 import type { Work } from './slow-commands.ts'
+import type { TimerId } from './timers.ts'
 
 const BATCH_TIMERS_MAX = 256
 /** Slow commands leave time for other groups. */
@@ -41,7 +42,7 @@ interface Round {
   /** The results that count once the batch is applied. */
   readonly pending: Map<Job, Result[]>
   /** What has started last. */
-  running?: Work
+  running?: Work | undefined
   /** What must run alone, instead of the batch. */
   alone?: { readonly work: Work; readonly job?: Job }
 }
@@ -171,20 +172,21 @@ export class Executor {
    * A slow function runs alone once the timers, or the requests of its job, before it are applied. While it cannot get a
    * permit, other requests pass it.
    */
-  #fill(round: Round, due: readonly string[], beganMs: number): void {
+  #fill(round: Round, due: readonly TimerId[], beganMs: number): void {
     const { host, permits } = this.#context
     const { batch, pending } = round
     const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
     const isFull = (share: number): boolean =>
       host.clock.now() - beganMs > share * BATCH_MS_MAX || batch.length > share * lengthMax
-    for (const id of due) {
-      if (this.slow.isSlow(id)) {
-        if (id !== due[0] || !permits.seemsFree) break
-        round.alone = { work: id }
+    for (const timer of due) {
+      const work = { type: 'timer', ...timer } as const
+      if (this.slow.isSlow(work)) {
+        if (timer !== due[0] || !permits.seemsFree) break
+        round.alone = { work }
         return
       }
-      round.running = id
-      batch.fire(id)
+      round.running = work
+      batch.fire(timer.id, timer.key)
       if (isFull(0.5)) break
     }
     for (const job of this.#jobs) {
@@ -197,6 +199,12 @@ export class Executor {
           return
         }
         results.push(result)
+        if (round.running?.type === 'migrate' && isFull(0.5)) {
+          // Commands must not queue behind background work. The sweep submits the rest again.
+          while (job.results.length + results.length < job.requests.length)
+            results.push(NOT_MIGRATED)
+          break
+        }
         if (isFull(1)) return
       }
     }
@@ -205,12 +213,15 @@ export class Executor {
   /** Returns `undefined` if the request must run alone. */
   #resultOf(round: Round, text: string): Result | undefined {
     try {
-      const request = JSON.parse(text) as Request
-      if (request.type !== 'call') return round.batch.run(request)
+      round.running = undefined
+      const request = JSON.parse(text) as BatchRequest
+      if (request.type !== 'call' && request.type !== 'migrate') return round.batch.run(request)
       round.running = request
-      if (!this.slow.isSlow(request) || round.batch.appliedResponseTo(request) !== undefined)
+      if (!this.slow.isSlow(request)) return round.batch.run(request)
+      if (request.type === 'call' && round.batch.appliedResponseTo(request) !== undefined)
         return round.batch.run(request)
       if (this.#context.permits.seemsFree) return undefined
+      if (request.type === 'migrate') return NOT_MIGRATED
       return new QuorateError('UNAVAILABLE', `"${request.name}" waits for another slow function`)
     } catch (error) {
       return error as Error

@@ -24,7 +24,16 @@ function failuresIn(timers: StoredTimers): Failures | undefined {
 
 /** The failed timers with their ids. A host of release 0.3.0 schedules an id again without deleting its failure. */
 export function failedTimers(timers: StoredTimers): readonly (readonly [string, FailedTimer])[] {
-  return Object.entries(failuresIn(timers) ?? {}).filter(([id]) => timers[id] === undefined)
+  // During a batch, a deleted member is still in place.
+  return Object.entries(failuresIn(timers) ?? {}).filter(
+    ([id, failed]) => (failed as unknown) !== undefined && timers[id] === undefined,
+  )
+}
+
+/** The error of a response, short enough to store. */
+export function errorText(response: string): string {
+  const { error } = JSON.parse(response) as Response
+  return `${error?.name}: ${error?.message}`.slice(0, ERROR_LENGTH_MAX)
 }
 
 /** Records that a timer has failed with `response`. `timers` must belong to a draft. */
@@ -34,9 +43,7 @@ export function recordFailure(
   { at, name, user }: StoredTimer,
   response: string,
 ): void {
-  const { error } = JSON.parse(response) as Response
-  const text = `${error?.name}: ${error?.message}`.slice(0, ERROR_LENGTH_MAX)
-  const failed = { at, name, user, error: text }
+  const failed = { at, name, user, error: errorText(response) }
   const failures = failuresIn(timers)
   if (failures === undefined) {
     const record = { at: Number.MAX_SAFE_INTEGER, name: '', args: [], failures: { [id]: failed } }

@@ -1,9 +1,18 @@
 // The state machine of a program: a JSON state with its timers and client sessions. It applies the effects of commands
 // without running them (ADR 76). Until a `declare` entry, it replays commands as release 0.2.0 did.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
-import type { Clock, Command, LogIndex, MaybePromise, NodeId, StateMachine } from '@quorate/core'
+import type {
+  Clock,
+  Command,
+  LogIndex,
+  MaybePromise,
+  NodeId,
+  StateMachine,
+  Unsubscribe,
+} from '@quorate/core'
 import { ReplayDraft } from '../compat/replay-draft.ts'
 import { guardingBuiltIns } from '../json/built-ins.ts'
+import type { Change } from '../json/changes.ts'
 import { Draft } from '../json/draft.ts'
 import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
 import type { Field } from '../json/new-fields.ts'
@@ -13,12 +22,18 @@ import { copyOf, emptyLike } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { inTurns } from '../snapshot/in-turns.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
+import { unknownTimeError } from './command-context.ts'
 import { APPLIED, STALE, decodeEntry } from './entries.ts'
 import type { Claim, Declaration, Page, Step } from './entries.ts'
 import { EXPIRED, errorResponse, parse, replayedErrorResponse, valueResponse } from './messages.ts'
 import type { CallRequest, Invocation, Request, Response } from './messages.ts'
 import { invoke } from './program.ts'
 import type { Program } from './program.ts'
+import { fieldsToAdd } from './records/default-fields.ts'
+import { RecordIndex } from './records/record-index.ts'
+import { migratedCopy, notMigratedError } from './records/record-migration.ts'
+import { checkKey, needsMigration } from './records/record.ts'
+import type { Placement } from './records/record.ts'
 import { Sessions } from './sessions.ts'
 import type { SavedSessions } from './sessions.ts'
 import { withStack } from './stacks.ts'
@@ -34,6 +49,9 @@ export const NOT_REPLAYED: string = errorResponse(
   ),
 )
 
+const ONLY_SHARD: Placement = { shard: 0, shardOf: () => 0 }
+const NO_TIMERS = Object.freeze(emptyLike({})) as StoredTimers
+
 /** What a group records once it replicates effects. */
 export interface Ledger {
   /** The version of the program that the state belongs to. */
@@ -48,7 +66,7 @@ export interface Ledger {
   readonly staged?: { readonly upload: string; readonly pages: readonly string[] }
 }
 
-/** A snapshot. Format 2 adds `ledger` and `timers`. */
+/** A snapshot. Format 2 adds `ledger` and `timers`. In format 3, `state` holds records. */
 interface Saved {
   readonly format: number
   readonly sessions: SavedSessions
@@ -61,6 +79,7 @@ export class ProgramMachine implements StateMachine {
   /** Has the members `state` and `timers`. */
   tree: Tree = new Tree()
   timers: TimerQueue = new TimerQueue({})
+  records: RecordIndex = new RecordIndex(this.tree, this.timers)
   sessions: Sessions = new Sessions()
   /** `undefined` while the group is unused, or replays commands. */
   ledger: Ledger | undefined
@@ -76,14 +95,23 @@ export class ProgramMachine implements StateMachine {
   onFailure: (failure: Failure) => void = ignore
   /** Whether a large batch is applied in one step, for readers that cannot wait for `applying`. */
   appliesAtOnce: boolean = false
+  /** The time for a migration that a query runs; `undefined` while it is unknown. */
+  timeMs: () => number | undefined = () => undefined
+  readonly #placement: Placement
+  readonly #recordListeners = new Set<(key: string | undefined) => void>()
   readonly #clock: Pick<Clock, 'defer'>
   /** A `ledger.initial` that has all fields of this program. */
   #declared: Container | undefined
 
-  constructor(program: Program, clock: Pick<Clock, 'defer'>) {
+  constructor(program: Program, clock: Pick<Clock, 'defer'>, placement: Placement = ONLY_SHARD) {
+    this.#placement = placement
     this.program = program
     this.#clock = clock
-    this.tree.put(this.tree.root, 'state', program.initial)
+    this.tree.put(this.tree.root, 'state', this.#unusedState())
+  }
+
+  get shard(): number {
+    return this.#placement.shard
   }
 
   get state(): Container {
@@ -98,6 +126,8 @@ export class ProgramMachine implements StateMachine {
   /** Whether the state has this program's version, and has got all fields of its `initial`. */
   get fitsProgram(): boolean {
     if (this.ledger?.version !== this.program.version) return false
+    // Each record gets its new fields by itself.
+    if (this.program.isPerKey) return true
     const { initial } = this.ledger
     if (this.#declared !== initial && newFields(initial, this.program.initial).length === 0) {
       this.#declared = initial
@@ -106,6 +136,36 @@ export class ProgramMachine implements StateMachine {
       )
     }
     return this.#declared === initial
+  }
+
+  /** The timers of the shard, or of a key in a store with `perKey`, for reading. */
+  timersOf(key?: string): StoredTimers {
+    const scope =
+      this.program.isPerKey && key !== undefined ? this.records.get(key) : this.tree.root
+    return (scope?.timers ?? NO_TIMERS) as StoredTimers
+  }
+
+  /** Whether a key has a record that has yet to reach the version of the shard. */
+  isOld(key: string | undefined): boolean {
+    if (!this.program.isPerKey || key === undefined) return false
+    return needsMigration(this.records.get(key), this.version)
+  }
+
+  /** Throws unless a caller's key is valid for this shard. The key of an existing record has passed before. */
+  checkKey(key: unknown): void {
+    const { isPerKey } = this.program
+    const isKnown = isPerKey ? typeof key === 'string' && this.records.has(key) : key === undefined
+    if (!isKnown) checkKey(key, isPerKey, this.#placement)
+  }
+
+  /**
+   * Calls `listener` with the key of each change to a record, or with `undefined` if all may have changed.
+   *
+   * It is called in the middle of a batch, so it must neither throw nor run a query.
+   */
+  onRecord(listener: (key: string | undefined) => void): Unsubscribe {
+    this.#recordListeners.add(listener)
+    return () => void this.#recordListeners.delete(listener)
   }
 
   apply(entries: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
@@ -124,8 +184,8 @@ export class ProgramMachine implements StateMachine {
 
   query(query: Uint8Array): Uint8Array {
     // A program that routes queries itself may pass on the bytes of a remote caller.
-    const { name, args, user } = parse<Invocation>(query)
-    return encodeUtf8(this.answer({ name, args, user }))
+    const { name, args, user, key } = parse<Invocation>(query)
+    return encodeUtf8(this.answer({ name, args, user, key }))
   }
 
   /**
@@ -135,8 +195,8 @@ export class ProgramMachine implements StateMachine {
    */
   answer(query: Invocation, guardsBuiltIns: boolean = true): string {
     try {
-      const context = { user: query.user }
-      const run = (): string => invoke(this.program, 'query', query, this.#view(), context)
+      this.checkKey(query.key)
+      const run = (): string => this.#runQuery(query)
       return guardsBuiltIns ? guardingBuiltIns(run) : run()
     } catch (error) {
       const failure = errorResponse(error)
@@ -155,7 +215,8 @@ export class ProgramMachine implements StateMachine {
     const { ledger, tree, state } = this
     const sessions = this.sessions.save()
     if (ledger !== undefined) {
-      const saved = { format: 2, sessions, ledger, state, timers: tree.root['timers'] }
+      const format = this.program.isPerKey ? 3 : 2
+      const saved = { format, sessions, ledger, state, timers: tree.root['timers'] }
       return tree.captured((capture) => encodeTree(capture, saved))
     }
     // Replayed commands bypass the tree, so its captures and its index do not hold.
@@ -167,11 +228,15 @@ export class ProgramMachine implements StateMachine {
     const tree = await decodeTree(inTurns(this.#clock, chunks))
     const { root } = tree
     const { format, sessions, ledger } = root as unknown as Saved
-    if (format !== (ledger === undefined ? 1 : 2)) throw unknownFormat('snapshot')
+    if (!(ledger === undefined ? [1] : [2, 3]).includes(format)) throw unknownFormat('snapshot')
+    if (root['state'] !== null) this.#checkForm(format === 3)
     for (const key of ['format', 'sessions', 'ledger']) tree.put(root, key, undefined)
-    if (root['state'] === null) tree.put(root, 'state', this.program.initial)
+    if (root['state'] === null) tree.put(root, 'state', this.#unusedState())
     const timers = new TimerQueue((root['timers'] ?? {}) as StoredTimers)
-    Object.assign(this, { tree, ledger, timers, sessions: new Sessions(sessions) })
+    const records = new RecordIndex(tree, timers)
+    if (this.program.isPerKey) await records.load(this.#clock)
+    Object.assign(this, { tree, ledger, timers, records, sessions: new Sessions(sessions) })
+    this.#reportRecord(undefined)
     this.onChange()
   }
 
@@ -181,9 +246,54 @@ export class ProgramMachine implements StateMachine {
     this.ledger = { version: this.ledger.version, revision, initial: this.ledger.initial }
   }
 
+  #unusedState(): Container {
+    return this.program.isPerKey ? emptyLike({}) : this.program.initial
+  }
+
+  /** Functions of one form would corrupt a state of the other. */
+  #checkForm(hasRecords: boolean): void {
+    if (hasRecords === this.program.isPerKey) return
+    const option = hasRecords ? 'perKey' : 'initial'
+    const message = `the stored data belongs to a store with ${option}; restart the host with a definition that has ${option}`
+    throw new QuorateError('STATE_MACHINE_FAILED', message)
+  }
+
+  #reportRecord(key: string | undefined): void {
+    for (const listener of this.#recordListeners) listener(key)
+  }
+
+  #runQuery(query: Invocation): string {
+    const { program, shard } = this
+    const { user, key } = query
+    if (!program.isPerKey)
+      return invoke(program, 'query', query, this.#view(), { user, key, shard })
+    const state = this.#currentStateOf(key as string, query)
+    const context = { user, key, shard, exists: state !== undefined }
+    return invoke(program, 'query', query, this.#view(state ?? program.initial), context)
+  }
+
+  /** The state of a key, or an updated copy if it is outdated. */
+  #currentStateOf(key: string, query: Invocation): Container | undefined {
+    const { program, shard } = this
+    const record = this.records.get(key)
+    if (record?.state === undefined) return undefined
+    if (!this.isOld(key) && fieldsToAdd(record, program.initial).length === 0) return record.state
+    let timeError: Error | undefined
+    const now = (): number => {
+      const nowMs = this.timeMs()
+      if (nowMs === undefined) throw (timeError = unknownTimeError())
+      return nowMs
+    }
+    try {
+      return migratedCopy(program, record, { key, shard, now }).state
+    } catch (cause) {
+      throw timeError ?? notMigratedError(query, program.version, cause)
+    }
+  }
+
   /** The state for reading. Replayed commands bypass the tree, so its index holds only with a ledger. */
-  #view(): Container {
-    return new Draft(this.state, undefined, false, this.ledger && this.tree.index).root
+  #view(state: Container = this.state): Container {
+    return new Draft(state, undefined, false, this.ledger && this.tree.index).root
   }
 
   #applyEntry({ index, payload }: Command): MaybePromise<Uint8Array> {
@@ -192,6 +302,8 @@ export class ProgramMachine implements StateMachine {
       case 'page':
         return this.#applyPage(header, text, index)
       case 'declare':
+      case 'declareRecords':
+        this.#checkForm(header.type === 'declareRecords')
         return this.#declare(header, index)
       case 'claim':
         return this.#claim(header, index)
@@ -251,22 +363,33 @@ export class ProgramMachine implements StateMachine {
       case 'version': {
         const initial = copyOf(step[2] as Container, 'initial')
         this.ledger = { ...(this.ledger as Ledger), version: step[1], initial }
+        this.#reportRecord(undefined)
         return
       }
       case 'set':
       case 'delete':
       case 'arrange':
-        this.tree.apply(step)
-        if (step[1][0] === 'timers') this.timers.changed(step[2] as string)
+        this.#applyChange(step)
         return
       default:
         throw unknownFormat('log entry')
     }
   }
 
+  #applyChange(change: Change): void {
+    if (this.program.isPerKey) this.#reportRecord(this.records.apply(change))
+    else if (change[1][0] === 'timers') {
+      const id = change[1][1] ?? (change[2] as string)
+      this.timers.remove(this.timersOf()[id])
+      this.tree.apply(change)
+      this.timers.add(this.timersOf()[id], id)
+    } else this.tree.apply(change)
+  }
+
   #declare(declaration: Declaration, revision: LogIndex): Uint8Array {
     const { version } = declaration
     if (this.ledger === undefined) return this.#switchToEffects(declaration, revision)
+    if (this.program.isPerKey) return STALE
     const fields = newFields(this.ledger.initial, declaration.initial)
     if (version !== this.ledger.version || fields.length === 0) return STALE
     const initial = copyOf(this.ledger.initial, 'initial')
@@ -286,10 +409,15 @@ export class ProgramMachine implements StateMachine {
       'initial',
     )
     const [tree, timers] = [new Tree(), emptyLike({})]
-    tree.put(tree.root, 'state', isUsed ? this.state : copyOf(initial, 'initial'))
+    tree.put(
+      tree.root,
+      'state',
+      isUsed || this.program.isPerKey ? this.state : copyOf(initial, 'initial'),
+    )
     tree.put(tree.root, 'timers', timers)
     this.tree = tree
     this.timers = new TimerQueue(timers as StoredTimers)
+    this.records = new RecordIndex(tree, this.timers)
     this.ledger = { version, revision, initial }
     if (isUsed) this.replayedUntil = revision
     return APPLIED
@@ -305,6 +433,7 @@ export class ProgramMachine implements StateMachine {
 
   #replay(request: Request): string {
     const { sessions, tree } = this
+    this.#checkForm(false)
     if (request.type === 'call') {
       const { session, seq, floor } = request
       return sessions.once(session, seq, floor, () => this.#replayCall(request)) ?? EXPIRED

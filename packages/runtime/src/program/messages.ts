@@ -14,6 +14,8 @@ const [pool, encoder] = [new BytePool(), new TextEncoder()]
 export interface Invocation {
   readonly name: string
   readonly args: ArrayLike<unknown>
+  /** The key that the call is for. The executing host checks that it belongs to the shard. */
+  readonly key?: string | undefined
   /** The caller. A server of remote clients must set it, whatever the client has sent. */
   readonly user?: string | undefined
   /** Asks for the stack of an unexpected error. A server of remote clients must drop it. */
@@ -41,9 +43,25 @@ export interface OpenRequest extends Pick<Invocation, 'user'> {
 export interface CancelRequest {
   readonly type: 'cancel'
   readonly id: string
+  /** The timer's key, in a store with `perKey`. */
+  readonly key?: string | undefined
+}
+
+/** A leader's request to bring a record up to date. It is never logged. */
+export interface MigrateRequest {
+  readonly type: 'migrate'
+  readonly key: string
 }
 
 export type Request = OpenRequest | CallRequest
+
+/** What a batch can run. */
+export type BatchRequest = Request | CancelRequest | MigrateRequest
+
+/** The response to a {@link MigrateRequest} if the record is up to date, or has its failure stored. */
+export const MIGRATED = '{"value":true}'
+/** The response to a {@link MigrateRequest} for which there was no time or space. */
+export const NOT_MIGRATED = '{"value":false}'
 
 /** The result of a function, what it threw, or that it was not run because its session has ended. */
 export interface Response {

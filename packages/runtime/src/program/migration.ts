@@ -7,11 +7,11 @@ import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
 import type { Field } from '../json/new-fields.ts'
 import { copyTree } from '../json/snapshot.ts'
 import { Tree } from '../json/tree.ts'
-import { copyOf, isContainer } from '../json/values.ts'
+import { copyOf } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
-import { ignore, isPromise } from '../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
 import type { Ledger } from './machine.ts'
+import { runMigration } from './program.ts'
 
 /** A migration has thrown, has left a state that is not JSON, or has no space for its copy. */
 export class MigrationError extends Error {}
@@ -27,6 +27,8 @@ export function* migrationSteps(
   limit: (work: () => void) => boolean,
 ): Generator<readonly string[]> {
   const { tree, state, program } = machine
+  // Records migrate one by one, after the version of their shard is raised.
+  if (program.isPerKey) return
   const fields = newFields(from.initial, program.initial)
   const migrations = Object.entries(program.migrations).flatMap(([version, migration]) =>
     Number(version) > from.version ? (migration ?? []) : [],
@@ -47,7 +49,7 @@ export function* migrationSteps(
     )
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
-      const work = migrate.bind(undefined, copy['state'], migration)
+      const work = runMigration.bind(undefined, migration, copy['state'], undefined)
       if (!guardingBuiltIns(() => limit(work))) return
     }
     addMissing(copy, fields)
@@ -63,19 +65,6 @@ function addMissing(root: Container, fields: readonly Field[]): void {
   const state = root['state'] as Container
   for (const [path, key, value] of missingFields(state, fields))
     (valueAt(state, path) as Container)[key] = copyOf(value, key)
-}
-
-function migrate(state: unknown, migration: (state: never) => unknown): void {
-  const before = Object.values(state as Container)
-  const result = migration(state as never)
-  if (isPromise(result)) result.then(ignore, ignore)
-  // An arrow function may return the field that it has assigned.
-  const isNewField = (): boolean =>
-    Object.values(state as Container).includes(result) && !before.includes(result)
-  if (isContainer(result) && result !== state && !isNewField())
-    throw new TypeError(
-      'a migration must change the state in place, synchronously, and return nothing',
-    )
 }
 
 /** A copy without shared objects or prototypes, which the next migration would get if it were deployed on its own. */

@@ -5,7 +5,7 @@ import { logFailure } from './stacks.ts'
 
 export function reportOutcomes(context: ProgramContext, { outcomes }: Batch): void {
   for (const { kind, name, failure, thrown } of outcomes) {
-    context.onRun?.(kind, failure !== undefined)
+    if (kind !== 'migration') context.onRun?.(kind, failure !== undefined)
     if (failure !== undefined) logFailure(context, { kind, name, failure, thrown })
   }
 }

@@ -16,6 +16,7 @@ import type { Report } from './peers.ts'
 import { permitsOf } from './permits.ts'
 import { catchUp, declare } from './proposer.ts'
 import { Queries } from './queries.ts'
+import { RecordSweep } from './records/record-sweep.ts'
 import { encodeResults, linesOf } from './request-batcher.ts'
 import { logFailure } from './stacks.ts'
 import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
@@ -59,7 +60,9 @@ export class ProgramReplica {
       if (this.#migrator.isClaimed)
         throw new QuorateError('UNAVAILABLE', `${name} is being migrated`)
     })
+    const sweep = new RecordSweep(context, (requests, options) => this.submit(requests, options))
     this.#jobs = [
+      new BackgroundJob(host.clock, sweep),
       this.#job(
         () => this.#executor.slow.abandonedInMs(),
         () => this.#executor.slow.endAbandonedClaim(),
@@ -77,6 +80,7 @@ export class ProgramReplica {
         () => upgradeStep(context),
       ),
     ]
+    machine.timeMs = () => environment.timeMs?.()
     // A query runs under a time limit, which must not stop the logger halfway.
     machine.onFailure = (failure) => queueMicrotask(() => logFailure(context, failure))
     machine.onChange = () => {
@@ -85,6 +89,7 @@ export class ProgramReplica {
     }
     const follow = ({ leader }: { readonly leader: NodeId | undefined }): void => {
       this.#leader = leader
+      sweep.restart()
       for (const job of this.#jobs) job.update()
     }
     replica.on('leadership', follow)

@@ -2,7 +2,7 @@
 import { QuorateError } from '@quorate/core'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
-import { isPromise } from '../time/waiting.ts'
+import { ignore, isPromise } from '../time/waiting.ts'
 import { resultResponse } from './messages.ts'
 import type { Invocation } from './messages.ts'
 import { timeLimitsOf } from './time-limits.ts'
@@ -16,7 +16,12 @@ export type Functions = Readonly<Record<string, (state: never, ...args: never[])
 /** A checked definition. */
 export interface Program {
   readonly version: number
+  /** The state of a new shard, or with `isPerKey` of a new record. */
   readonly initial: Container
+  /** Whether each key has its own record. */
+  readonly isPerKey: boolean
+  /** The commands that remote callers must not reach. */
+  readonly internal: readonly string[]
   readonly commands: Functions
   readonly queries: Functions
   readonly limits: TimeLimits
@@ -38,15 +43,26 @@ export function programOf(
     readonly commands: Functions
     readonly queries?: Functions | undefined
   },
+  option: 'initial' | 'perKey' = 'initial',
 ): Program {
   const { commands, queries = {} } = definition
-  const initial = copyOf(definition.initial, 'initial')
+  const initial = copyOf(definition.initial, option)
   if (!isContainer(initial))
-    throw new TypeError('initial must be an object or array, such as { count: 0 }')
+    throw new TypeError(`${option} must be an object or array, such as { count: 0 }`)
   if (!isContainer(commands) || Object.values(commands).some((one) => typeof one !== 'function'))
     throw new TypeError('commands must be an object of functions')
   const limits = timeLimitsOf(definition)
-  return { version: 1, initial, commands, queries, limits, migrations: {}, hasContext: false }
+  return {
+    version: 1,
+    initial,
+    commands,
+    queries,
+    limits,
+    migrations: {},
+    hasContext: false,
+    isPerKey: option === 'perKey',
+    internal: [],
+  }
 }
 
 /** Calls a function and returns its response. Throws what the function throws. */
@@ -72,4 +88,22 @@ export function invoke(
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))
   // A timer's result has no reader. A promise is still refused, because it means that the command has not finished.
   return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
+}
+
+/** Calls a migration function. Throws what it throws, or if it returns a new state. */
+export function runMigration(
+  migration: (state: never) => unknown,
+  state: unknown,
+  context: object | undefined,
+): void {
+  const before = Object.values(state as Container)
+  const result = migration.call(context, state as never)
+  if (isPromise(result)) result.then(ignore, ignore)
+  // An arrow function may return the field that it has assigned.
+  const isNewField = (): boolean =>
+    Object.values(state as Container).includes(result) && !before.includes(result)
+  if (isContainer(result) && result !== state && !isNewField())
+    throw new TypeError(
+      'a migration must change the state in place, synchronously, and return nothing',
+    )
 }

@@ -8,20 +8,21 @@ import { Batch } from './batch.ts'
 import { slowClaimOf } from './claims.ts'
 import type { SlowClaim, Subject } from './claims.ts'
 import type { ProgramContext } from './context.ts'
-import type { CallRequest } from './messages.ts'
+import type { CallRequest, MigrateRequest } from './messages.ts'
 import { reportOutcomes } from './outcomes.ts'
 import { keyOf } from './permits.ts'
 import { catchUp, propose, proposeLines } from './proposer.ts'
 import { withStack } from './stacks.ts'
 import { GRACE_MS, interruptedError, runWithin, stoppedError } from './time-limits.ts'
-import type { StoredTimers } from './timers.ts'
+import type { TimeLimits } from './time-limits.ts'
+import type { TimerId } from './timers.ts'
 
 /** A single stop may be due to garbage collection, or to a pause of the process. */
 const STOPS_UNTIL_SLOW = 2
 const STOPS_TTL_MS = 60_000
 
-/** A call, or the id of a timer. */
-export type Work = CallRequest | string
+/** What runs a function of the application in a batch. */
+export type Work = CallRequest | MigrateRequest | (TimerId & { readonly type: 'timer' })
 
 export class SlowCommands {
   readonly #context: ProgramContext
@@ -49,8 +50,9 @@ export class SlowCommands {
   /** Resolves with the result of a call, or with `undefined` if it has not started and should stay queued. */
   async run(work: Work): Promise<string | Error | undefined> {
     const { machine, replica, permits, host } = this.#context
-    const limitMs = machine.program.limits.functionTimeoutMs
-    const claim = { host: host.id, limitMs, subject: this.#subjectOf(work) }
+    const subject = this.#subjectOf(work)
+    const limitMs = machine.program.limits[this.#limitOf(subject)]
+    const claim = { host: host.id, limitMs, subject }
     let result: string | Error | undefined
     // A host that is cut off would get a permit, since nobody could object.
     await catchUp(this.#context)
@@ -84,8 +86,9 @@ export class SlowCommands {
     await catchUp(this.#context)
     if (this.abandonedInMs() > 0) return
     const { subject } = slowClaimOf(machine) as SlowClaim
+    // An interrupted migration runs again, because its record cannot be used without it.
     const batch =
-      machine.ledger?.migrator === this.#unusedClaim
+      machine.ledger?.migrator === this.#unusedClaim || subject.type === 'migrate'
         ? new Batch(this.#context, undefined)
         : this.#failure(subject, interruptedError(`the command "${subject.name}"`))
     await this.#commit(batch, GRACE_MS)
@@ -110,7 +113,7 @@ export class SlowCommands {
     let hasFinished: boolean
     try {
       hasFinished = runWithin(host.clock, limitMs, () =>
-        typeof work === 'string' ? batch.fire(work) : batch.run(work),
+        work.type === 'timer' ? batch.fire(work.id, work.key) : batch.run(work),
       )
     } finally {
       batch.undo()
@@ -118,12 +121,13 @@ export class SlowCommands {
     this.#unusedClaim = undefined
     this.#stops.delete(idOf(work))
     if (!hasFinished) {
-      const error = stoppedError(`the command "${subject.name}"`, machine.program.limits)
+      const what = subject.type === 'migrate' ? 'the migration' : `the command "${subject.name}"`
+      const error = stoppedError(what, machine.program.limits, this.#limitOf(subject))
       batch = this.#failure(subject, error)
     }
     const cause = await this.#commit(batch, limitMs + GRACE_MS).catch((error: unknown) => error)
     // Only the session knows whether this batch has ended the claim, or that of another host.
-    const response = typeof work === 'string' ? undefined : batch.appliedResponseTo(work)
+    const response = work.type === 'call' ? batch.appliedResponseTo(work) : undefined
     if (response !== undefined)
       return withStack(response, work as CallRequest, batch.outcomes[0]?.thrown)
     return new QuorateError('OUTCOME_UNKNOWN', 'a slow command has no result yet', { cause })
@@ -135,11 +139,14 @@ export class SlowCommands {
     host.logger.error({ ...logFields, command: subject.name }, error.message)
     const nowMs = Math.max(timeMs?.() ?? 0, subject.type === 'timer' ? subject.at : 0)
     const batch = new Batch(this.#context, nowMs, error)
-    const timers = machine.tree.root['timers'] as StoredTimers
     if (subject.type === 'call') batch.run({ ...subject, args: [] })
-    else
+    else if (subject.type === 'migrate') batch.run(subject)
+    else {
+      const timers = machine.timersOf(subject.key)
       for (const id of Object.keys(timers))
-        if (timers[id]?.at === subject.at && keyOf(id) === subject.idHash) batch.fire(id)
+        if (timers[id]?.at === subject.at && keyOf(id) === subject.idHash)
+          batch.fire(id, subject.key)
+    }
     batch.undo()
     return batch
   }
@@ -158,17 +165,28 @@ export class SlowCommands {
     })
   }
 
+  /** One record must not hold its shard for the hour that the migration of a whole state may take. */
+  #limitOf({ type }: Subject): keyof TimeLimits {
+    const { functionTimeoutMs, migrationTimeoutMs } = this.#context.machine.program.limits
+    const isLower = type === 'migrate' && migrationTimeoutMs < functionTimeoutMs
+    return isLower ? 'migrationTimeoutMs' : 'functionTimeoutMs'
+  }
+
   #subjectOf(work: Work): Subject {
-    if (typeof work !== 'string') {
+    if (work.type === 'call') {
       const { type, name, session, seq, floor, user } = work
       return { type, name, session, seq, floor, user }
     }
-    const timers = this.#context.machine.tree.root['timers'] as StoredTimers
-    const { name = '', at = 0 } = timers[work] ?? {}
-    return { type: 'timer', name, at, idHash: keyOf(work) }
+    const { machine } = this.#context
+    const { key } = work
+    if (work.type === 'migrate' || machine.isOld(key))
+      return { type: 'migrate', name: 'migration', key: key as string }
+    const { name = '', at = 0 } = machine.timersOf(key)[work.id] ?? {}
+    return { type: 'timer', name, at, idHash: keyOf(work.id), key }
   }
 }
 
 function idOf(work: Work): string {
-  return typeof work === 'string' ? keyOf(work) : `${work.session}/${work.seq}/${work.user}`
+  if (work.type === 'call') return `${work.session}/${work.seq}/${work.user}`
+  return keyOf(JSON.stringify([work.key, work.type === 'timer' && work.id]))
 }

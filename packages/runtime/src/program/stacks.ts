@@ -8,13 +8,15 @@ import type { Invocation, Response } from './messages.ts'
 import type { Program } from './program.ts'
 
 const STACK_LENGTH_MAX = 4_096
+const NAME_FIELDS = { command: 'command', timer: 'command', query: 'query', migration: 'key' }
 const LOG_EVERY_MS = 10_000
 /** The errors that JavaScript itself and assertions throw. Any other error is taken for a deliberate refusal. */
 const UNEXPECTED = /^\{"error":\{"name":"(Type|Range|Reference|Syntax|URI|Eval|Assertion)Error"/
 
 /** A function that has thrown. */
 export interface Failure {
-  readonly kind: 'command' | 'query' | 'timer'
+  readonly kind: 'command' | 'query' | 'timer' | 'migration'
+  /** The name of the function, or the key of the record that was to migrate. */
   readonly name: string
   /** The result of `errorResponse`. */
   readonly failure: string
@@ -52,7 +54,8 @@ export function logFailure(
   { kind, name, failure, thrown }: Failure,
 ): void {
   const { host, logFields, machine } = context
-  const level = kind === 'timer' || UNEXPECTED.test(failure) ? 'error' : 'debug'
+  const level =
+    kind === 'timer' || kind === 'migration' || UNEXPECTED.test(failure) ? 'error' : 'debug'
   const functions = machine.program[kind === 'query' ? 'queries' : 'commands']
   // Callers can invent any number of names.
   const key = `${level}/${kind}/${Object.hasOwn(functions, name) ? name : ''}`
@@ -63,7 +66,7 @@ export function logFailure(
   host.logger[level](
     {
       ...logFields,
-      [kind === 'query' ? 'query' : 'command']: name,
+      [NAME_FIELDS[kind]]: name,
       count: 1 + (pause?.suppressed ?? 0),
       error: (JSON.parse(failure) as Response).error,
       stack: stackOf(thrown),

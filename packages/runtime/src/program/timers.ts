@@ -6,79 +6,87 @@ export interface StoredTimer extends Invocation {
   readonly at: number
 }
 
-/** The timers of a group, by id. */
+/** The timers of a group or record, by id. */
 export type StoredTimers = Record<string, StoredTimer | undefined>
 
 /** The reserved id under which `failed-timers.ts` keeps its record. */
 export const FAILURES_ID = '\0quorate.failures'
 
-type Slot = readonly [at: number, id: string]
+/** Identifies a timer in its shard. Only the timers of records have a key here. */
+export interface TimerId {
+  readonly id: string
+  readonly key?: string | undefined
+}
 
-/** A binary heap of timers. A cancelled or replaced timer stays until it is first, or until the heap has doubled. */
+interface Slot extends TimerId {
+  readonly at: number
+  /** Its position in the heap. */
+  index: number
+}
+
+/** A binary heap of timers. Remove a timer before it is changed or deleted, and add it afterwards. */
 export class TimerQueue {
-  readonly #timers: StoredTimers
-  #heap: Slot[] = []
-  #rebuildAt = 0
+  readonly #heap: Slot[] = []
+  readonly #slots = new Map<StoredTimer | undefined, Slot>()
 
   constructor(timers: StoredTimers) {
-    this.#timers = timers
-    this.#rebuild()
+    for (const id in timers) this.add(timers[id], id)
   }
 
   /** The time of the first timer; `Infinity` without one. */
   get nextAt(): number {
-    while (this.#heap.length > 0 && !this.#isCurrent(this.#slot(0))) this.#pop()
-    return this.#heap[0]?.[0] ?? Infinity
+    return this.#heap[0]?.at ?? Infinity
   }
 
-  /** Called after a timer was set or deleted. */
-  changed(id: string): void {
-    const timer = this.#timers[id]
-    if (timer !== undefined) this.#push([timer.at, id])
-    if (this.#heap.length > this.#rebuildAt) this.#rebuild()
+  add(timer: StoredTimer | undefined, id: string, key?: string): void {
+    if (timer === undefined || id === FAILURES_ID) return
+    const slot = { at: timer.at, id, key, index: 0 }
+    this.#slots.set(timer, slot)
+    this.#settle(slot, this.#heap.length)
   }
 
-  /** The ids of the first timers that are due, in order of time. */
-  due(nowMs: number, countMax: number): readonly string[] {
-    const found = new Map<string, Slot>()
-    while (found.size < countMax && this.nextAt <= nowMs) {
-      found.set(this.#slot(0)[1], this.#slot(0))
-      this.#pop()
-    }
-    for (const slot of found.values()) this.#push(slot)
-    return [...found.keys()]
+  remove(timer: StoredTimer | undefined): void {
+    const slot = this.#slots.get(timer)
+    if (slot === undefined) return
+    this.#slots.delete(timer)
+    this.#take(slot.index)
   }
 
-  #rebuild(): void {
-    this.#heap = []
-    for (const id in this.#timers) this.#push([(this.#timers[id] as StoredTimer).at, id])
-    this.#rebuildAt = 1_024 + 2 * this.#heap.length
-  }
-
-  #isCurrent([at, id]: Slot): boolean {
-    return id !== FAILURES_ID && this.#timers[id]?.at === at
+  /** The first timers that are due, in order of time. */
+  due(nowMs: number, countMax: number): readonly TimerId[] {
+    const found: Slot[] = []
+    while (found.length < countMax && this.#heap.length > 0 && this.nextAt <= nowMs)
+      found.push(this.#take(0))
+    for (const slot of found) this.#settle(slot, this.#heap.length)
+    return found.map(({ id, key }) => ({ id, key }))
   }
 
   #slot(index: number): Slot {
     return this.#heap[index] as Slot
   }
 
-  #push(slot: Slot): void {
-    let index = this.#heap.length
-    for (; index > 0 && this.#slot((index - 1) >> 1)[0] > slot[0]; index = (index - 1) >> 1)
-      this.#heap[index] = this.#slot((index - 1) >> 1)
-    this.#heap[index] = slot
+  #take(index: number): Slot {
+    const [slot, last] = [this.#slot(index), this.#heap.pop() as Slot]
+    if (last !== slot) this.#settle(last, index)
+    return slot
   }
 
-  #pop(): void {
-    const last = this.#heap.pop() as Slot
+  /** Puts a slot at a free position, and moves it up or down to where it belongs. */
+  #settle(slot: Slot, free: number): void {
+    let index = free
+    for (; index > 0 && this.#slot((index - 1) >> 1).at > slot.at; index = (index - 1) >> 1)
+      this.#place(this.#slot((index - 1) >> 1), index)
     const { length } = this.#heap
-    let index = 0
-    for (let child = 1; child < length; index = child, child = 2 * child + 1) {
-      if (child + 1 < length && this.#slot(child + 1)[0] < this.#slot(child)[0]) child++
-      if (this.#slot(child)[0] >= last[0]) break
-      this.#heap[index] = this.#slot(child)
+    for (let child = 2 * index + 1; child < length; index = child, child = 2 * child + 1) {
+      if (child + 1 < length && this.#slot(child + 1).at < this.#slot(child).at) child++
+      if (this.#slot(child).at >= slot.at) break
+      this.#place(this.#slot(child), index)
     }
-    if (length > 0) this.#heap[index] = last
+    this.#place(slot, index)
+  }
+
+  #place(slot: Slot, index: number): void {
+    this.#heap[index] = slot
+    slot.index = index
   }
 }

@@ -125,14 +125,15 @@ test(`the timer queue lists due timers in order through replacements and cancell
   const queue = new TimerQueue(timers)
   for (let step = 1; step <= 6_000; step++) {
     const id = `t${random.below(40)}`
+    queue.remove(timers[id])
     if (random.below(3) === 0) delete timers[id]
     else timers[id] = { at: random.below(100), name: '', args: [] }
-    queue.changed(id)
+    queue.add(timers[id], id)
     if (step % 50 > 0) continue
     const times = Object.values(timers)
       .map((timer) => timer!.at)
       .sort((a, b) => a - b)
-    expect(queue.due(30, 8).map((due) => timers[due]?.at)).toEqual(
+    expect(queue.due(30, 8).map((due) => timers[due.id]?.at)).toEqual(
       times.filter((at) => at <= 30).slice(0, 8),
     )
   }

@@ -1,0 +1,69 @@
+// What a command, or the migration of a record, gets as `this`.
+import { QuorateError } from '@quorate/core'
+import { emptyLike } from '../json/values.ts'
+import type { Container } from '../json/values.ts'
+import { cancelTimer, forgetFailure } from './failed-timers.ts'
+import type { Program } from './program.ts'
+import { FAILURES_ID } from './timers.ts'
+import type { StoredTimers } from './timers.ts'
+
+/** What a function can change: the root of a shard with `initial`, or one record with `perKey`. */
+export interface Scope {
+  state?: Container | undefined
+  timers?: StoredTimers | undefined
+}
+
+/** One run of a function. */
+export interface Run {
+  /** A draft or a copy. */
+  readonly scope: Scope
+  readonly user: string | undefined
+  readonly key: string | undefined
+  readonly shard: number
+  /** `undefined` in a store with `initial`. */
+  readonly exists: boolean | undefined
+  readonly now: () => number
+  /** Set by `this.delete()`. */
+  isDeleted: boolean
+}
+
+/** The members are closures, so that a function can destructure `this`. */
+export function commandContext({ commands, isPerKey }: Program, run: Run): object {
+  const { scope, user, key, shard, exists, now } = run
+  return {
+    user,
+    key,
+    shard,
+    exists,
+    now,
+    schedule(id: string, delayMs: number, name: string, ...given: unknown[]): void {
+      if (typeof id !== 'string' || !Number.isFinite(delayMs) || !Object.hasOwn(commands, name)) {
+        const message = `schedule needs a string id, a delay in milliseconds and the name of a command, got ${typeof id}, ${delayMs} and "${name}"`
+        throw new QuorateError('INVALID_ARGUMENT', message)
+      }
+      if (id === FAILURES_ID)
+        throw new QuorateError('INVALID_ARGUMENT', 'this timer id is reserved; use another id')
+      forgetFailure(timersOf(scope), id)
+      const args = Object.assign({ length: given.length }, given)
+      const at = Math.ceil(now() + delayMs)
+      timersOf(scope)[id] = { at, name, args, user, key: isPerKey ? undefined : key }
+    },
+    cancel: (id: string): boolean => scope.timers !== undefined && cancelTimer(scope.timers, id),
+    delete(): void {
+      if (!isPerKey)
+        throw new TypeError('this.delete() needs perKey; with initial, delete a part of the state')
+      run.isDeleted = true
+    },
+  }
+}
+
+/** The timers of a scope, for writing. A record gets the member with its first timer. */
+export function timersOf(scope: Scope): StoredTimers {
+  return (scope.timers ??= emptyLike({}) as StoredTimers)
+}
+
+/** What `this.now()` throws while the time is unknown. */
+export function unknownTimeError(): QuorateError {
+  const message = 'the hosts do not agree on the time yet; check their clocks'
+  return new QuorateError('UNAVAILABLE', message)
+}

@@ -1,0 +1,118 @@
+// Migrates the records that no command uses, and gives them new fields. The leader walks through its keys, and submits
+// requests for the outdated ones, which run in ordinary batches on a host that has the version of the state.
+//
+// No position is stored, since each record says whether it is outdated. A new leader, version or snapshot starts another
+// pass. A pass tries a failed record once, which is how a corrected release repairs it.
+import { encodeUtf8 } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
+import { Exclusive } from '../../time/exclusive.ts'
+import type { BackgroundWork } from '../background.ts'
+import type { ProgramContext } from '../context.ts'
+import { pageLength } from '../entries.ts'
+import { MIGRATED } from '../messages.ts'
+import type { MigrateRequest } from '../messages.ts'
+import { catchUp } from '../proposer.ts'
+import { linesOf } from '../request-batcher.ts'
+import { fieldsToAdd } from './default-fields.ts'
+import type { RecordIndex } from './record-index.ts'
+import { needsMigration } from './record.ts'
+
+const SCANNED_PER_STEP_MAX = 4_096
+const REQUESTS_MAX = 512
+/** The pause after a step without progress, as on a full host. */
+const RETRY_MS = 2_000
+const WITHIN: CallOptions = { timeoutMs: 2_000 }
+
+/** A host has one step in flight across all its shards, which leaves most of its time to commands. */
+const queues = new WeakMap<object, Exclusive>()
+
+type Submit = (requests: Uint8Array, options: CallOptions) => Promise<Uint8Array>
+
+interface Pass {
+  /** Weak, so that a replaced state can be collected. */
+  readonly records: WeakRef<RecordIndex>
+  readonly version: number
+  /** `undefined` once all keys are scanned. */
+  keys: Iterator<string, void> | undefined
+  /** The requests that have yet to succeed. */
+  requests: string[]
+}
+
+export class RecordSweep implements BackgroundWork {
+  readonly #context: ProgramContext
+  readonly #submit: Submit
+  readonly #queue: Exclusive
+  #pass: Pass | undefined
+
+  constructor(context: ProgramContext, submit: Submit) {
+    this.#context = context
+    this.#submit = submit
+    this.#queue = queues.get(context.host) ?? new Exclusive()
+    queues.set(context.host, this.#queue)
+  }
+
+  /** Call it when the leader changes. Another leader may have written records without this release's fields. */
+  restart(): void {
+    this.#pass = undefined
+  }
+
+  dueInMs(): number {
+    const { machine, replica, isLeader } = this.#context
+    if (machine.records.size === 0 || !isLeader() || replica.status !== 'open') return Infinity
+    const pass = this.#currentPass()
+    return pass === undefined || pass.keys !== undefined || pass.requests.length > 0 ? 0 : Infinity
+  }
+
+  async run(): Promise<number> {
+    try {
+      const pass = this.#currentPass() ?? (await this.#begin())
+      await this.#context.machine.applying
+      this.#scan(pass)
+      const { requests } = pass
+      if (requests.length === 0) return 0
+      const message = encodeUtf8(requests.join('\n'))
+      const responses = linesOf(await this.#queue.run(() => this.#submit(message, WITHIN)))
+      pass.requests = requests.filter((_, at) => responses[at] !== MIGRATED)
+      return pass.requests.length < requests.length ? 0 : RETRY_MS
+    } catch (error) {
+      const { host, logFields } = this.#context
+      host.logger.debug({ ...logFields, error }, 'the migration of records will be retried')
+      return RETRY_MS
+    }
+  }
+
+  #currentPass(): Pass | undefined {
+    const { records, version } = this.#context.machine
+    const pass = this.#pass
+    return pass?.version === version && pass.records.deref() === records ? pass : undefined
+  }
+
+  async #begin(): Promise<Pass> {
+    await catchUp(this.#context, WITHIN)
+    const { records, version } = this.#context.machine
+    this.#pass = { records: new WeakRef(records), version, keys: records.keys(), requests: [] }
+    return this.#pass
+  }
+
+  #scan(pass: Pass): void {
+    const { requests } = pass
+    let room = pageLength(this.#context.host.limits.commandBytesMax) / 2 - requests.join().length
+    for (let count = 0; count < SCANNED_PER_STEP_MAX; count++) {
+      if (pass.keys === undefined || requests.length >= REQUESTS_MAX || room <= 0) return
+      const { done, value: key } = pass.keys.next()
+      if (done === true) pass.keys = undefined
+      else if (this.#isOutdated(key)) {
+        const request = JSON.stringify({ type: 'migrate', key } satisfies MigrateRequest)
+        requests.push(request)
+        room -= request.length
+      }
+    }
+  }
+
+  #isOutdated(key: string): boolean {
+    const { records, version, program } = this.#context.machine
+    const record = records.get(key)
+    if (needsMigration(record, version)) return true
+    return record?.version === program.version && fieldsToAdd(record, program.initial).length > 0
+  }
+}

@@ -1,0 +1,54 @@
+// What a batch does with a timer that is due, or that an operator cancels.
+import type { CommandRunner } from './command-runner.ts'
+import { cancelTimer, forgetFailure, recordFailure } from './failed-timers.ts'
+import { isErrorResponse } from './messages.ts'
+import type { StoredTimer, TimerId } from './timers.ts'
+
+/** A timer has no caller who could retry. It waits this long for free space, or for a host that has its command. */
+const POSTPONE_MS = 5_000
+
+/**
+ * Deletes a timer and runs its command, unless the batch has cancelled or postponed it.
+ *
+ * An old record is only migrated, and its timer stays due for the next batch. The migration may change the timer, and a
+ * migration that fails or is stopped must not use it up.
+ */
+export function fireTimer(runner: CommandRunner, due: TimerId): void {
+  const { machine } = runner
+  const timer = machine.timersOf(due.key)[due.id]
+  if (timer === undefined || timer.at > runner.now()) return
+  if (!machine.isOld(due.key)) runCommand(runner, due, timer)
+  else if (!runner.migrate('timer', due.key as string)) postpone(runner, due, timer)
+}
+
+/** Deletes a timer or its failure, and returns whether there was one. */
+export function cancelByOperator(runner: CommandRunner, { id, key }: TimerId): boolean {
+  const { program, records } = runner.machine
+  if (program.isPerKey && (key === undefined || records.get(key)?.timers === undefined))
+    return false
+  let existed = false
+  runner.changeTimers(key, (timers) => {
+    const hadFailed = forgetFailure(timers, id)
+    existed = cancelTimer(timers, id) || hadFailed
+  })
+  return existed
+}
+
+function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): void {
+  const { id, key = timer.key } = due
+  const { refusals, failure, machine } = runner
+  const freed = -runner.changeTimers(key, (timers) => delete timers[id])
+  // The command may change its arguments, which are part of the applied state.
+  const call = JSON.parse(JSON.stringify(timer)) as StoredTimer
+  const response = runner.invoke('timer', { ...call, key }, freed)
+  const isUnknown = failure === undefined && !Object.hasOwn(machine.program.commands, timer.name)
+  if (runner.refusals > refusals || isUnknown) postpone(runner, due, timer)
+  else if (isErrorResponse(response))
+    runner.changeTimers(key, (timers) =>
+      recordFailure(timers, id, { ...timer, at: runner.now() }, response),
+    )
+}
+
+function postpone(runner: CommandRunner, { id, key }: TimerId, timer: StoredTimer): void {
+  runner.changeTimers(key, (timers) => (timers[id] = { ...timer, at: runner.now() + POSTPONE_MS }))
+}
