@@ -6,7 +6,7 @@ import type * as node from './client/connect.ts'
 import { connectKeysWith, connectWith } from './client/connect-with.ts'
 import type { DialerOf } from './client/connect-with.ts'
 
-export { ApplicationError, defineStore } from '@quorate/cluster'
+export { ApplicationError, defineStore, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
 
@@ -17,10 +17,12 @@ export const connect: typeof node.connect = (addresses, options) =>
   )
 
 /** Connects a page to a custom store. */
-export const connectStore: typeof node.connectStore = (definition, addresses, options) =>
+export const connectStore: typeof node.connectStore = (
+  ...[definition, addresses, options]: Parameters<typeof node.connectStore>
+) =>
   connectWith(definition, addresses, options ?? {}, dialerOf).catch(
     withOriginRemedy('storeOrigins or --store-origins'),
-  )
+  ) as never
 
 const dialerOf: DialerOf = (authorization, { tls }) => {
   if (tls !== undefined)

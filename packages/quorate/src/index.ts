@@ -9,13 +9,25 @@
  *
  * @packageDocumentation
  */
-export { ApplicationError, defineStore } from '@quorate/cluster'
+export { ApplicationError, defineStore, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
 export type { KvClient, KvEntry, KvKey, KvPage, KvTransaction } from '@quorate/kv'
 export { connect, connectStore } from './client/connect.ts'
 export type { ConnectStoreOptions } from './client/connect-with.ts'
-export type { CommandContext, StoreClient, StoreDefinition } from '@quorate/cluster'
+export type {
+  ClientOf,
+  CommandContext,
+  HostClientOf,
+  KeyCommandContext,
+  KeyQueryContext,
+  PerKeyClient,
+  PerKeyDefinition,
+  RemoteClientOf,
+  StoreClient,
+  StoreDefinition,
+  TaskError,
+} from '@quorate/cluster'
 export { openStore } from './host/open-store.ts'
 export type {
   OpenOptions,

@@ -6,9 +6,11 @@ import type { StateFunctions } from '@quorate/runtime'
 import { programOf } from '@quorate/runtime/internal'
 import type { Functions, Program } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
-import type { DefineStoreOptions, StoreDefinition } from './definition.ts'
+import type { DefineStoreOptions } from './definition.ts'
 import { checkSchemas, validated } from './schemas.ts'
 import { SPEC, checkSpec } from './spec.ts'
+import type { Defined, IfPerKey, OneForm, SchemaLists, StoreDeclaration } from './typing/options.ts'
+import type { QueryState } from './typing/values.ts'
 
 type AnyOptions = DefineStoreOptions<unknown, Functions, Functions> & {
   readonly perKey?: unknown
@@ -74,10 +76,27 @@ const OPTIONS: OptionNames<AnyOptions> = {
 export function defineStore<
   State extends object,
   Commands extends StateFunctions<State>,
-  Queries extends StateFunctions<State>,
+  Queries extends StateFunctions<IfPerKey<PerKey, QueryState<State>, State>>,
+  PerKey = unknown,
+  CommandName extends PropertyKey = never,
+  QueryName extends PropertyKey = never,
+  Internal extends keyof Commands = never,
+  Tasks = unknown,
+  Schemas extends SchemaLists = SchemaLists,
 >(
-  options: DefineStoreOptions<State, Commands, Queries>,
-): StoreDefinition<Commands, string extends keyof Queries ? unknown : Queries> {
+  options: StoreDeclaration<
+    State,
+    Commands,
+    Queries,
+    PerKey,
+    CommandName,
+    QueryName,
+    Internal,
+    Tasks,
+    Schemas
+  > &
+    OneForm<PerKey>,
+): Defined<State, Commands, Queries, PerKey, CommandName, QueryName, Internal, Tasks, Schemas> {
   const given = options as unknown as AnyOptions
   checkOptionNames('defineStore', given, OPTIONS)
   const { name, commands, queries = {}, replicas, snapshots } = given

@@ -41,7 +41,7 @@ export interface ArgumentSchema {
 export type Migration = (state: any) => void
 
 /**
- * Options of {@link defineStore}.
+ * Options of {@link defineStore} for a store with one state per shard.
  *
  * @typeParam Commands - the functions that change the state of a shard, by name
  * @typeParam Queries - the functions that read the state of a shard, by name
@@ -61,9 +61,7 @@ export interface DefineStoreOptions<State, Commands, Queries> {
   /**
    * The number of shards, fixed at the first call.
    *
-   * Each shard has its own state.
-   *
-   * @defaultValue `1`
+   * @defaultValue `16` with `perKey`, `1` with `initial`
    */
   readonly shards?: number | undefined
   /**
@@ -136,8 +134,15 @@ export interface DefineStoreOptions<State, Commands, Queries> {
  *
  * @typeParam Commands - the functions that change the state of a shard, by name
  * @typeParam Queries - the functions that read the state of a shard, by name
+ * @typeParam Internal - the names of the internal commands
+ * @typeParam Tasks - the signatures that `taskTypes` declares
  */
-export interface StoreDefinition<Commands = unknown, Queries = unknown> {
+export interface StoreDefinition<
+  Commands = unknown,
+  Queries = unknown,
+  Internal = unknown,
+  Tasks = unknown,
+> {
   /** The name of the store. */
   readonly name: string
   /** The version of this definition. */
@@ -148,4 +153,6 @@ export interface StoreDefinition<Commands = unknown, Queries = unknown> {
   readonly commands: Commands
   /** The queries, as given. */
   readonly queries: Queries
+  /** Exists only for the compiler. */
+  readonly '~types'?: readonly [Internal, Tasks]
 }

@@ -17,6 +17,7 @@ import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
 import type { StoreShard } from './store-shard.ts'
 import { StoreTimers } from './timers/store-timers.ts'
+import type { ClosableClient, PerKeyClientFor, PerKeyDefinition } from './typing/clients.ts'
 import { verifyStore } from './verify-store.ts'
 
 /**
@@ -80,9 +81,20 @@ export interface HostStoreOptions {
  */
 export function hostStore<Commands, Queries>(
   cluster: Cluster | undefined,
+  definition: PerKeyDefinition<Commands, Queries>,
+  options?: HostStoreOptions,
+): PerKeyClientFor<Commands, Queries> & ClosableClient
+/** Runs a store with one state per shard. */
+export function hostStore<Commands, Queries>(
+  cluster: Cluster | undefined,
   definition: StoreDefinition<Commands, Queries>,
+  options?: HostStoreOptions,
+): HostedStore<Commands, Queries>
+export function hostStore(
+  cluster: Cluster | undefined,
+  definition: StoreDefinition,
   options: HostStoreOptions = {},
-): HostedStore<Commands, Queries> {
+): ClosableClient {
   requirePart(
     'the cluster of a custom store',
     cluster,
@@ -90,7 +102,7 @@ export function hostStore<Commands, Queries>(
     'kv.cluster of a managed store',
   )
   rejectUnknownOptions(options, ['onVersionInUse', 'onConflict'], 'hostStore')
-  return new CustomStore(cluster as Cluster, specOf(definition), options) as never
+  return new CustomStore(cluster as Cluster, specOf(definition), options)
 }
 
 /** A {@link HostedStore} without types. */

@@ -1,5 +1,12 @@
 // The remote clients in Node: of the key-value store, and of a custom store. Browsers get those in browser.ts.
-import type { RemoteStore, StoreDefinition } from '@quorate/cluster'
+import type {
+  ClosableClient,
+  PerKeyClientFor,
+  PerKeyDefinition,
+  PublicCommands,
+  RemoteStore,
+  StoreDefinition,
+} from '@quorate/cluster'
 import type { KvClient } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { connectKeysWith, connectWith } from './connect-with.ts'
@@ -58,6 +65,7 @@ export function connect(
  *
  * @typeParam Commands The commands of the store, by name.
  * @typeParam Queries The queries of the store, by name.
+ * @typeParam Internal The names of the internal commands.
  * @param definition The result of `defineStore` that the hosts run.
  * @param addresses Client addresses of one or more hosts.
  * @param options Credentials, TLS options and the timeout for connecting.
@@ -67,6 +75,17 @@ export function connect(
  * @throws `NOT_SUPPORTED` if none of the given hosts runs the store.
  * @throws `INVALID_OPTIONS` if an option is invalid, or the hosts partition the store differently.
  */
+export function connectStore<Commands, Queries, Internal>(
+  definition: PerKeyDefinition<Commands, Queries, Internal>,
+  addresses: string | readonly string[],
+  options?: ConnectStoreOptions,
+): Promise<PerKeyClientFor<PublicCommands<Commands, Internal>, Queries> & ClosableClient>
+/** Connects to a store with one state per shard. */
+export function connectStore<Commands, Queries, Internal = unknown>(
+  definition: StoreDefinition<Commands, Queries, Internal>,
+  addresses: string | readonly string[],
+  options?: ConnectStoreOptions,
+): Promise<RemoteStore<PublicCommands<Commands, Internal>, Queries>>
 export function connectStore<Commands, Queries>(
   definition: StoreDefinition<Commands, Queries>,
   addresses: string | readonly string[],

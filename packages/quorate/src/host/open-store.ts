@@ -1,6 +1,11 @@
 // A store in one call: checks the options, starts the host, and returns the application's handle of it.
 import type { HostedBlobs } from '@quorate/blobs'
-import type { StoreClient, StoreDefinition } from '@quorate/cluster'
+import type {
+  PerKeyClientFor,
+  PerKeyDefinition,
+  StoreClient,
+  StoreDefinition,
+} from '@quorate/cluster'
 import type { AbortOptions, CallOptions, Closeable } from '@quorate/core'
 import { QuorateError, abortError } from '@quorate/core'
 import type { Kv, KvServer } from '@quorate/kv'
@@ -70,6 +75,10 @@ export interface Store extends Closeable {
    * @typeParam Queries The queries of the store, by name.
    * @throws `INVALID_ARGUMENT` if the option `stores` does not list the store.
    */
+  use<Commands, Queries>(
+    definition: PerKeyDefinition<Commands, Queries>,
+  ): PerKeyClientFor<Commands, Queries>
+  /** Returns the commands and queries of a store with one state per shard. */
   use<Commands, Queries>(
     definition: StoreDefinition<Commands, Queries>,
   ): StoreClient<Commands, Queries>

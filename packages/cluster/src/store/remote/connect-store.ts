@@ -33,6 +33,12 @@ import type { ClientSpec, StoreClient } from '../store-client.ts'
 import { TAGS } from '../tags.ts'
 import type { TimerAdmin } from '../timers/protocol.ts'
 import { remoteTimers } from '../timers/remote-timers.ts'
+import type {
+  ClosableClient,
+  PerKeyClientFor,
+  PerKeyDefinition,
+  PublicCommands,
+} from '../typing/clients.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription, StoreWelcome } from './protocol.ts'
 import { RemoteHosts } from './remote-hosts.ts'
@@ -93,6 +99,7 @@ const OPTIONS: OptionNames<RemoteStoreOptions> = {
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
+ * @typeParam Internal - the names of the internal commands
  * @param definition The result of `defineStore`.
  * @param addresses The client addresses of one or more hosts.
  * @throws `NOT_SUPPORTED` if none of the given hosts runs the store.
@@ -118,6 +125,17 @@ const OPTIONS: OptionNames<RemoteStoreOptions> = {
  * await client.close()
  * ```
  */
+export function connectStore<Commands, Queries, Internal>(
+  definition: PerKeyDefinition<Commands, Queries, Internal>,
+  addresses: string | readonly string[],
+  options: RemoteStoreOptions,
+): Promise<PerKeyClientFor<PublicCommands<Commands, Internal>, Queries> & ClosableClient>
+/** Connects to a store with one state per shard. */
+export function connectStore<Commands, Queries, Internal = unknown>(
+  definition: StoreDefinition<Commands, Queries, Internal>,
+  addresses: string | readonly string[],
+  options: RemoteStoreOptions,
+): Promise<RemoteStore<PublicCommands<Commands, Internal>, Queries>>
 export async function connectStore<Commands, Queries>(
   definition: StoreDefinition<Commands, Queries>,
   addresses: string | readonly string[],

@@ -15,6 +15,8 @@ import { ConnectionServer } from '../../rpc/server/connection-server.ts'
 import type { ServerLimits } from '../../rpc/server/session.ts'
 import { StreamServer } from '../../streams/stream-server.ts'
 import type { HostedStore } from '../hosted-store.ts'
+import type { StoreClient } from '../store-client.ts'
+import type { PerKeyClient } from '../typing/clients.ts'
 import { gatewayOf } from './gateway.ts'
 import type { HostAddresses } from './protocol.ts'
 import { StoreSession } from './store-session.ts'
@@ -33,12 +35,16 @@ const LIMITS: ServerLimits = {
 /** How long a peer may take to report its address, and how long the reports are reused. */
 const ADDRESS_MS = 500
 
-/** Options of {@link serveStores}. */
-export interface ServeStoresOptions {
+/**
+ * Options of {@link serveStores}.
+ *
+ * @typeParam Served - the type of the stores
+ */
+export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
   /** `kv.cluster` of a managed store, or the result of `createCluster`. */
   readonly cluster: Cluster | undefined
-  /** Results of `hostStore` on that cluster. */
-  readonly stores: readonly HostedStore<unknown, unknown>[]
+  /** Results of `hostStore` or `store.use` on that cluster. */
+  readonly stores: readonly Served[]
   /** Accepts clients, such as `webSocketListener({ port, path: '/stores' })`. A connection's user becomes `this.user`. */
   readonly listener: ClientListener
   /**
@@ -100,7 +106,9 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
  * })
  * ```
  */
-export async function serveStores(options: ServeStoresOptions): Promise<Closeable> {
+export async function serveStores(
+  options: ServeStoresOptions<StoreClient<unknown, unknown> | PerKeyClient<unknown, unknown>>,
+): Promise<Closeable> {
   const context = contextOf(options)
   const { listener, advertise, cluster } = options
   const { host } = context
@@ -135,7 +143,7 @@ export async function serveStores(options: ServeStoresOptions): Promise<Closeabl
   }
 }
 
-function contextOf(options: ServeStoresOptions): ServerContext {
+function contextOf(options: ServeStoresOptions<unknown>): ServerContext {
   checkOptionNames('serveStores', options, OPTIONS)
   const {
     stores,

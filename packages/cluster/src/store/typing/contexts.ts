@@ -1,0 +1,138 @@
+// The types of `this` in commands, queries and migrations, for stores with `initial` and with `perKey`.
+import type { ShardId } from '@quorate/core'
+import type { CommandContext, QueryContext } from '../definition.ts'
+import type {
+  Accepting,
+  ArgumentsOf,
+  Declared,
+  TaskArguments,
+  TaskResult,
+  UncheckedFunctions,
+} from './functions.ts'
+import type { Unchecked } from './values.ts'
+
+/** The last error of a task, as its `failed` command receives it. */
+export interface TaskError {
+  /** The class of the error, such as `TypeError`. */
+  readonly name: string
+  /** What went wrong. */
+  readonly message: string
+  /** The `code` of the error, if it has one. */
+  readonly code?: string
+}
+
+/**
+ * Options of `this.task`.
+ *
+ * @typeParam Done - the name of the command for the result
+ * @typeParam Failed - the name of the command for the error
+ */
+export interface TaskOptions<Done = string, Failed = string> {
+  /** The command that runs once after success, as `(state, result, ...args)`. */
+  readonly done?: Done | undefined
+  /** The command that runs once after the last attempt has failed, as `(state, error, ...args)`. */
+  readonly failed?: Failed | undefined
+  /**
+   * The id for `this.cancel`. The task replaces a timer or task with the same id.
+   *
+   * @defaultValue A random id.
+   */
+  readonly id?: string | undefined
+  /** How often the task is tried before it fails. */
+  readonly attempts?: number | undefined
+  /** Time limit of each attempt, in milliseconds. */
+  readonly timeoutMs?: number | undefined
+}
+
+/**
+ * The part of `this` that starts tasks.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ * @typeParam Tasks - the signatures that `taskTypes` declares
+ */
+export interface TaskStarter<Commands = Unchecked, Tasks = Unchecked> {
+  /**
+   * Starts an asynchronous function of the host once this command is committed, and returns the task's id.
+   *
+   * The function runs at least once. Its outcome is applied exactly once, by `done` or `failed`.
+   */
+  task<
+    Name extends keyof Declared<Tasks>,
+    Done extends keyof Commands = never,
+    Failed extends keyof Commands = never,
+  >(
+    name: Name,
+    args: Readonly<TaskArguments<Declared<Tasks>[Name]>>,
+    options?: TaskOptions<
+      Accepting<
+        Commands,
+        Done,
+        [result: TaskResult<Declared<Tasks>[Name]>, ...TaskArguments<Declared<Tasks>[Name]>]
+      >,
+      Accepting<Commands, Failed, [error: TaskError, ...TaskArguments<Declared<Tasks>[Name]>]>
+    >,
+  ): string
+}
+
+/** `this` in a query of a store with `initial`. */
+export interface ShardQueryContext extends QueryContext {
+  /** The string that the caller passed to `key()`, if any. The host has checked that it belongs to this shard. */
+  readonly key: string | undefined
+  /** The number of the shard that runs the function. */
+  readonly shard: ShardId
+}
+
+/**
+ * `this` in a command of a store with `initial`.
+ *
+ * @typeParam Tasks - the signatures that `taskTypes` declares
+ */
+export interface ShardCommandContext<Tasks = Unchecked>
+  extends CommandContext, ShardQueryContext, TaskStarter<UncheckedFunctions, Tasks> {}
+
+/** `this` in a query of a store with `perKey`. */
+export interface KeyQueryContext extends ShardQueryContext {
+  /** The key of the record. */
+  readonly key: string
+  /** Whether the record was stored before this call. If not, the state is a copy of `perKey`. */
+  readonly exists: boolean
+}
+
+/**
+ * `this` in a migration of a store with `perKey`.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ */
+export interface KeyMigrationContext<Commands = Unchecked> {
+  /** The key of the record. */
+  readonly key: string
+  /** The time that a majority of the hosts agree on, in milliseconds since 1970. */
+  now(): number
+  /**
+   * Sets a durable timer that runs a command on this key once, at the earliest after `delayMs`.
+   *
+   * It replaces the key's timer with the same `id`.
+   */
+  schedule<Name extends keyof Commands>(
+    id: string,
+    delayMs: number,
+    command: Name,
+    ...args: ArgumentsOf<Commands[Name]>
+  ): void
+  /** Deletes a timer or task of this key, and returns whether it existed. */
+  cancel(id: string): boolean
+}
+
+/**
+ * `this` in a command of a store with `perKey`.
+ *
+ * Without type arguments it accepts every name, for functions outside the definition.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ * @typeParam Tasks - the signatures that `taskTypes` declares
+ */
+export interface KeyCommandContext<Commands = Unchecked, Tasks = Unchecked>
+  extends KeyQueryContext, KeyMigrationContext<Commands>, TaskStarter<Commands, Tasks> {
+  /** Deletes the record and its timers when the command ends. Its tasks still run. */
+  delete(): void
+}

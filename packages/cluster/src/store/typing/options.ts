@@ -1,0 +1,143 @@
+// The parameter and result of `defineStore`, for both forms of a store.
+//
+// One signature serves both forms. With overloads, every mistake would be reported as "No overload matches this call".
+import type { ArgumentSchema, DefineStoreOptions, StoreDefinition } from '../definition.ts'
+import type { PerKeyDefinition } from './clients.ts'
+import type {
+  KeyCommandContext,
+  KeyMigrationContext,
+  KeyQueryContext,
+  ShardCommandContext,
+  ShardQueryContext,
+} from './contexts.ts'
+import type {
+  FunctionRules,
+  Inferred,
+  SchemaRules,
+  Signatures,
+  TaskRules,
+  UncheckedFunctions,
+} from './functions.ts'
+import type { TaskTypes } from './task-types.ts'
+import type { AsJson, Mistake } from './values.ts'
+
+/** Chooses by the form of a store. `PerKey` is `unknown` without the option, and `any` counts as given. */
+export type IfPerKey<PerKey, Then, Else = unknown> = unknown extends PerKey
+  ? 0 extends 1 & PerKey
+    ? Then
+    : Else
+  : [PerKey] extends [undefined]
+    ? Else
+    : Then
+
+/** The empty tuple makes the compiler infer each list as a tuple. */
+export type SchemaLists = Readonly<Record<string, readonly [] | readonly ArgumentSchema[]>>
+
+/** Demands nothing. The compiler infers `Name` from the branch that is never taken, before it looks at any function. */
+type InferNames<Name extends PropertyKey> = [Name] extends [unknown]
+  ? unknown
+  : Record<Name, unknown>
+
+type Common = DefineStoreOptions<unknown, unknown, unknown>
+
+// `commands` has two `ThisType`s, and the compiler takes the first that it can resolve. To infer `Commands`, it evaluates
+// what each command returns. If that reads a `this` which depends on `Commands`, inference ends with nothing. So the exact
+// context is inside a conditional type, which resolves only after inference. Until then the second context applies,
+// which knows the names of the commands, but not their parameters.
+
+/**
+ * The options of `defineStore`: those of {@link DefineStoreOptions}, and the following.
+ *
+ * The compiler infers all type parameters.
+ */
+export interface StoreDeclaration<
+  State,
+  Commands,
+  Queries,
+  PerKey,
+  CommandName extends PropertyKey,
+  QueryName extends PropertyKey,
+  Internal,
+  Tasks,
+  Schemas,
+> extends Omit<Common, 'initial' | 'commands' | 'queries' | 'schemas' | 'migrations'> {
+  /** The state of a new shard, for a store with one state per shard: a JSON object or array. */
+  readonly initial?: State
+  /** The state of a new key, for a store with one record per key: a JSON object or array. */
+  readonly perKey?: State & NoInfer<AsJson<PerKey>>
+  /** Synchronous functions that change the state in place. If a command throws, it changes nothing. */
+  readonly commands: Commands &
+    InferNames<CommandName> &
+    IfPerKey<PerKey, NoInfer<FunctionRules<Commands, Schemas>>> &
+    IfPerKey<PerKey, ThisType<KeyCommandContext<Inferred<Commands, CommandName>, Tasks>>> &
+    ThisType<
+      IfPerKey<
+        PerKey,
+        KeyCommandContext<UncheckedFunctions<CommandName>, Tasks>,
+        ShardCommandContext<Tasks>
+      >
+    >
+  /** Synchronous functions that read the state. */
+  readonly queries?:
+    | (Queries &
+        InferNames<QueryName> &
+        IfPerKey<PerKey, NoInfer<FunctionRules<Queries, Schemas>>> &
+        ThisType<IfPerKey<PerKey, KeyQueryContext, ShardQueryContext>>)
+    | undefined
+  /** Commands that only timers, tasks and hosts may call. Remote clients are refused. */
+  readonly internal?: readonly Internal[] | undefined
+  /** The result of `taskTypes`, by which the compiler checks tasks. Their implementations go to `withTasks`. */
+  readonly tasks?: (TaskTypes<Tasks> & NoInfer<TaskRules<Tasks>>) | undefined
+  /** Argument schemas, by command or query name. Each function receives the outputs of its schemas. */
+  readonly schemas?:
+    | (Schemas &
+        IfPerKey<
+          PerKey,
+          NoInfer<
+            SchemaRules<Inferred<Commands, CommandName> & Inferred<Queries, QueryName>, Schemas>
+          >
+        >)
+    | undefined
+  /**
+   * For each version from 2 to `version`, a function that changes the previous version's state in
+   * place, or `null` if the state stays as it is. With `perKey`, it runs for each record.
+   */
+  readonly migrations?:
+    | (NonNullable<Common['migrations']> &
+        IfPerKey<PerKey, ThisType<KeyMigrationContext<Inferred<Commands, CommandName>>>>)
+    | undefined
+}
+
+/** Infers `PerKey`, and requires exactly one of `initial` and `perKey`. */
+export type OneForm<PerKey> = { readonly perKey?: PerKey } & IfPerKey<
+  PerKey,
+  { readonly initial?: Mistake<'pass initial or perKey, not both'> }
+> &
+  IfPerKey<PerKey, unknown, { readonly initial: unknown }>
+
+/** The result of `defineStore`. */
+export type Defined<
+  State,
+  Commands,
+  Queries,
+  PerKey,
+  CommandName extends PropertyKey,
+  QueryName extends PropertyKey,
+  Internal,
+  Tasks,
+  Schemas,
+> = IfPerKey<
+  PerKey,
+  PerKeyDefinition<
+    Signatures<Inferred<Commands, CommandName>, Schemas, State>,
+    Signatures<Inferred<Queries, QueryName>, Schemas, State>,
+    Internal,
+    Tasks
+  >,
+  StoreDefinition<
+    Commands,
+    string extends keyof Queries ? unknown : Queries,
+    [Internal] extends [never] ? unknown : Internal,
+    Tasks
+  >
+>
