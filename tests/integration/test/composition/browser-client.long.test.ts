@@ -19,6 +19,7 @@ import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketListener } from '@quorate/transport-ws'
 import { defineStore, openStore } from 'quorate'
 import { expect, it } from 'vitest'
+import { CHROMIUM_TEST_FLAGS } from '../../../../scripts/chromium-flags.mjs'
 import { hasChromium } from '../support/chromium.ts'
 
 const PAGE = `
@@ -42,7 +43,6 @@ use().then(tell, (error) => tell(String(error)))
 
 const STORE_PAGE = `
 import { connectStore, defineStore } from 'quorate'
-import { CHROMIUM_TEST_FLAGS } from '../../../../scripts/chromium-flags.mjs'
 
 const tell = (text) => fetch('/told', { method: 'POST', body: text })
 const door = defineStore({ name: 'door', initial: {}, commands: { ring() {} }, queries: { last() {} } })

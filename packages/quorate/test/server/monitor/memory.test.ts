@@ -21,7 +21,7 @@ it.each([
     read.mockRestore()
     syncBuiltinESMExports()
   })
-  const host = { replicas: () => [] } as unknown as Host
+  const host = { replicas: () => [], clock: { wallNow: () => 0 } } as unknown as Host
   const lines = hostMetrics()
     .text(host, { cluster: { readiness: { evaluate: () => ({}) } } } as unknown as Kv)
     .split('\n')
