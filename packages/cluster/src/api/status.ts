@@ -37,12 +37,24 @@ export interface StoreStatus {
   readonly shards: readonly StoreShardStatus[]
   /** Failed migrations, and shards whose version no host runs, each with its remedy. */
   readonly problems: readonly string[]
+  /** The records of a store with `perKey`; absent for other stores. */
+  readonly records?: RecordCounts | undefined
   /**
    * The number of timers that have ended because their command threw, by command; absent if there are none.
    *
    * A shard keeps the last 10 for each command, until their id is scheduled again or cancelled.
    */
   readonly failedTimers?: Readonly<Record<string, number>> | undefined
+}
+
+/** The records of a store with `perKey`, in the shards that have responded. */
+export interface RecordCounts {
+  /** The number of keys. */
+  readonly total: number
+  /** Records that have yet to be migrated to the version of their shard, without the failed ones. */
+  readonly migrating: number
+  /** Records whose migration has failed. Their calls fail, and their timers wait. */
+  readonly failed: number
 }
 
 /** A custom store on one host. The counts are of the functions that the host has run since it opened the store. */

@@ -1,6 +1,6 @@
 // What hosts tell each other about their custom stores, for the status and the quota.
 import type { ShardId } from '@quorate/core'
-import type { StoreHostStatus } from '../api/status.ts'
+import type { RecordCounts, StoreHostStatus } from '../api/status.ts'
 import type { PlacedSet } from '../protocol/shard-map.ts'
 
 /** One custom store on one host. */
@@ -10,8 +10,17 @@ export interface StoreReport extends Omit<StoreHostStatus, 'id'> {
   readonly replicas: readonly (readonly [shard: ShardId, version: number, bytes: number])[]
   /** The failed timers of its replicas. Release 0.3.0 reports none. */
   readonly failedTimers?: readonly (readonly [shard: ShardId, command: string, count: number])[]
+  /** The records of its replicas, in a store with `perKey`. */
+  readonly records?: readonly RecordReport[] | undefined
   /** The shards whose migration has failed here, with the first cause. */
   readonly failure?: { readonly shards: readonly ShardId[]; readonly cause: string } | undefined
+}
+
+/** The records of one replica. */
+export interface RecordReport extends RecordCounts {
+  readonly shard: ShardId
+  /** One of the failed records. */
+  readonly example?: { readonly key: string; readonly error: string } | undefined
 }
 
 /** The limits of a host. An absent limit is infinite. */

@@ -4,6 +4,7 @@ import type { NodeId, ShardId } from '@quorate/core'
 import type { SetStatus, StoreHostStatus, StoreShardStatus, StoreStatus } from '../api/status.ts'
 import { groupOfShard, holdersOf, shardNumber } from '../map/shards.ts'
 import type { PlacedSet } from '../protocol/shard-map.ts'
+import { recordStatus } from './record-status.ts'
 import type { StoreReport } from './store-report.ts'
 
 const LISTED_MAX = 8
@@ -64,11 +65,13 @@ export function withStoreStatus(
       `no reachable replica of ${affected} runs version ${version} of the state; deploy that version, or let a later one finish its migration`,
     )
   }
+  const { problem, ...records } = recordStatus(shards, running, hasUsers)
+  if (problem !== undefined) problems.push(problem)
   return {
     ...status,
     bytes: shards.reduce((sum, { bytes }) => sum + bytes, 0),
     unavailable: [...new Set([...status.unavailable, ...stranded])].sort((a, b) => a - b),
-    store: { hosts, shards, problems, ...failedTimersOf(shards, running) },
+    store: { hosts, shards, problems, ...records, ...failedTimersOf(shards, running) },
   }
 }
 

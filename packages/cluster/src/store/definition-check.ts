@@ -1,4 +1,4 @@
-// Compares the definition of a custom store with its stored data: shards and partitioner in the shard map, and the version in
+// Compares the definition of a custom store with its stored data: form, shards and partitioner in the shard map, and the version in
 // each replica.
 //
 // Only a shard map that a quorum has confirmed can refuse a start. The local copy may still list a store that was deleted, and
@@ -16,11 +16,22 @@ import type { StoreShard } from './store-shard.ts'
 interface CheckContext {
   readonly cluster: Cluster
   readonly spec: StoreSpec
-  /** The fingerprint of the definition's partitioner. */
+  /** The definition's {@link storedHashing}. */
   readonly hashing: number
   /** The store's set in this host's copy of the shard map. */
   stored(): ShardSet | undefined
   readonly onConflict: ((error: QuorateError) => void) | undefined
+}
+
+/** What the shard map records of a definition. */
+type StoreSettings = { readonly hashing: number; readonly perKey?: true }
+
+/**
+ * The fingerprint of a partitioner in the shard map and in backups. Release 0.3.0 compares nothing else, so a store with
+ * `perKey` inverts it. That release then neither calls the store nor restores its backup.
+ */
+export function storedHashing(fingerprint: number, isPerKey: boolean): number {
+  return isPerKey ? ~fingerprint >>> 0 : fingerprint
 }
 
 /** The check of one custom store on one host. */
@@ -33,6 +44,12 @@ export class DefinitionCheck {
 
   constructor(context: CheckContext) {
     this.#context = context
+  }
+
+  /** The settings of a new set. */
+  get settings(): StoreSettings {
+    const { hashing, spec } = this.#context
+    return spec.program.isPerKey ? { hashing, perKey: true } : { hashing }
   }
 
   /** Follows the shard map until {@link DefinitionCheck.close}. */
@@ -118,8 +135,13 @@ export class DefinitionCheck {
 
   #conflictWith(set: ShardSet | undefined): QuorateError | undefined {
     if (set === undefined) return undefined
-    const { name, partitioner } = this.#context.spec
-    const { hashing } = set.settings as { readonly hashing: number }
+    const { name, partitioner, program } = this.#context.spec
+    const { hashing, perKey = false } = set.settings as StoreSettings
+    if (perKey !== program.isPerKey) {
+      const [stored, given] = perKey ? ['perKey', 'initial'] : ['initial', 'perKey']
+      const message = `store "${name}" was created with ${stored}, but its definition has ${given}: keep ${stored}, or copy the data into a store with another name`
+      return new QuorateError('INVALID_OPTIONS', message)
+    }
     const hasSameCount = set.shards === partitioner.shards
     if (hasSameCount && hashing === this.#context.hashing) return undefined
     const difference = hasSameCount ? 'maps keys differently' : `has ${partitioner.shards}`

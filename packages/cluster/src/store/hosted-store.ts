@@ -4,7 +4,7 @@ import type { AbortOptions, CallOptions, QuorateError, ShardId } from '@quorate/
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
-import { DefinitionCheck } from './definition-check.ts'
+import { DefinitionCheck, storedHashing } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
 import { subscriptionMemory } from './queries/subscription-memory.ts'
 import { StoreGateway } from './remote/gateway.ts'
@@ -16,6 +16,7 @@ import { StoreMonitor } from './store-monitor.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
 import type { StoreShard } from './store-shard.ts'
+import { inFormOf } from './tags.ts'
 import { StoreTimers } from './timers/store-timers.ts'
 import type { ClosableClient, PerKeyClientFor, PerKeyDefinition } from './typing/clients.ts'
 import { verifyStore } from './verify-store.ts'
@@ -130,7 +131,7 @@ export class CustomStore extends ShardCalls {
     const timers = new StoreTimers({ cluster, channel, shards: this.shards, exists })
     this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), timers)
     this.spec = spec
-    this.#hashing = this.gateway.hashing
+    this.#hashing = storedHashing(this.gateway.hashing, spec.program.isPerKey)
     this.#monitor = new StoreMonitor(cluster, spec)
     this.#check = new DefinitionCheck({
       cluster,
@@ -164,7 +165,8 @@ export class CustomStore extends ShardCalls {
 
   /** Sends a tagged request to a shard. */
   async send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> {
-    return this.handle.call((await this.#set(options)).id, shard, request, options)
+    const { id } = await this.#set(options)
+    return this.handle.call(id, shard, inFormOf(this.spec.program, request), options)
   }
 
   async close(options?: AbortOptions): Promise<void> {
@@ -224,7 +226,7 @@ export class CustomStore extends ShardCalls {
     let [set] = this.handle.sets()
     if (set === undefined) {
       this.#creating ??= this.handle
-        .create({ name, shards, replicas, settings: { hashing: this.#hashing } }, { timeoutMs })
+        .create({ name, shards, replicas, settings: this.#check.settings }, { timeoutMs })
         .finally(() => (this.#creating = undefined))
       set = await this.#creating
     }

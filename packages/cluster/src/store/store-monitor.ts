@@ -7,7 +7,7 @@ import type { Cluster } from '../api/cluster.ts'
 import type { SetShard } from '../api/sets.ts'
 import { indexInSet, shardNumber } from '../map/shards.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
-import type { StoreReport } from '../sets/store-report.ts'
+import type { RecordReport, StoreReport } from '../sets/store-report.ts'
 import type { StoreSpec } from './spec.ts'
 import { storeMeters } from './store-meters.ts'
 import type { StoreMeters } from './store-meters.ts'
@@ -18,6 +18,18 @@ interface Watched {
   readonly number: ShardId
   readonly replica: Replica
   readonly program: ProgramReplica
+}
+
+function reportRecords({ number, program }: Watched): RecordReport {
+  const { records, version } = program.machine
+  const [key] = records.failed
+  return {
+    shard: indexInSet(number),
+    total: records.size,
+    migrating: records.countBehind(version) - records.failed.size,
+    failed: records.failed.size,
+    example: key === undefined ? undefined : { key, error: records.get(key)?.failure?.error ?? '' },
+  }
 }
 
 export class StoreMonitor {
@@ -115,6 +127,7 @@ export class StoreMonitor {
         machine.tree.bytes,
       ]),
       failedTimers: running.flatMap(countFailedTimers),
+      records: this.#spec.program.isPerKey ? running.map(reportRecords) : undefined,
       failure: cause === undefined ? undefined : { shards, cause },
     }
   }

@@ -11,7 +11,7 @@ import { RestorableMachine } from './restorable-machine.ts'
 import { ShardBackup } from './shard-backup.ts'
 import type { StoreSpec } from './spec.ts'
 import type { StoreMonitor } from './store-monitor.ts'
-import { TAGS, tagged } from './tags.ts'
+import { TAGS, inFormOf, tagged } from './tags.ts'
 import { cancelShardTimer, listShardTimers } from './timers/shard-timers.ts'
 
 /** What the shards of a store share on one host. */
@@ -63,7 +63,8 @@ export async function openStoreShard(
     },
     bytes: () => machine.tree.bytes,
     hasCaughtUp: () => !program.awaitsMigration,
-    async answer(request, timeoutMs) {
+    async answer(sent, timeoutMs) {
+      const request = spec.program.isPerKey && sent[0] === TAGS.records ? sent.subarray(1) : sent
       const [body, within] = [request.subarray(1), { timeoutMs }]
       switch (request[0]) {
         case TAGS.command:
@@ -111,7 +112,10 @@ function environmentOf(
     store: spec.name,
     logFields: { store: spec.name, shard },
     ask: (host, request, options) =>
-      handle().call(set.id, shard, tagged(TAGS.program, request), { ...options, host }),
+      handle().call(set.id, shard, inFormOf(spec.program, tagged(TAGS.program, request)), {
+        ...options,
+        host,
+      }),
     wrap: (entry) => tagged(TAGS.command, entry),
     candidates: () => cluster.view().hosts.map(({ id }) => id),
     timeMs: () => cluster.timeMs(),

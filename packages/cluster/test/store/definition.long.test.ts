@@ -41,6 +41,9 @@ test.each<[string, object]>([
   ['schemas.ad must belong', { schemas: { ad: [trimmed] } }],
   ['schemas.add must belong', { schemas: { add: trimmed } }],
   ['both a command and a query', { queries: { add() {} } }],
+  ['state per shard, not both', { perKey: {} }],
+  ['perKey must be an object', { initial: undefined, perKey: 0 }],
+  ['only commands, got "ad"', { internal: ['ad'] }],
   ['shards of defineStore', { shards: 0 }],
   ['"migration"', { migration: {} }],
 ])('defineStore refuses a mistake with: %s', (message, mistake) => {

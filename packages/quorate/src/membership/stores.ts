@@ -28,8 +28,15 @@ export function failedTimerLines(status: KvStatus): readonly string[] {
   })
 }
 
-/** The version of the state, such as `2`, or `1 (3 shards), 2 (1 shard)` during a migration. */
-export function stateVersions({ shards }: StoreStatus): string {
+/** The version of the state, such as `2`, or `1 (3 shards), 2 (1 shard)` during a migration, with the records that are left. */
+export function stateVersions(store: StoreStatus): string {
+  const { migrating = 0, total } = store.records ?? {}
+  return (
+    shardVersions(store) + (migrating > 0 ? `, ${migrating} of ${total} records to migrate` : '')
+  )
+}
+
+function shardVersions({ shards }: StoreStatus): string {
   const all = shards.flatMap(({ version }) => version ?? [])
   const versions = [...new Set(all)].sort((a, b) => a - b)
   if (versions.length <= 1) return String(versions[0] ?? '–')

@@ -157,7 +157,7 @@ export class CommandRunner {
       try {
         this.#storeMigrated(kind, key, record as StoredRecord)
       } catch (cause) {
-        throw notMigratedError(call, program.version, cause)
+        return this.#runWithoutState(kind, call, notMigratedError(call, program.version, cause))
       }
       record = records.get(key)
       beforeCreation = this.writes.savepoint()
@@ -172,7 +172,23 @@ export class CommandRunner {
     return response
   }
 
-  #run(kind: Kind, call: Invocation, exists: boolean | undefined): Result {
+  /** A command that deletes its key without looking at the state needs no migration. Any other fails with `error`. */
+  #runWithoutState(kind: Kind, call: Invocation, error: Error): string {
+    let hasLooked = false
+    const refuse = (): never => {
+      hasLooked = true
+      throw error
+    }
+    // The inner proxy makes `refuse` every trap of the outer one.
+    const unreadable = new Proxy({}, new Proxy({}, { get: () => refuse }))
+    const { response, isDeleted } = this.#run(kind, call, true, unreadable)
+    if (hasLooked || !isDeleted) throw error
+    this.#records.delete(call.key as string)
+    return response
+  }
+
+  /** @param standIn - what the command gets instead of its state */
+  #run(kind: Kind, call: Invocation, exists: boolean | undefined, standIn?: object): Result {
     const { program, shard } = this.machine
     const { user, key } = call
     const result = { response: '', hasChanged: false, isDeleted: false }
@@ -180,7 +196,7 @@ export class CommandRunner {
       const run: Run = { scope, user, key, shard, exists, now: this.now, isDeleted: false }
       const self = program.hasContext ? commandContext(program, run) : program.commands
       result.response = this.#builtIns.run(kind, () =>
-        invoke(program, kind, call, scope.state, self),
+        invoke(program, kind, call, standIn ?? scope.state, self),
       )
       result.isDeleted = run.isDeleted
       this.#checkTime()

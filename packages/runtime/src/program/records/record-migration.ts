@@ -8,11 +8,11 @@ import type { Run } from '../command-context.ts'
 import { errorText } from '../failed-timers.ts'
 import { errorResponse } from '../messages.ts'
 import type { Invocation } from '../messages.ts'
+import { keyOf } from '../permits.ts'
 import { runMigration } from '../program.ts'
 import type { Program } from '../program.ts'
 import { addFields, fieldsToAdd, removedFields } from './default-fields.ts'
 import type { StoredRecord } from './record.ts'
-import { keyOf } from '../permits.ts'
 
 /**
  * Returns the migrated copy, which has no `state` if a migration has deleted the key. Throws what a migration throws.
@@ -43,7 +43,8 @@ export function migratedCopy(
     ([path, key]) => valueAt(state as Container, [...path, key]) === undefined,
   )
   addFields(record.state as Container, neverHad)
-  record.removed = removedFields(record, initial)
+  // This forgets the fields that `perKey` no longer has, so that a later version can use their names again.
+  record.removed = removedFields({ version, state: record.state }, initial)
   return record
 }
 
@@ -59,9 +60,8 @@ export function isStopped({ failure }: StoredRecord, program: Program): boolean 
 
 /** What a call of a record fails with. The cause may quote the state, so only callers on a host get it. */
 export function notMigratedError(call: Invocation, version: number, cause: unknown): QuorateError {
-  const reason =
-    call.wantsStack === true ? errorText(errorResponse(cause)) : 'the status has the cause'
-  const message = `the record of this key cannot be migrated to version ${version} (${reason}); deploy a migration that repairs or deletes it`
+  const reason = call.wantsStack === true ? errorText(errorResponse(cause)) : "see the hosts' logs"
+  const message = `the record of this key cannot be migrated to version ${version} (${reason}); deploy a corrected migration, or delete the key by a command that does not read its state`
   return new QuorateError('NOT_SUPPORTED', message, { cause })
 }
 
