@@ -4,18 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { defineStore, openStore } from 'quorate'
 import type { Store } from 'quorate'
 import { median, round } from '../record.ts'
-
-export const HOSTS: readonly string[] = ['a', 'b', 'c']
-const SLOW = { timeoutMs: 300_000 }
-
-/** The argument of a host's process. */
-export interface HostSettings {
-  readonly id: string
-  readonly data: string
-  /** The first of three ports. */
-  readonly port: number
-  readonly version: number
-}
+import { HOSTS, SLOW, fail, followOrders, handOver } from './processes.ts'
+import type { HostSettings } from './processes.ts'
 
 interface State {
   scores: Record<string, number>
@@ -69,13 +59,9 @@ export class Orders {
     return { callers, perSecond: round(median(warm.map(([own]) => own))), ratio }
   }
 
-  /** Hands this host's leaderships to another, because the extra hop of a call would outweigh what is compared. */
   async follow(leader: number): Promise<void> {
     await this.#shard.add(this.#nextKey())
-    const { host } = this.#store
-    for (const replica of host.replicas())
-      if (replica.consensus().leader === host.id && host.id !== HOSTS[leader])
-        await replica.transferLeadership(HOSTS[leader]!)
+    await handOver(this.#store, HOSTS[leader]!)
   }
 
   async fill(rows: number, bytes: number): Promise<void> {
@@ -111,11 +97,6 @@ export class Orders {
     return { longestCallMs: round(this.#longestCallMs) }
   }
 
-  async close(): Promise<void> {
-    await this.#store.close()
-    setTimeout(() => process.exit(), 100)
-  }
-
   #nextKey(): string {
     return `player/${this.#keys++ % 10_000}`
   }
@@ -130,22 +111,9 @@ export class Orders {
   }
 }
 
-function fail(error: unknown): void {
-  console.error(error)
-  process.exit(1)
-}
-
-/** Reports to the parent once the host has caught up, and then follows its orders. */
-export async function runHost({ id, data, port, version }: HostSettings): Promise<void> {
-  const peers = Object.fromEntries(HOSTS.map((name, at) => [name, `ws://127.0.0.1:${port + at}`]))
+/** Runs a host in this process. */
+export async function runHost({ version, ...settings }: HostSettings): Promise<void> {
   const scores = scoresOf(version)
-  const store = await openStore({ id, data, peers, shards: 1, stores: [scores] })
-  const orders = new Orders(store, scores)
-  await store.kv.cluster!.refresh(SLOW)
-  await store.ready()
-  process.on('disconnect', () => process.exit())
-  process.on('message', ([name, args]: [keyof Orders, [number, number]]) => {
-    orders[name](...args).then((result) => process.send!(result ?? 'done'), fail)
-  })
-  process.send!('done')
+  const store = await openStore({ ...settings, shards: 1, stores: [scores] })
+  await followOrders(store, new Orders(store, scores))
 }

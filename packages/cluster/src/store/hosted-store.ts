@@ -6,6 +6,7 @@ import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
 import { DefinitionCheck, storedHashing } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
+import { listStoreKeys } from './keys/store-keys.ts'
 import { subscriptionMemory } from './queries/subscription-memory.ts'
 import { StoreGateway } from './remote/gateway.ts'
 import { specOf } from './spec.ts'
@@ -125,6 +126,8 @@ export class CustomStore extends ShardCalls {
       commandBytesMax: limits.commandBytesMax,
       send: (shard, request, within) => this.send(shard, request, within),
       subscribe: (...given) => this.gateway.subscribeEmbedded(...given),
+      listKeys: (...given) =>
+        listStoreKeys({ cluster, shards: this.shards, exists, send: channel.send }, ...given),
     }
     super(spec, { ...channel, wantsStack: true })
     const exists = (): boolean => this.handle.sets().length > 0
@@ -146,6 +149,7 @@ export class CustomStore extends ShardCalls {
       kind,
       shards: this.shards,
       hashing: this.#hashing,
+      spec,
       storeVersion: spec.program.version,
       checkSizes: async (sizes, within) =>
         this.#monitor.checkRestore((await this.#set(within)).id, sizes),

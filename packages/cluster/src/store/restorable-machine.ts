@@ -14,6 +14,8 @@ export interface RestoreStep {
   /** The number of pages before this step. */
   readonly page: number
   readonly data?: Uint8Array | undefined
+  /** The ranges of pages that a commit leaves out. Only for stores with `perKey`, because release 0.3.0 ignores it. */
+  readonly skipped?: readonly (readonly [from: number, until: number])[] | undefined
 }
 
 interface Header {
@@ -63,7 +65,10 @@ export class RestorableMachine implements StateMachine {
     return results
   }
 
-  async #step({ op, upload, page, data }: RestoreStep, index: LogIndex): Promise<string | null> {
+  async #step(
+    { op, upload, page, data, skipped = [] }: RestoreStep,
+    index: LogIndex,
+  ): Promise<string | null> {
     if (upload === this.#committed) return null
     if (op === 'stage' && page === 0 && upload !== this.#upload) {
       this.#upload = upload
@@ -75,7 +80,9 @@ export class RestorableMachine implements StateMachine {
       this.#pages[page] = new Uint8Array(data ?? [])
       return null
     }
-    const pages = this.#pages.splice(0)
+    const pages = this.#pages
+      .splice(0)
+      .filter((_, at) => !skipped.some(([from, until]) => at >= from && at < until))
     if (op === 'discard') return null
     try {
       await this.#inner.restore(concatenated(pages))

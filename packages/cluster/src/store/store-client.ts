@@ -1,5 +1,5 @@
 // The typed calls of a custom store, over any way of reaching its shards.
-import { QuorateError, activeCalls, flatKey, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError, activeCalls, flatKey, flatPrefix, rejectUnknownOptions } from '@quorate/core'
 import type {
   AbortOptions,
   CallOptions,
@@ -14,6 +14,8 @@ import type { Calls } from '@quorate/runtime'
 import { SessionClient, invocationOf, requestBatcher } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
 import { callKeyOf } from './call-key.ts'
+import { checkedRange, noKeysError } from './keys/key-range.ts'
+import type { KeyRange, ListedKeys } from './keys/key-range.ts'
 import { parsedValueOf, watchResults } from './queries/watch-results.ts'
 import type { Subscriber } from './queries/watch-results.ts'
 import type { StoreSpec } from './spec.ts'
@@ -145,6 +147,13 @@ export interface ShardChannel {
   /** Sends a tagged request to the leader of a shard. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
+  listKeys?(range: KeyRange, options: CallOptions): Promise<ListedKeys>
+}
+
+interface KeysRequest extends CallOptions {
+  readonly prefix?: Key | readonly KeyPart[] | undefined
+  readonly after?: Key | readonly KeyPart[] | undefined
+  readonly limit?: number | undefined
 }
 
 type UntypedCalls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
@@ -224,6 +233,15 @@ export class ShardCalls {
       )
     const names = Object.keys(this.#spec.program.queries)
     return Object.fromEntries(names.map((name) => [name, query.bind(undefined, name)]))
+  }
+
+  async keys(options: KeysRequest = {}): Promise<ListedKeys> {
+    rejectUnknownOptions(options, ['prefix', 'after', 'limit', 'timeoutMs', 'signal'], 'keys')
+    const { prefix, after, limit, ...within } = options
+    const { listKeys } = this.#channel
+    if (this.#spec.program.isPerKey !== true || listKeys === undefined) throw noKeysError()
+    const range = checkedRange({ prefix: flatPrefix(prefix), after: flatKey(after), limit })
+    return this.#active.run(() => listKeys(range, within))
   }
 
   /** The commands and queries of a key whose shard the caller knows, or of a shard without a key. */

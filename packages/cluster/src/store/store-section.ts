@@ -1,23 +1,29 @@
 // The backup section of a custom store: one snapshot of each shard, in the order of the shards.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
+import { inTurns } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { ShardCallOptions } from '../api/sets.ts'
 import type { Discarded } from '../backup/api.ts'
 import { Discards } from '../backup/discards.ts'
 import { remoteSection } from '../backup/remote-section.ts'
-import { fromJson } from '../backup/section-protocol.ts'
+import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { encodeWithData } from '../protocol/admin.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from '../backup/section.ts'
-import { sliced } from './restorable-machine.ts'
 import type { RestoreStep } from './restorable-machine.ts'
+import {
+  RECORDS,
+  importRepartitioned,
+  importSnapshots,
+  repartitionedSizes,
+} from './section-import.ts'
 import type { ShardBackupRequest, ShardDescription } from './shard-backup.ts'
+import { ShardUpload } from './shard-upload.ts'
+import type { StoreSpec } from './spec.ts'
 import { TAGS, tagged } from './tags.ts'
 
-/** The first byte of a record. A snapshot without an `end` is superseded by the next `begin`. */
-const RECORDS = { begin: 0, data: 1, end: 2 } as const
+const PER_KEY_FORMAT = 3
 const ATTEMPTS_MAX = 5
-const DISCARD_TIMEOUT_MS = 2_000
 const REPLICA_LOST = new Set([
   'UNAVAILABLE',
   'NOT_LEADER',
@@ -29,7 +35,7 @@ const REPLICA_LOST = new Set([
 ])
 
 interface Manifest {
-  /** The highest format of the snapshots: 1 or 2. */
+  /** The highest format of the snapshots, 1 or 2; 3 for a store with `perKey`, so that release 0.3.0 refuses it. */
   readonly version: number
   /** The highest version of the store's definition among the shards. Default 1. */
   readonly storeVersion: number
@@ -44,6 +50,7 @@ interface Manifest {
 export interface BackedUpStore extends Omit<Manifest, 'version' | 'sizes'> {
   readonly cluster: Cluster
   readonly kind: string
+  readonly spec: StoreSpec
   /** Whether this host's shard map has the store's set. */
   exists(): boolean
   /** Rejects with `NO_SPACE` unless shards of these sizes fit. */
@@ -67,14 +74,19 @@ export class StoreSection implements BackupSection {
     const shards = await this.#existingShards(options)
     let bytes = 0
     const sizes: number[] = []
-    const manifest = { version: 1, storeVersion: 1, shards, sizes, hashing: this.#store.hashing }
+    const { hashing, spec } = this.#store
+    const manifest = { version: 1, storeVersion: 1, shards, sizes, hashing }
+    if (spec.program.isPerKey && shards > 0) {
+      manifest.version = PER_KEY_FORMAT
+      yield tagged(RECORDS.layout, toJson({ shards, hashing }))
+    }
     for (let shard = 0; shard < shards; shard++) {
       bytes += yield* this.#exportShard(shard, options)
       // Asked afterwards, because a migration may have come just before the snapshot.
       const { version, bytes: size = 0 } = await this.#describe(shard, options)
       sizes.push(size)
       if (version === undefined) continue
-      manifest.version = 2
+      manifest.version = Math.max(manifest.version, 2)
       manifest.storeVersion = Math.max(manifest.storeVersion, version)
     }
     return { counts: { shards, bytes }, manifest }
@@ -115,13 +127,20 @@ export class StoreSection implements BackupSection {
       hashing,
       sizes,
     } = (manifest ?? {}) as Partial<Manifest>
-    if (version !== 1 && version !== 2) {
+    if (version !== 1 && version !== 2 && version !== PER_KEY_FORMAT) {
       throw new QuorateError(
         'STORAGE_VERSION_MISMATCH',
         `${this.name} was backed up by a newer release: upgrade the hosts`,
       )
     }
-    if (shards !== this.#store.shards || hashing !== this.#store.hashing) {
+    const isPerKey = version === PER_KEY_FORMAT
+    if (isPerKey !== this.#store.spec.program.isPerKey) {
+      const form = isPerKey ? 'perKey' : 'initial'
+      const message = `${this.name} was backed up as a store with ${form}, and a store cannot change its form: define it with ${form}, or leave it out with skip (--skip)`
+      throw new QuorateError('INVALID_OPTIONS', message)
+    }
+    const hasSameShards = shards === this.#store.shards && hashing === this.#store.hashing
+    if (!hasSameShards && !isPerKey) {
       const message = `${this.name} was backed up with another partitioner, of ${shards} shards: open the store with that partitioner`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
@@ -129,19 +148,27 @@ export class StoreSection implements BackupSection {
       const message = `${this.name} was backed up at version ${storeVersion}, and this host runs version ${this.#store.storeVersion}: deploy version ${storeVersion} first`
       throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
     }
-    if (version === 2 && (await this.#describe(0, options)).readsFormat2 !== true) {
+    if (version > 1 && (await this.#describe(0, options)).readsFormat2 !== true) {
       const message = `${this.name} was backed up by release 0.3.0 or later: upgrade and start all hosts`
       throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
     }
     if ((await this.#shardsWithData(options)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)
-    if (version === 2 && sizes !== undefined) await this.#store.checkSizes(sizes, options)
+    // The sizes of other shards depend on the keys, so `previewImport` checks them.
+    if (version > 1 && hasSameShards && sizes !== undefined)
+      await this.#store.checkSizes(sizes, options)
   }
 
   async previewImport(
-    _: AsyncIterable<Uint8Array>,
+    section: AsyncIterable<Uint8Array>,
     { overwrite, ...options }: SectionRestoreOptions,
   ): Promise<readonly Discarded[]> {
+    const { records, isRepartitioned } = await this.#readLayout(section)
+    if (isRepartitioned)
+      await this.#store.checkSizes(
+        await repartitionedSizes(records, this.#store.spec.partitioner),
+        options,
+      )
     const discards = new Discards(this.name, {
       shards: 'shard states, with all changes since the backup',
     })
@@ -158,39 +185,34 @@ export class StoreSection implements BackupSection {
   }
 
   async import(
-    records: AsyncIterable<Uint8Array>,
+    section: AsyncIterable<Uint8Array>,
     { signal, timeoutMs }: SectionRestoreOptions,
   ): Promise<void> {
     const { id, clock, limits } = this.#store.cluster.host
-    const options = { signal, timeoutMs }
-    let [shard, page, upload] = [0, 0, '']
-    try {
-      for await (const record of records) {
-        if (record[0] === RECORDS.begin) {
-          upload = `${id}/${clock.wallNow()}/${this.#uploads++}`
-          page = 0
-        } else if (record[0] === RECORDS.end) {
-          await this.#step(shard, { op: 'commit', upload, page }, options)
-          shard++
-          page = 0
-        } else {
-          for await (const data of sliced(
-            [record.subarray(1)],
-            Math.floor(limits.commandBytesMax / 2),
-          )) {
-            await this.#step(shard, { op: 'stage', upload, page: page++, data }, options)
-          }
-        }
-      }
-    } finally {
-      // Otherwise the pages stay in memory until the next restore.
-      if (page > 0)
-        await this.#step(
-          shard,
-          { op: 'discard', upload, page },
-          { timeoutMs: DISCARD_TIMEOUT_MS },
-        ).catch(() => {})
-    }
+    const open = (shard: ShardId): ShardUpload =>
+      new ShardUpload({
+        id: `${id}/${clock.wallNow()}/${this.#uploads++}`,
+        pageBytesMax: Math.floor(limits.commandBytesMax / 2),
+        options: { signal, timeoutMs },
+        propose: (step, options) => this.#step(shard, step, options),
+      })
+    const { records, isRepartitioned } = await this.#readLayout(section)
+    if (isRepartitioned) await importRepartitioned(records, this.#store.spec.partitioner, open)
+    else await importSnapshots(records, open)
+  }
+
+  /** Finds out from the first record whether the keys must go to other shards. */
+  async #readLayout(
+    section: AsyncIterable<Uint8Array>,
+  ): Promise<{ readonly records: AsyncIterable<Uint8Array>; readonly isRepartitioned: boolean }> {
+    const { cluster, spec, shards, hashing } = this.#store
+    if (!spec.program.isPerKey) return { records: section, isRepartitioned: false }
+    const records = inTurns(cluster.host.clock, section)
+    const first = (await records.next()).value as Uint8Array | undefined
+    // Any other first record belongs to a store with `initial`, which `check` refuses.
+    if (first?.[0] !== RECORDS.layout) return { records, isRepartitioned: false }
+    const layout = fromJson(first.subarray(1)) as Pick<Manifest, 'shards' | 'hashing'>
+    return { records, isRepartitioned: layout.shards !== shards || layout.hashing !== hashing }
   }
 
   async #step(shard: ShardId, step: RestoreStep, options: CallOptions): Promise<void> {

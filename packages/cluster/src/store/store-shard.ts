@@ -4,7 +4,10 @@ import { ProgramMachine, ProgramReplica, snapshotPolicyOf } from '@quorate/runti
 import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
+import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { logWindowBytes } from '../hosts/memory-limits.ts'
+import type { KeyRange } from './keys/key-range.ts'
+import { ShardKeys } from './keys/shard-keys.ts'
 import { MarkedMachine } from './marked-machine.ts'
 import { RevisionWaits } from './queries/revision-waits.ts'
 import { RestorableMachine } from './restorable-machine.ts'
@@ -52,13 +55,14 @@ export async function openStoreShard(
   })
   const program = new ProgramReplica(environment, machine, replica)
   const unwatch = monitor.watch(opening, replica, program)
-  const waits = new RevisionWaits(host.clock, replica, program)
+  const waits = new RevisionWaits(host, replica, program)
+  const keys = new ShardKeys(machine, host.clock)
   const backup = new ShardBackup(host, replica, stateMachine, program)
   return {
     replica,
     program,
     async close() {
-      for (const part of [program, backup, marked, waits]) part.close()
+      for (const part of [program, backup, marked, waits, keys]) part.close()
       unwatch()
     },
     bytes: () => machine.tree.bytes,
@@ -76,6 +80,9 @@ export async function openStoreShard(
           return monitor.timed('query', () => program.queryMany(body, within))
         case TAGS.revision:
           return waits.answer(body, within)
+        case TAGS.keys:
+          await replica.readBarrier('quorum', within)
+          return toJson(await keys.list(fromJson(body) as KeyRange))
         case TAGS.program:
           return program.answer(body)
         case TAGS.listTimers:

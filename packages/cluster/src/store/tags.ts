@@ -15,6 +15,7 @@ export const TAGS = {
   records: 15,
   queries: 16,
   revision: 17,
+  keys: 18,
   listTimers: 32,
   cancelTimer: 33,
   backup: 255,

@@ -1,17 +1,8 @@
 // Calls a custom store by the names of its functions, for HTTP and the CLI.
-import type { StoreClient } from '@quorate/cluster'
-import type { StoreDescription } from '@quorate/cluster/internal'
+import { callKeyOf } from '@quorate/cluster/internal'
+import type { ShardCalls, StoreDescription } from '@quorate/cluster/internal'
 import { QuorateError, exactJson } from '@quorate/core'
-import type { CallOptions, ShardId } from '@quorate/core'
-
-type Functions = Record<string, (state: never, ...args: unknown[]) => unknown>
-type Client = Pick<StoreClient<Functions, Functions>, 'watch'> & {
-  shard(
-    shard: ShardId,
-    options: CallOptions,
-  ): Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
-  all(options: CallOptions): ReturnType<Client['shard']>
-}
+import type { CallOptions, Key, ShardId } from '@quorate/core'
 
 const ARGUMENTS_MAX = 256
 
@@ -20,6 +11,7 @@ export interface NamedCall {
   readonly name: string
   readonly args: readonly unknown[]
   readonly shard: ShardId | 'all'
+  readonly key: string | undefined
 }
 
 /** The one given selector. A store with a single shard needs none. */
@@ -32,6 +24,21 @@ export function selectShard(
   throw invalid(
     `select the shards of "${name}" with exactly one of ${Object.keys(selectors).join(', ')}`,
   )
+}
+
+/**
+ * The key that a call carries. A store with `perKey` needs one.
+ *
+ * @param selector - names the way to give a key
+ */
+export function selectKey(
+  { name, perKey }: StoreDescription,
+  selector: string,
+  key: Key | undefined,
+): string | undefined {
+  if (perKey === true && key === undefined)
+    throw invalid(`store "${name}" has a state per key, so a call must have ${selector}`)
+  return callKeyOf(key, perKey)
 }
 
 /**
@@ -64,20 +71,20 @@ export function checkCall(
 
 /** Makes a checked call. */
 export async function callNamed(
-  client: Client,
-  { name, args, shard }: NamedCall,
+  client: ShardCalls,
+  { name, args, shard, key }: NamedCall,
   options: CallOptions,
 ): Promise<unknown> {
-  return (shard === 'all' ? client.all(options) : client.shard(shard, options))[name]?.(...args)
+  return (shard === 'all' ? client.all(options) : client.at(shard, key, options))[name]?.(...args)
 }
 
 /** Subscribes to a checked query. */
 export function watchNamed(
-  { watch }: Client,
-  { name, args, shard }: NamedCall,
+  client: ShardCalls,
+  { name, args, shard, key }: NamedCall,
   options: CallOptions,
 ): AsyncIterable<unknown> {
-  const queries = shard === 'all' ? watch.all(options) : watch.shard(shard, options)
+  const queries = shard === 'all' ? client.watch.all(options) : client.watchAt(shard, key, options)
   return queries[name]?.(...args) as AsyncIterable<unknown>
 }
 

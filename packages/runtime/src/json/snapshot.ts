@@ -10,7 +10,7 @@ import type { Container } from './values.ts'
 export const LINE_SIZE = 65_536
 const NEWLINE = 10
 
-type Item = readonly [depth: number, key: string, value: unknown]
+export type Item = readonly [depth: number, key: string, value: unknown]
 
 /** The items of each line. They share objects with the tree, and are valid until its next change. */
 function* itemsOf(capture: Capture, root: object): Generator<readonly Item[]> {
@@ -67,20 +67,38 @@ function cloned(value: unknown): unknown {
 }
 
 /** Reads the lines of {@link encodeTree}, however storage has split them. */
-export async function decodeTree(chunks: AsyncIterable<Uint8Array>): Promise<Tree> {
-  const tree = new Tree()
-  const parents: unknown[] = [tree.root]
-  const line = new ByteWriter()
-  for await (const chunk of chunks) {
+export class ItemReader {
+  readonly #line: ByteWriter
+
+  constructor() {
+    this.#line = new ByteWriter()
+  }
+
+  /** The items of the lines that end in this chunk. */
+  *read(chunk: Uint8Array): Generator<Item> {
     let from = 0
     for (let end; (end = chunk.indexOf(NEWLINE, from)) >= 0; from = end + 1) {
-      line.raw(chunk.subarray(from, end))
-      for (const [depth, key, value] of JSON.parse(decodeUtf8(line.view())) as Item[])
-        tree.put(parents[depth] as Container, key, (parents[depth + 1] = withoutPrototypes(value)))
-      line.reset()
+      this.#line.raw(chunk.subarray(from, end))
+      yield* JSON.parse(decodeUtf8(this.#line.view())) as Item[]
+      this.#line.reset()
     }
-    line.raw(chunk.subarray(from))
+    this.#line.raw(chunk.subarray(from))
   }
-  if (line.length === 0) return tree
-  throw new QuorateError('MALFORMED', 'the snapshot is incomplete, or of another state machine')
+
+  /** @throws QuorateError `MALFORMED` if a line has not ended */
+  end(): void {
+    if (this.#line.length === 0) return
+    throw new QuorateError('MALFORMED', 'the snapshot is incomplete, or of another state machine')
+  }
+}
+
+/** The tree that {@link encodeTree} has written. */
+export async function decodeTree(chunks: AsyncIterable<Uint8Array>): Promise<Tree> {
+  const [tree, reader] = [new Tree(), new ItemReader()]
+  const parents: unknown[] = [tree.root]
+  for await (const chunk of chunks)
+    for (const [depth, key, value] of reader.read(chunk))
+      tree.put(parents[depth] as Container, key, (parents[depth + 1] = withoutPrototypes(value)))
+  reader.end()
+  return tree
 }

@@ -420,6 +420,7 @@ export class ProgramMachine implements StateMachine {
     this.records = new RecordIndex(tree, this.timers)
     this.ledger = { version, revision, initial }
     if (isUsed) this.replayedUntil = revision
+    this.#reportRecord(undefined)
     return APPLIED
   }
 

@@ -1,7 +1,9 @@
 // Holds the requests of hosts with subscriptions until the state of this replica changes.
 import { decodeUtf8, encodeUtf8, sleep } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Replica } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
 import type { ProgramReplica } from '@quorate/runtime/internal'
+import { KeyChanges } from './key-changes.ts'
 
 /** The longest hold. The next request finds out whether the replica still reaches a quorum. */
 export const HOLD_MS = 4_000
@@ -9,30 +11,52 @@ export const HOLD_MS = 4_000
 /** The revision of a shard, and the host that has reported it. */
 export interface RevisionReport {
   readonly host: NodeId
-  readonly revision: number
+  /** With `perKey`, a cursor of {@link KeyChanges}. */
+  readonly revision: number | string
+  /** The hashes of the keys that have changed since the requested revision. Without them, any key may have changed. */
+  readonly changed?: readonly number[] | undefined
 }
 
 export class RevisionWaits {
   readonly #clock: Clock
   readonly #replica: Replica
   readonly #program: ProgramReplica
+  readonly #keys: KeyChanges | undefined
+  /** The revision that the held requests know. */
+  #heldAt = ''
   #changed: AbortController | undefined
 
-  constructor(clock: Clock, replica: Replica, program: ProgramReplica) {
+  constructor({ id, clock, random }: Host, replica: Replica, program: ProgramReplica) {
     this.#clock = clock
     this.#replica = replica
     this.#program = program
-    program.onChange(() => this.#wake())
+    if (program.machine.program.isPerKey) {
+      const ids = random.fork(`changes/${replica.group}`)
+      this.#keys = new KeyChanges(() => `${id}/${clock.wallNow()}/${ids.uint32()}`)
+      program.machine.onRecord((key) => this.#keys?.add(key))
+    }
+    program.onChange(() => {
+      if (this.#changed !== undefined && this.#heldAt !== `${this.#revision()}`) this.#wake()
+    })
     replica.on('leadership', () => this.#wake())
   }
 
   /** Responds with a {@link RevisionReport}: at once, unless the request names the current revision. */
-  async answer(known: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const isKnown = (): boolean => decodeUtf8(known) === `${this.#revision()}`
+  async answer(request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const known = decodeUtf8(request)
+    const isKnown = (): boolean => known === `${this.#revision()}`
     if (isKnown()) await this.#replica.readBarrier('quorum', options)
-    if (isKnown())
+    if (isKnown()) {
+      // A large batch changes the revision some time before `onChange`.
+      if (this.#heldAt !== known) this.#wake()
+      this.#heldAt = known
       await sleep(this.#clock, HOLD_MS, (this.#changed ??= new AbortController()).signal)
-    const report: RevisionReport = { host: this.#replica.id, revision: this.#revision() }
+    }
+    const report: RevisionReport = {
+      host: this.#replica.id,
+      revision: this.#revision(),
+      changed: this.#keys?.since(known),
+    }
     return encodeUtf8(JSON.stringify(report))
   }
 
@@ -40,8 +64,12 @@ export class RevisionWaits {
     this.#wake()
   }
 
-  #revision(): number {
-    return this.#program.machine.ledger?.revision ?? this.#replica.consensus().appliedIndex
+  #revision(): RevisionReport['revision'] {
+    return (
+      this.#keys?.cursor() ??
+      this.#program.machine.ledger?.revision ??
+      this.#replica.consensus().appliedIndex
+    )
   }
 
   #wake(): void {

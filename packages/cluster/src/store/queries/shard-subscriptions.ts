@@ -1,10 +1,12 @@
-// This host's subscriptions to one shard (ADR 77). A replica reports each change, and the distinct queries then run again.
-// The runs of a query are linearizable and sequential, so its results never go back in time.
+// This host's subscriptions to one shard (ADR 77). A replica reports each change, and the distinct queries then run again;
+// with `perKey`, only those of the changed keys. The runs of a query are linearizable and sequential, so its results
+// never go back in time.
 import { decodeUtf8, encodeUtf8, isQuorateError, sleep } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
 import { POSTPONED } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { TAGS, tagged } from '../tags.ts'
+import { keyHash } from './key-changes.ts'
 import type { QueryQueue } from './query-queue.ts'
 import { HOLD_MS } from './revision-waits.ts'
 import type { RevisionReport } from './revision-waits.ts'
@@ -26,9 +28,10 @@ interface ShardContext {
   send(request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
 }
 
-/** The subscribers with the same query, arguments and user. */
+/** The subscribers with the same query, key, arguments and user. */
 interface Shared {
   readonly query: string
+  readonly keyHash: number
   readonly share: SubscriptionShare
   readonly subscribers: Set<Subscriber>
   /** Subscribers without a result. They need a run that starts after they have subscribed. */
@@ -41,6 +44,7 @@ interface Shared {
 export class ShardSubscriptions {
   readonly #context: ShardContext
   readonly #byQuery = new Map<string, Shared>()
+  readonly #byKeyHash = new Map<number, Set<Shared>>()
   readonly #closing = new AbortController()
   #isFollowing = false
 
@@ -56,6 +60,8 @@ export class ShardSubscriptions {
     if (!share.add(SUBSCRIBER_BYTES + added.length, SUBSCRIBER_BYTES + stringBytes(added)))
       throw memoryError(this.#context.memory)
     this.#byQuery.set(query, shared)
+    const ofKey = this.#byKeyHash.get(shared.keyHash) ?? new Set()
+    this.#byKeyHash.set(shared.keyHash, ofKey.add(shared))
     subscribers.add(subscriber)
     joining.add(subscriber)
     this.#refresh(shared)
@@ -76,6 +82,7 @@ export class ShardSubscriptions {
   #create(query: string, user: string | undefined): Shared {
     const shared: Shared = {
       query,
+      keyHash: keyHash((JSON.parse(query) as { readonly key?: string }).key ?? ''),
       share: new SubscriptionShare(this.#context.memory, user, () =>
         this.#fail(shared, memoryError(this.#context.memory)),
       ),
@@ -97,12 +104,18 @@ export class ShardSubscriptions {
       if (report !== undefined && report.revision === known?.revision) continue
       known = report
       const beganMs = clock.now()
-      for (const shared of this.#byQuery.values()) this.#refresh(shared)
-      await Promise.all([...this.#byQuery.values()].flatMap(({ running }) => running ?? []))
+      const affected = this.#affectedBy(report)
+      for (const shared of affected) this.#refresh(shared)
+      await Promise.all(affected.flatMap(({ running }) => running ?? []))
       const restMs = Math.min(REST_MAX_MS, Math.max(REST_MIN_MS, 3 * (clock.now() - beganMs)))
       await sleep(clock, report === undefined ? RETRY_MS : restMs, this.#closing.signal)
     }
     this.#isFollowing = false
+  }
+
+  #affectedBy(report: RevisionReport | undefined): readonly Shared[] {
+    if (report?.changed === undefined) return [...this.#byQuery.values()]
+    return report.changed.flatMap((hash) => Array.from(this.#byKeyHash.get(hash) ?? []))
   }
 
   async #nextRevision(known: RevisionReport | undefined): Promise<RevisionReport> {
@@ -169,6 +182,8 @@ export class ShardSubscriptions {
     shared.subscribers.clear()
     shared.joining.clear()
     if (this.#byQuery.get(shared.query) === shared) this.#byQuery.delete(shared.query)
+    const ofKey = this.#byKeyHash.get(shared.keyHash)
+    if (ofKey?.delete(shared) === true && ofKey.size === 0) this.#byKeyHash.delete(shared.keyHash)
   }
 }
 

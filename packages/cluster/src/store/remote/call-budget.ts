@@ -17,6 +17,8 @@ const budgets = new WeakMap<object, CallBudget>()
 interface PendingCall {
   readonly user: string | undefined
   readonly json: Uint8Array
+  /** The heap that the call needs, if that does not follow from its arguments. */
+  readonly heapBytes?: number
   readonly timeoutMs: number
   /** Returns a signal that aborts when the caller disconnects. Called only if the call must wait. */
   disconnection(): AbortSignal
@@ -55,7 +57,10 @@ export class CallBudget {
   async run<T>(call: PendingCall, start: (timeoutMs: number) => Promise<T>): Promise<T> {
     const share = this.#pool.open(call.user)
     // The largest call fits any budget, and leaves a part of it to small calls.
-    const bytes = Math.min(heapBytesOf(call.json), Math.floor(0.75 * this.#pool.capacity))
+    const bytes = Math.min(
+      call.heapBytes ?? heapBytesOf(call.json),
+      Math.floor(0.75 * this.#pool.capacity),
+    )
     // Commands share a batch only if their timeouts are equal, so a call that does not wait keeps its own.
     const leftMs = share.request(bytes) ? call.timeoutMs : await this.#wait(call, share, bytes)
     try {

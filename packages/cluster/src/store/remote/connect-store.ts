@@ -27,6 +27,7 @@ import type {
 } from '@quorate/core'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import type { StoreDefinition } from '../definition.ts'
+import type { ListedKeys } from '../keys/key-range.ts'
 import { specOf } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ClientSpec, StoreClient } from '../store-client.ts'
@@ -180,6 +181,7 @@ export async function connectByName(
     queries: keyed(queries),
     initial: {},
     hasContext: true,
+    isPerKey: description.perKey,
   }
   const spec = { program, partitioner: { shards, shardOf: () => Number.NaN } }
   return { client: new RemoteCalls(spec, hosts, welcome), description, timers: remoteTimers(hosts) }
@@ -207,6 +209,14 @@ class RemoteCalls extends ShardCalls {
           },
           options,
         )
+      },
+      async listKeys(range, options) {
+        const request = {
+          kind: 'keys',
+          shard: 0,
+          payload: encodeUtf8(JSON.stringify(range)),
+        } as const
+        return JSON.parse(decodeUtf8(await hosts.call(request, options))) as ListedKeys
       },
       subscribe(shard, query, subscriber) {
         checkSize(encodeUtf8(query).length, commandBytesMax)

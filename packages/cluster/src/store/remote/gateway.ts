@@ -16,7 +16,7 @@ import { TAGS, tagged } from '../tags.ts'
 import type { TimerAdmin } from '../timers/protocol.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription } from './protocol.ts'
-import { checkedCommands, checkedQuery } from './untrusted.ts'
+import { checkedCommands, checkedKeyRange, checkedQuery } from './untrusted.ts'
 
 /** Most users whose sessions this host keeps. */
 const CLIENTS_MAX = 256
@@ -55,6 +55,7 @@ export class StoreGateway {
       shards: partitioner.shards,
       commands: Object.keys(program.commands),
       queries: Object.keys(program.queries),
+      ...(program.isPerKey && { perKey: true }),
     }
     this.hashing = fingerprint(partitioner)
     this.timers = timers
@@ -96,6 +97,18 @@ export class StoreGateway {
     return encodeUtf8(unlessPostponed(response))
   }
 
+  /** Responds with a page of keys. */
+  async keys(
+    user: User,
+    shard: ShardId,
+    range: Uint8Array,
+    options: CallOptions,
+  ): Promise<Uint8Array> {
+    this.#check(shard, range.length)
+    const page = await this.clientOf(user).keys({ ...checkedKeyRange(range), ...options })
+    return encodeUtf8(JSON.stringify(page))
+  }
+
   subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
     const checked = this.#checkedQuery(user, shard, query)
     return this.#readersOf(shard).subscriptions.subscribe(checked, user, subscriber)
@@ -111,10 +124,18 @@ export class StoreGateway {
   watchJson(
     user: User,
     shards: readonly ShardId[],
-    { name, args }: { readonly name: string; readonly args: readonly unknown[] },
+    {
+      name,
+      key,
+      args,
+    }: {
+      readonly name: string
+      readonly key?: string | undefined
+      readonly args: readonly unknown[]
+    },
     { onOutdated, ...options }: CallOptions & Pick<Watched<unknown>, 'onOutdated'>,
   ): AsyncIterable<readonly (string | undefined)[]> {
-    const query = `{${invocationOf(name, args)}}`
+    const query = `{${invocationOf(name, args, key)}}`
     return watchResults(
       {
         clock: this.#channel.clock,

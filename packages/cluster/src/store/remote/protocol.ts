@@ -17,6 +17,7 @@ const KINDS = [
   'stream',
   'list-timers',
   'cancel-timer',
+  'keys',
 ] as const
 const TIMEOUT_MAX_MS = 60_000
 
@@ -41,6 +42,7 @@ export interface StoreDescription {
   readonly shards: number
   readonly commands: readonly string[]
   readonly queries: readonly string[]
+  readonly perKey?: true
 }
 
 export interface StoreWelcome extends HostWelcome {

@@ -45,6 +45,7 @@ const OPERATIONS: Readonly<
   locate: 'describe',
   commands: 'command',
   query: 'query',
+  keys: 'query',
   stream: 'watch',
 }
 
@@ -137,7 +138,8 @@ export class StoreSession implements Session<StoreCall> {
   #run(call: StoreCall, request: StoreRequest): void {
     this.#handle(request).then(
       (body) => {
-        const isRead = request.kind === 'query' || request.kind === 'list-timers'
+        const isRead =
+          request.kind === 'query' || request.kind === 'keys' || request.kind === 'list-timers'
         if (isRead && this.#client.isBacklogged) this.#client.postpone(call, body.length)
         else this.#finish(call, okReply(0, body))
       },
@@ -171,7 +173,7 @@ export class StoreSession implements Session<StoreCall> {
       disconnection: () => this.#closed.signal,
     }
     return callBudgetOf(this.#server.host).run(call, (leftMs) =>
-      kind === 'commands' || kind === 'query'
+      kind === 'commands' || kind === 'query' || kind === 'keys'
         ? gateway[kind](this.user, shard, payload, { timeoutMs: leftMs })
         : this.#administer(gateway, kind, payload, leftMs),
     )

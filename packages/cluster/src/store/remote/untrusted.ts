@@ -2,6 +2,8 @@
 // so no byte of a remote request may reach them in another way.
 import { QuorateError, decodeUtf8, isInteger } from '@quorate/core'
 import { isCallKey } from '../call-key.ts'
+import { checkedRange } from '../keys/key-range.ts'
+import type { KeyRange } from '../keys/key-range.ts'
 
 const REQUESTS_MAX = 256
 const ARGUMENTS_MAX = 256
@@ -33,6 +35,11 @@ export function checkedCommands(
 /** A query. Equal queries of a user have the same text. */
 export function checkedQuery(query: string, user: string | undefined): string {
   return JSON.stringify({ ...invocationOf(parse(query)), user })
+}
+
+/** The request for a page of keys. */
+export function checkedKeyRange(request: Uint8Array): KeyRange {
+  return checkedRange(parse(decodeUtf8(request)))
 }
 
 export function malformed(what: string): QuorateError {

@@ -4,7 +4,13 @@ import { listStores } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
 import { withProxyPath } from '../../client/proxy-path.ts'
-import { callNamed, checkCall, selectShard, watchNamed } from '../../client/untyped-calls.ts'
+import {
+  callNamed,
+  checkCall,
+  selectKey,
+  selectShard,
+  watchNamed,
+} from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { jsonLine, printResult, table, writeLine } from '../../output/report.ts'
 import { FunctionFailure } from '../../process/exit-codes.ts'
@@ -12,6 +18,7 @@ import { untilInterrupted } from '../../process/until-stopped.ts'
 import { connected, integer, refuseUnknown, withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
+import { addKeys } from './keys.ts'
 import { addTimers, withStoreClient } from './timers.ts'
 
 interface CallFlags extends ClientOptions {
@@ -49,6 +56,7 @@ export function addStores(program: Command): void {
     .description('print the result of a query whenever it changes, until ctrl-C')
     .option('--count <count>', 'exit after this many results', integer(1, Number.MAX_SAFE_INTEGER))
     .action((...given: Given) => withStore(given, 'watch', watch))
+  addKeys(stores)
   addTimers(stores)
 }
 
@@ -57,7 +65,7 @@ function withCall(command: Command): Command {
     .argument('<store>')
     .argument('<function>')
     .argument('[arguments...]', 'JSON values; any other text is a string')
-    .option('--key <key>', 'use the shard of this key')
+    .option('--key <key>', 'use this key, in its shard')
     .option('--shard <number>', 'use this shard', integer(0, 8_191))
     .option('--all', 'run a query on every shard')
 }
@@ -114,12 +122,13 @@ async function withStore(
 ): Promise<void> {
   const { key, all, timeout: timeoutMs } = flags
   await withStoreClient(store, flags, async ({ client, description }) => {
+    const sentKey = selectKey(description, '--key', key)
     const shard = selectShard(description, {
       '--key': key === undefined ? undefined : await client.locate(key, { timeoutMs }),
       '--shard': flags.shard,
       '--all': all && 'all',
     })
-    const named = { name, args: args.map(parseArgument), shard }
+    const named = { name, args: args.map(parseArgument), shard, key: sentKey }
     checkCall(description, named, readOnly)
     await job(client, named, flags)
   })

@@ -7,7 +7,7 @@ import type { Bodies } from './body.ts'
 import type { Call, CallScope } from './call.ts'
 import { deleteKey, getKey, putKey } from './keys.ts'
 import { countKeys, scanKeys } from './scan.ts'
-import { callStore, listStores } from './stores.ts'
+import { callStore, listStoreKeys, listStores } from './stores.ts'
 import { transact } from './transaction.ts'
 import { bytesOfUrl, rawUrl } from './url-bytes.ts'
 import { watchKeys } from './watch.ts'
@@ -37,6 +37,7 @@ export const routes: readonly Route[] = [
   { method: 'GET', path: '/v1/stores', handle: listStores },
   { method: 'GET', path: '/v1/stores/{store}/{function}', handle: callStore },
   { method: 'POST', path: '/v1/stores/{store}/{function}', handle: callStore },
+  { method: 'GET', path: '/v1/store-keys/{store}', handle: listStoreKeys },
 ]
 
 /** Answers requests to the API with a store; returns `undefined` for those to other paths. */
@@ -51,7 +52,7 @@ export type Api = (
 export function createApi(bodies: Bodies): Api {
   return (scope, request, response, signInTtlMs) => {
     const { path, query } = rawUrl(request.url ?? '/')
-    const [, base, rest = ''] = /^(\/v1\/(?:kv|blobs|stores)\/)(.+)$/s.exec(path) ?? []
+    const [, base, rest = ''] = /^(\/v1\/(?:kv|blobs|stores|store-keys)\/)(.+)$/s.exec(path) ?? []
     const there = routes.filter((route) =>
       base === undefined ? route.path === path : route.path.startsWith(base),
     )

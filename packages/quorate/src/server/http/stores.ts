@@ -1,8 +1,8 @@
 // Custom stores over HTTP: commands, queries, and subscriptions as server-sent events.
 import type { ApplicationError, StoreAction } from '@quorate/cluster'
-import { gatewayOf, unknownStore } from '@quorate/cluster/internal'
+import { PAGE_KEYS_MAX, gatewayOf, unknownStore } from '@quorate/cluster/internal'
 import { QuorateError, chargeResponse, isQuorateError } from '@quorate/core'
-import { callNamed, checkCall, selectShard } from '../../client/untyped-calls.ts'
+import { callNamed, checkCall, selectKey, selectShard } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { textOf } from '../../json/bytes-json.ts'
 import { storeNeeds } from '../stores/store-needs.ts'
@@ -28,6 +28,24 @@ export async function listStores(call: Call): Promise<void> {
   sendJson(call.response, 200, { stores })
 }
 
+/** `GET /v1/store-keys/{store}`. */
+export async function listStoreKeys(call: Call): Promise<void> {
+  const { caller, query, response, stores } = call
+  query.allow('prefix', 'after', 'limit', 'timeoutMs')
+  const store = textOf(call.key) ?? ''
+  await permit(call, { operation: 'query', store })
+  if (!stores.has(store)) return sendUnknownStore(call, store)
+  const range = {
+    prefix: keyParameter(call, 'prefix'),
+    after: keyParameter(call, 'after'),
+    limit: query.integer('limit', 1, PAGE_KEYS_MAX),
+  }
+  const client = gatewayOf(stores.get(store)).clientOf(caller?.user)
+  await withinBudget(call, call.key, async (timeoutMs) =>
+    sendJson(response, 200, await client.keys({ ...range, timeoutMs })),
+  )
+}
+
 /** `POST /v1/stores/{store}/{function}`, and `GET` for a query or a subscription. */
 export async function callStore(call: Call): Promise<void> {
   const { query, request, response, stores } = call
@@ -36,20 +54,20 @@ export async function callStore(call: Call): Promise<void> {
   const [, store = '', name = ''] = /^([^/]*)\/?(.*)$/s.exec(textOf(call.key) ?? '') ?? []
   if (!stores.has(store)) {
     await permit(call, { operation: isPost ? 'command' : 'query', store })
-    const { message } = unknownStore('this host', store, [...stores.keys()])
-    return sendJson(response, 404, { error: { code: 'NOT_FOUND', message } })
+    return sendUnknownStore(call, store)
   }
   const gateway = gatewayOf(stores.get(store))
   const isCommand = gateway.description.commands.includes(name)
   const operation = isCommand ? 'command' : query.flag('watch') ? 'watch' : 'query'
   const check = await permit(call, { operation, store })
+  const key = selectKey(gateway.description, 'the parameter key', keyParameter(call, 'key'))
   const shard = shardOf(call, gateway)
   const json = isPost
     ? await call.bodies.readJson(request, response, BODY_BYTES_MAX)
     : (query.bytes('args') ?? Buffer.from('[]'))
   // Parsed arguments are large, so nothing that waits outside the call budget may hold them.
   const parse = (): NamedCall => {
-    const named = { name, shard, args: argumentsOf(json) }
+    const named = { name, shard, key, args: argumentsOf(json) }
     checkCall(gateway.description, named, isPost ? undefined : 'GET')
     // The body and the budget may have taken a long time.
     check()
@@ -75,6 +93,17 @@ async function permit({ access, caller, users }: Call, action: StoreAction): Pro
   await users.confirm()
   check()
   return check
+}
+
+function sendUnknownStore({ response, stores }: Call, store: string): void {
+  const { message } = unknownStore('this host', store, [...stores.keys()])
+  sendJson(response, 404, { error: { code: 'NOT_FOUND', message } })
+}
+
+/** A parameter as a string, or as bytes if it is not UTF-8. */
+function keyParameter({ query }: Call, name: string): string | Uint8Array | undefined {
+  const bytes = query.bytes(name)
+  return bytes && (textOf(bytes) ?? bytes)
 }
 
 function shardOf({ query }: Call, { description, spec }: Gateway): NamedCall['shard'] {

@@ -88,6 +88,7 @@ const CASES: Readonly<Record<string, readonly [path: string, may: string, sent?:
   'PUT /v1/blobs/{name}': ['/v1/blobs/b/1', WRITE, { body: 'v' }],
   'DELETE /v1/blobs/{name}': ['/v1/blobs/b/1', WRITE],
   'POST /v1/blob-gc/resume': ['/v1/blob-gc/resume', 'root'],
+  'GET /v1/store-keys/{store}': ['/v1/store-keys/s', READ],
   'GET /v1/stores': ['/v1/stores', ALL],
   'GET /v1/stores/{store}/{function}': ['/v1/stores/s/f', READ],
   'POST /v1/stores/{store}/{function}': ['/v1/stores/s/f', WRITE, { headers: json, body: '[]' }],

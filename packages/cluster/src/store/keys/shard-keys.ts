@@ -1,0 +1,85 @@
+// Lists the keys of one replica in order. The first listing builds an index in short steps, and each change then updates
+// it, so a store that is never listed has no index.
+import { QuorateError } from '@quorate/core'
+import type { Clock } from '@quorate/core'
+import type { ProgramMachine } from '@quorate/runtime/internal'
+import type { KeyRange, ListedKeys } from './key-range.ts'
+import { SortedKeys } from './sorted-keys.ts'
+
+const STEP_KEYS = 1_024
+/** In characters. A page of long keys ends early. */
+const PAGE_LENGTH_MAX = 131_072
+
+interface Index {
+  /** A snapshot or a restore replaces this object. */
+  readonly records: ProgramMachine['records']
+  readonly sorted: SortedKeys
+  building?: Promise<void> | undefined
+}
+
+export class ShardKeys {
+  readonly #machine: ProgramMachine
+  readonly #clock: Pick<Clock, 'defer'>
+  #index: Index | undefined
+  #isClosed = false
+
+  constructor(machine: ProgramMachine, clock: Pick<Clock, 'defer'>) {
+    this.#machine = machine
+    this.#clock = clock
+    machine.onRecord((key) => {
+      if (this.#index?.records !== machine.records) this.#index = undefined
+      else if (key !== undefined) this.#update(this.#index, key)
+    })
+  }
+
+  /** A page of the local state. The caller passes a read barrier first. */
+  async list(range: KeyRange): Promise<ListedKeys> {
+    const machine = this.#machine
+    while (!this.#isClosed) {
+      if (this.#index === undefined) {
+        const index: Index = { records: machine.records, sorted: new SortedKeys() }
+        this.#index = index
+        index.building = this.#build(index).then(() => (index.building = undefined))
+      }
+      const pending = this.#index.building ?? machine.applying
+      if (pending === undefined) return pageOf(this.#index.sorted, range)
+      await pending
+    }
+    throw new QuorateError('UNAVAILABLE', 'the replica was closed during the listing')
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#index = undefined
+  }
+
+  async #build(index: Index): Promise<void> {
+    let count = 0
+    for (const key of index.records.keys()) {
+      if (count++ % STEP_KEYS === 0)
+        await new Promise<void>((resolve) => this.#clock.defer(resolve))
+      if (this.#index !== index) return
+      this.#update(index, key)
+    }
+  }
+
+  /** It reads the current record, so the steps of the build and the changes between them may come in any order. */
+  #update({ records, sorted }: Index, key: string): void {
+    if (records.has(key)) sorted.add(key)
+    else sorted.delete(key)
+  }
+}
+
+function pageOf(sorted: SortedKeys, { prefix, after, limit }: KeyRange): ListedKeys {
+  const keys: string[] = []
+  let length = 0
+  for (const key of sorted.from(after !== undefined && after > prefix ? after : prefix)) {
+    if (!key.startsWith(prefix)) break
+    if (key === after) continue
+    if (keys.length === limit || length > PAGE_LENGTH_MAX)
+      return { keys, next: keys.at(-1) as string }
+    keys.push(key)
+    length += key.length
+  }
+  return { keys }
+}
