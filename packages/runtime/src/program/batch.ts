@@ -31,6 +31,11 @@ export class Batch {
     return this.#runner.outcomes
   }
 
+  /** Makes commands cheaper, but `undo` may then drop the batch; see `built-in-guard.ts`. */
+  shareComparisons(): void {
+    this.#runner.shareComparisons()
+  }
+
   /** The effects, in lines that are quick to apply. */
   lines(): Generator<string> {
     return this.#runner.writes.lines()

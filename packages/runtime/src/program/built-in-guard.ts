@@ -9,8 +9,10 @@ const suspects = new WeakSet<Program>()
 
 /** The built-in objects during one batch. */
 export class BuiltInGuard {
+  /** Whether commands share a comparison. Set it only if they can be retried, which a slow command must not be. */
+  isShared: boolean = false
   readonly #program: Program
-  #calls = 0
+  #hasSaved = false
   /** Whether a command has run without a comparison of its own. */
   #hasUnchecked = false
   #isSpoiled = false
@@ -19,18 +21,19 @@ export class BuiltInGuard {
     this.#program = program
   }
 
-  /** Timers and slow commands must not be retried, so they get their own comparison. A slow command is alone in its batch. */
+  /** A timer has no caller who could retry, so it always gets its own comparison. */
   run<T>(kind: 'command' | 'timer', call: () => T): T {
-    if (this.#calls === 0) saveBuiltIns()
-    const isFirst = this.#calls++ === 0
-    if (isFirst || kind === 'timer' || suspects.has(this.#program)) return repairingBuiltIns(call)
+    if (!this.#hasSaved) saveBuiltIns()
+    this.#hasSaved = true
+    if (!this.isShared || kind === 'timer' || suspects.has(this.#program))
+      return repairingBuiltIns(call)
     this.#hasUnchecked = true
     return call()
   }
 
   /** Call it before undoing a draft, which needs the built-in objects. It also covers a function that was stopped. */
   repair(): void {
-    if (this.#calls > 0 && repairBuiltIns() !== undefined && this.#hasUnchecked)
+    if (this.#hasSaved && repairBuiltIns() !== undefined && this.#hasUnchecked)
       this.#isSpoiled = true
   }
 

@@ -74,6 +74,10 @@ export class CommandRunner {
     this.#builtIns = new BuiltInGuard(this.machine.program)
   }
 
+  shareComparisons(): void {
+    this.#builtIns.isShared = true
+  }
+
   readonly now = (): number => {
     if (this.#nowMs !== undefined) return this.#nowMs
     throw (this.#timeError = unknownTimeError())

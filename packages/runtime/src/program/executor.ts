@@ -156,6 +156,7 @@ export class Executor {
     // This reorders the timer queue, so it must not be stopped.
     const due = nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX)
     const round: Round = { batch: new Batch(this.#context, nowMs), pending: new Map() }
+    round.batch.shareComparisons()
     const fill = (): void => this.#fill(round, due, beganMs)
     try {
       if (permits.runBriefly(machine.program.limits.functionTimeoutMs, fill)) return round

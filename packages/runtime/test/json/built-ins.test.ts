@@ -45,6 +45,7 @@ function unlimited(work: () => void): boolean {
 
 function runBatch(machine: ProgramMachine, names: string[], path: string): string[] {
   const batch = new Batch({ machine }, 0)
+  if (names.length > 1) batch.shareComparisons()
   try {
     return names.map((name, at) =>
       batch.run({ type: 'call', session: '1-7', seq: at + 1, floor: 1, name, args: [path] }),
@@ -72,6 +73,7 @@ test.for<[string, () => unknown]>([
     ...migrationSteps({ machine } as ProgramContext, machine.ledger!, unlimited),
   ]).toThrow('built-in')
   const timers = new Batch({ machine }, 0)
+  timers.shareComparisons()
   timers.run({ type: 'call', session: '1-7', seq: 1, floor: 1, name: 'add', args: [] })
   timers.fire('due')
   timers.undo()

@@ -207,7 +207,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'objects-unchecked-first',
     file: 'packages/runtime/src/program/built-in-guard.ts',
-    find: 'isFirst || ',
+    find: '!this.isShared || ',
     replace: '',
     breaks: 'A command that runs alone is not retried.',
     killedBy: [{ file: `${TESTS}/built-ins.test.ts`, name: 'fails alone' }],
