@@ -42,7 +42,8 @@ export async function retry<T, Options extends CallOptions>(
         throw new QuorateError('TIMEOUT', message, { cause })
       }
     }
-    attemptMs = Math.max(attemptMs, 2 * (clock.now() - began))
+    // Time beyond the attempt's limit is a block of this host, and says nothing about the group.
+    attemptMs = Math.max(attemptMs, 2 * Math.min(attemptMs, clock.now() - began))
     await sleep(clock, pauseMs, signal)
   }
 }
