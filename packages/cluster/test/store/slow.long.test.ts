@@ -47,8 +47,8 @@ type Jobs = ReturnType<typeof open>
 interface Scene extends World<Jobs> {
   readonly blocking: Blocking
   readonly shard: (id?: string) => ReturnType<Jobs['shard']>
-  /** Waits until a host is blocked, and resolves with it and the two others. */
-  readonly blocked: () => Promise<[string, string, string]>
+  /** Waits for the long run with this index, and resolves with its host and the two others. */
+  readonly blocked: (run?: number) => Promise<[string, string, string]>
   readonly deploy: (hosts: string, changes: object) => Promise<void>
 }
 
@@ -63,9 +63,9 @@ function scene(scenario: (scene: Scene) => Promise<void>, shards = 1): Promise<v
         ...world,
         blocking,
         shard: (id = 'a') => world.on(id).part.shard(0, CALL),
-        async blocked() {
-          await world.eventually(() => expect(blocking.long()).not.toEqual([]))
-          const { host } = blocking.long()[0]!
+        async blocked(run = 0) {
+          await world.eventually(() => expect(blocking.long()[run]).toBeDefined())
+          const { host } = blocking.long()[run]!
           return [host, ...['a', 'b', 'c'].filter((id) => id !== host)] as never
         },
         async deploy(hosts, next) {
@@ -131,22 +131,48 @@ test('slow timers of all shards take effect once, and block one host at a time',
     ])
   }, 3))
 
-test.each(['restart', 'loss'])(
-  'an endless timer is not tried again after the %s of its host',
-  (fate) =>
-    scene(async ({ shard, blocking, blocked, sim, deploy, on }) => {
-      await shard().plan(ENDLESS)
-      const [host, other] = await blocked()
-      const starts = blocking.starts.length
-      sim.crash(host, true)
-      // The proposal that the simulation has let through early must lose to a new leader.
-      await shard(other).count()
-      if (fate === 'restart') await deploy('abc', {})
-      const timeoutMs = fate === 'restart' ? 10_000 : 40_000
-      expect(await on(other).part.shard(0, { timeoutMs }).add()).toBe(1)
-      expect(blocking.starts).toHaveLength(starts)
-    }),
+test.each(['restart', 'loss'])('a slow timer takes effect once after the %s of its host', (fate) =>
+  scene(async ({ shard, blocking, blocked, sim, deploy, on }) => {
+    await shard().plan(SLOW)
+    const [host, other] = await blocked()
+    sim.crash(host, true)
+    // The proposal that the simulation has let through early must lose to a new leader.
+    await shard(other).count()
+    if (fate === 'restart') await deploy('abc', {})
+    await on(other)
+      .part.shard(0, { timeoutMs: fate === 'restart' ? 15_000 : 40_000 })
+      .add()
+    await blocked(1)
+    expect([await shard(other).add(), blocking.long().length]).toEqual([3, 2])
+  }),
 )
+
+test('a timer fails at its second interruption, even if all hosts restart', () =>
+  scene(async ({ shard, blocking, blocked, sim, deploy, pass, on }) => {
+    await shard().plan(ENDLESS)
+    for (const run of [0, 1]) {
+      const [host, second, third] = await blocked(run)
+      sim.crash(host, true)
+      await shard(second).count()
+      await deploy(second + third + host, {})
+    }
+    await pass(8_000)
+    expect([await shard().add(), blocking.long().length]).toEqual([1, 2])
+    expect(JSON.stringify(machineOf(on('a').part).tree.root)).toContain('its host failed')
+    expect(await on('a').cluster.admin.verify()).toMatchObject([{ problems: [] }])
+  }))
+
+test('a stopped timer is not tried again if its failure is logged only after an outage', () =>
+  scene(async ({ shard, blocking, blocked, sim, start, pass }) => {
+    await shard().plan(ENDLESS)
+    const [, ...others] = await blocked()
+    await shard(others[0]).count()
+    for (const id of others) sim.crash(id)
+    await pass(25_000)
+    await start(...others)
+    await pass(8_000)
+    expect([await shard().add(), blocking.long().length]).toEqual([1, 1])
+  }))
 
 test('a release with a new field waits for a slow command', () =>
   scene(async ({ shard, blocking, blocked, deploy }) => {
@@ -183,12 +209,14 @@ test.each([
   ['runs once', 1],
   ['runs again after a crash', 2],
 ])('a slow migration %s, and takes effect once', (_, runs) =>
-  scene(async ({ shard, blocking, blocked, deploy, sim }) => {
+  scene(async ({ shard, blocking, blocked, deploy, sim, on }) => {
     await shard().add()
     await deploy('abc', migrating(blocking, 8_000))
     const [host, other] = await blocked()
     if (runs > 1) sim.crash(host, true)
-    expect([await shard(other).add(), blocking.long().length]).toEqual([102, runs])
+    // The lost permit lasts 24 s, and the second run 8 s. Requests that are lost meanwhile must time out too.
+    const count = await on(other).part.shard(0, { timeoutMs: 60_000 }).add()
+    expect([count, blocking.long().length]).toEqual([102, runs])
   }),
 )
 

@@ -2,12 +2,15 @@
 // failed hosts have left behind.
 import { QuorateError } from '@quorate/core'
 import type { LogIndex } from '@quorate/core'
+import type { Change } from '../json/changes.ts'
 import { Recent } from '../time/recent.ts'
 import { retry } from '../time/retry.ts'
 import { Batch } from './batch.ts'
-import { slowClaimOf } from './claims.ts'
+import { checkNoSlowClaim, slowClaimOf } from './claims.ts'
 import type { SlowClaim, Subject } from './claims.ts'
 import type { ProgramContext } from './context.ts'
+import { lineOf } from './entries.ts'
+import { interruptionChange, wasInterrupted } from './interruptions.ts'
 import type { CallRequest, MigrateRequest } from './messages.ts'
 import { reportOutcomes } from './outcomes.ts'
 import { keyOf } from './permits.ts'
@@ -24,6 +27,9 @@ const STOPS_TTL_MS = 60_000
 /** What runs a function of the application in a batch. */
 export type Work = CallRequest | MigrateRequest | (TimerId & { readonly type: 'timer' })
 
+/** What ends a claim. */
+type Effects = Pick<Batch, 'outcomes'> & { lines(): Iterable<string> }
+
 export class SlowCommands {
   readonly #context: ProgramContext
   /** How often each call or timer was stopped at the short limit. */
@@ -31,6 +37,8 @@ export class SlowCommands {
   #isRunning = false
   /** A claim that this host has proposed without running its function. It may still be applied. */
   #unusedClaim: string | undefined
+  /** The revision of the last claim whose function this host has stopped, in case the failure could not be logged in time. */
+  #stoppedAt: LogIndex | undefined
   /** When this host first saw the ledger. Each staged page makes a new one. */
   #progress: { readonly ledger: unknown; readonly atMs: number } | undefined
 
@@ -56,6 +64,8 @@ export class SlowCommands {
     let result: string | Error | undefined
     // A host that is cut off would get a permit, since nobody could object.
     await catchUp(this.#context)
+    // A restarted host may only now have applied its earlier claim, and must not take it for the new one.
+    checkNoSlowClaim(this.#context)
     this.#isRunning = true
     try {
       await permits.run({ group: replica.group, limitMs }, async () => {
@@ -80,18 +90,29 @@ export class SlowCommands {
     return this.#progress.atMs + claim.limitMs + GRACE_MS - host.clock.now()
   }
 
-  /** Fails the function of an abandoned claim. This runs no code of the program, so a host of any version can do it. */
+  /**
+   * Ends an abandoned claim. Unless its function fails here, the timer is still due, or the caller retries.
+   *
+   * This runs no code of the program, so a host of any version can do it.
+   */
   async endAbandonedClaim(): Promise<void> {
-    const { machine } = this.#context
+    const { machine, host, logFields } = this.#context
     await catchUp(this.#context)
     if (this.abandonedInMs() > 0) return
     const { subject } = slowClaimOf(machine) as SlowClaim
-    // An interrupted migration runs again, because its record cannot be used without it.
-    const batch =
-      machine.ledger?.migrator === this.#unusedClaim || subject.type === 'migrate'
-        ? new Batch(this.#context, undefined)
-        : this.#failure(subject, interruptedError(`the command "${subject.name}"`))
-    await this.#commit(batch, GRACE_MS)
+    if (machine.ledger?.revision === this.#stoppedAt)
+      return this.#commit(this.#stopped(subject), GRACE_MS)
+    // An interrupted migration always runs again, because its record cannot be used without it.
+    if (machine.ledger?.migrator === this.#unusedClaim || subject.type === 'migrate')
+      return this.#commit(only([]), GRACE_MS)
+    const timers = machine.timersOf(undefined)
+    if (wasInterrupted(timers, subject)) {
+      const error = interruptedError(`the command "${subject.name}"`)
+      return this.#commit(this.#failure(subject, error), GRACE_MS)
+    }
+    const fields = { ...logFields, command: subject.name }
+    host.logger.warn(fields, 'a slow command was interrupted, and may run once more')
+    await this.#commit(only([interruptionChange(timers, subject)]), GRACE_MS)
   }
 
   /** Resolves with whether this host holds the claim. */
@@ -121,9 +142,8 @@ export class SlowCommands {
     this.#unusedClaim = undefined
     this.#stops.delete(idOf(work))
     if (!hasFinished) {
-      const what = subject.type === 'migrate' ? 'the migration' : `the command "${subject.name}"`
-      const error = stoppedError(what, machine.program.limits, this.#limitOf(subject))
-      batch = this.#failure(subject, error)
+      this.#stoppedAt = machine.ledger?.revision
+      batch = this.#stopped(subject)
     }
     const cause = await this.#commit(batch, limitMs + GRACE_MS).catch((error: unknown) => error)
     // Only the session knows whether this batch has ended the claim, or that of another host.
@@ -131,6 +151,12 @@ export class SlowCommands {
     if (response !== undefined)
       return withStack(response, work as CallRequest, batch.outcomes[0]?.thrown)
     return new QuorateError('OUTCOME_UNKNOWN', 'a slow command has no result yet', { cause })
+  }
+
+  #stopped(subject: Subject): Batch {
+    const what = subject.type === 'migrate' ? 'the migration' : `the command "${subject.name}"`
+    const { limits } = this.#context.machine.program
+    return this.#failure(subject, stoppedError(what, limits, this.#limitOf(subject)))
   }
 
   /** A batch in which the function throws `error` instead of running. */
@@ -152,7 +178,7 @@ export class SlowCommands {
   }
 
   /** The host has probably lost its leadership. The batch is valid through any leader, and at most one copy is applied. */
-  async #commit(batch: Batch, timeoutMs: number): Promise<void> {
+  async #commit(batch: Effects, timeoutMs: number): Promise<void> {
     const { machine, host } = this.#context
     const base = machine.ledger?.revision as LogIndex
     let attempts = 0
@@ -184,6 +210,10 @@ export class SlowCommands {
     const { name = '', at = 0 } = machine.timersOf(key)[work.id] ?? {}
     return { type: 'timer', name, at, idHash: keyOf(work.id), key }
   }
+}
+
+function only(changes: readonly Change[]): Effects {
+  return { outcomes: [], lines: () => [lineOf(changes.map((change) => JSON.stringify(change)))] }
 }
 
 function idOf(work: Work): string {

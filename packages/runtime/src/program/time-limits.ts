@@ -51,6 +51,6 @@ export function stoppedError(
 
 /** Nobody can tell whether the function would have finished, or has even caused the failure of its host. */
 export function interruptedError(what: string): QuorateError {
-  const message = `${what} was slow, and its host failed while running it; it has changed nothing, and is not retried in case it is endless`
+  const message = `${what} was slow, and its host failed while running it; it has changed nothing, and gets no further attempt in case it is endless`
   return new QuorateError('LIMIT_EXCEEDED', message)
 }

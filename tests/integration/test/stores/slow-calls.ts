@@ -38,20 +38,25 @@ export class SlowCalls {
         this.#blocking.long(label),
       ]
       const starts = this.#blocking.starts.filter((start) => start.label === label)
-      const hasLostHost = starts.some((start) =>
-        this.kills.some((kill) => kill.host === start.host && kill.atMs >= start.fromMs),
-      )
+      // An upper bound: a kill interrupts a run until its result is logged, which the test cannot see.
+      const lostHosts = (from: typeof starts): number =>
+        this.kills.filter((kill) =>
+          from.some((start) => kill.host === start.host && kill.atMs >= start.fromMs),
+        ).length
+      const hasLostHost = lostHosts(starts) > 0
+      const mayFail = lostHosts(starts) > (name === 'scan' ? 0 : 1)
       const facts = JSON.stringify({ name, outcome, effects, starts, kills: this.kills })
       // Hosts remember an endless query only until they restart, and a slow one may be retried.
-      if (name !== 'scan' || (isEndless && !hasLostHost)) assert.isAtMost(runs.length, 1, facts)
+      if (name !== 'scan' || (isEndless && !hasLostHost))
+        assert.isAtMost(runs.length, lostHosts(runs.slice(0, 1)) > 0 ? 2 : 1, facts)
       assert.isAtMost(effects, isEndless || !['done', 'unknown'].includes(outcome) ? 0 : 1, facts)
-      if (outcome === 'unknown' || (hasLostHost && outcome.includes('its host failed'))) return
+      if (outcome === 'unknown' || (mayFail && outcome.includes('its host failed'))) return
       assert.match(
         outcome,
         isEndless && name !== 'planWork' ? /did not finish within 2000/ : /^done$/,
         facts,
       )
-      if (!isEndless && (name === 'work' || (name === 'planWork' && !hasLostHost)))
+      if (!isEndless && (name === 'work' || (name === 'planWork' && !mayFail)))
         assert.equal(effects, 1, facts)
     }
   }
