@@ -52,6 +52,8 @@ export class CommandRunner {
   readonly machine: ProgramMachine
   readonly writes: BatchWrites
   readonly outcomes: Outcome[] = []
+  /** The keys whose timers wait for the next batch; see `timer-firing.ts`. */
+  readonly deferredKeys: Set<string | undefined> = new Set()
   /** What every function throws instead of running. */
   readonly failure: Error | undefined
   /** How many functions were refused for lack of space. */

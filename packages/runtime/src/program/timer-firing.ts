@@ -11,14 +11,16 @@ const POSTPONE_MS = 5_000
  * Deletes a timer and runs its command, unless the batch has cancelled or postponed it.
  *
  * An old record is only migrated, and its timer stays due for the next batch. The migration may change the timer, and a
- * migration that fails or is stopped must not use it up.
+ * migration that fails or is stopped must not use it up. The record's later timers wait too, which keeps their order.
  */
 export function fireTimer(runner: CommandRunner, due: TimerId): void {
   const { machine } = runner
   const timer = machine.timersOf(due.key)[due.id]
   if (timer === undefined || timer.at > runner.now()) return
-  if (!machine.isOld(due.key)) runCommand(runner, due, timer)
-  else if (!runner.migrate('timer', due.key as string)) postpone(runner, due, timer)
+  if (runner.deferredKeys.has(due.key)) return
+  if (!machine.isOld(due.key)) return runCommand(runner, due, timer)
+  runner.deferredKeys.add(due.key)
+  if (!runner.migrate('timer', due.key as string)) postpone(runner, due, timer)
 }
 
 /** Deletes a timer or its failure, and returns whether there was one. */

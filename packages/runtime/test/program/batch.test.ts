@@ -7,7 +7,7 @@ import { APPLIED, STALE, encodeEntry } from '../../src/program/entries.ts'
 import type { Header } from '../../src/program/entries.ts'
 import { Executor } from '../../src/program/executor.ts'
 import { NOT_REPLAYED, ProgramMachine } from '../../src/program/machine.ts'
-import { EXPIRED } from '../../src/program/messages.ts'
+import { EXPIRED, MIGRATED, NOT_MIGRATED } from '../../src/program/messages.ts'
 import type { Request } from '../../src/program/messages.ts'
 import { Permits } from '../../src/program/permits.ts'
 import { programOf } from '../../src/program/program.ts'
@@ -252,4 +252,18 @@ test('a request behind a full batch does not start after its deadline', async ()
   const requests = [1, 2].map((seq) => JSON.stringify(call(seq)))
   const results = await executorOf({ machine, replica: { propose }, host }).run(requests, 0, 500)
   expect(results).toMatchObject(['{"value":1}', { code: 'PROPOSAL_DROPPED' }])
+})
+
+test('a command does not wait behind the background migration of records', async () => {
+  const machine = await opened()
+  const replica = {
+    propose: async (payload: Uint8Array) => (await machine.apply([{ index: ++index, payload }]))[0],
+  }
+  let nowMs = 0
+  const host = { clock: { now: () => ++nowMs }, limits: defaultLimits }
+  const executor = executorOf({ machine, replica, host })
+  const requests = Array.from({ length: 100 }, () => '{"type":"migrate","key":"k"}')
+  const sweep = executor.run(requests, 0, 60_000)
+  expect(await executor.run([JSON.stringify(call(1))], 0, 50)).toEqual(['{"value":1}'])
+  expect(new Set(await sweep)).toEqual(new Set([MIGRATED, NOT_MIGRATED]))
 })

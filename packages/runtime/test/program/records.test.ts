@@ -41,6 +41,9 @@ const commands = {
   plan(this: Context, _: State, name: string = 'add') {
     this.schedule('id', 10, name)
   },
+  planRemoval(this: Context) {
+    this.schedule('removal', 20, 'removeUnlessUsed')
+  },
   cancel(this: Context) {
     return this.cancel('id')
   },
@@ -244,6 +247,14 @@ test('a record migrates once through all versions, which can set timers or delet
   expect([shard.call('a', 'add'), shard.call('b', 'where')]).toEqual([16, ['b', 3, false]])
   shard.advance(10)
   expect([shard.call('a', 'add'), shard.machine.records.size]).toEqual([18, 1])
+})
+
+test('the timers of an old record fire in order', async () => {
+  const shard = new Shard()
+  for (const name of ['plan', 'planRemoval']) shard.call('a', name)
+  await shard.deploy({ version: 2 })
+  shard.advance(20)
+  expect(shard.query('a')).toEqual({ count: 1 })
 })
 
 test('a record that cannot migrate keeps its timers, until it is repaired or deleted', async () => {

@@ -1,4 +1,4 @@
-// Stacks and failed timers in a cluster in which one host still runs release 0.3.0, as gateway and as leader.
+// Stacks, failed timers and records in a cluster in which one host still runs release 0.3.0, as gateway and as leader.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -41,6 +41,18 @@ async function openHost(library: typeof current, options: object) {
   return { store, orders, shard: store.use(orders).shard(0, CALL) }
 }
 
+/** Resolves with whether the host leads the shard of the custom store already. */
+async function moveLeader(
+  stores: readonly Awaited<ReturnType<typeof openStore>>[],
+  id: string,
+): Promise<boolean> {
+  const leader = stores
+    .flatMap((store) => store.host.replicas())
+    .find((one) => /^kv-s\d+-0$/.test(one.group) && one.consensus().role === 'leader')
+  if (leader?.id !== id) await leader?.transferLeadership(id)
+  return leader?.id === id
+}
+
 test.skipIf(!hasReleases())(
   'a host of 0.3.0 passes on no stack, and replicates failed timers',
   { timeout: 300_000 },
@@ -58,13 +70,7 @@ test.skipIf(!hasReleases())(
       await rm(data, { recursive: true, force: true })
     })
     const [upgraded, old] = hosts
-    async function lead(id: string): Promise<boolean> {
-      const leader = hosts
-        .flatMap(({ store }) => store.host.replicas())
-        .find((one) => /^kv-s\d+-0$/.test(one.group) && one.consensus().role === 'leader')
-      if (leader?.id !== id) await leader?.transferLeadership(id)
-      return leader?.id === id
-    }
+    const lead = (id: string) => moveLeader([upgraded.store, old.store], id)
     const failed = async () => (await upgraded.store.kv.status()).sets?.[0]?.store?.failedTimers
 
     await upgraded.shard.later(3_600_000)
@@ -95,5 +101,43 @@ test.skipIf(!hasReleases())(
     await expect(timers.list({ limit: 1 }, CALL.timeoutMs)).rejects.toThrow('upgrade')
     await old.shard.later(3_600_000)
     await expect.poll(failed, POLL).toBeUndefined()
+  },
+)
+
+test.skipIf(!hasReleases())(
+  'a host of 0.3.0 with a store of the same name neither calls nor runs a store with perKey',
+  { timeout: 300_000 },
+  async () => {
+    const released = (await import((await buildRelease(V0_3_0)).library)) as typeof current
+    const data = await mkdtemp(join(tmpdir(), 'quorate-store-forms-'))
+    const ports = await freePorts(2)
+    const peers = { a: `ws://127.0.0.1:${ports[0]}`, b: `ws://127.0.0.1:${ports[1]}` }
+    const orders = defineStore({
+      name: 'orders',
+      shards: 1,
+      perKey: { count: 0 },
+      commands: { later: (order, amount: number) => (order.count += amount) },
+      queries: { price: (order) => order.count },
+    })
+    const open = (id: string) =>
+      openStore({ id, data, peers, shards: 1, stores: [orders], host: { logger: silentLogger } })
+    const [upgraded, old] = await Promise.all([
+      open('a'),
+      openHost(released, { id: 'b', data, peers }),
+    ])
+    const stores = [upgraded, old.store]
+    onTestFinished(async () => {
+      await Promise.all(stores.map((store) => store.close()))
+      await rm(data, { recursive: true, force: true })
+    })
+    const order = upgraded.use(orders).key('k', CALL)
+    // This creates the shard, and leaves it unused.
+    await errorOf(order.price())
+    await expect.poll(() => moveLeader(stores, 'b'), POLL).toBe(true)
+    await expect(order.later(1)).rejects.toThrow('upgrade it')
+    await expect(old.shard.later(1)).rejects.toThrow('was created with')
+    await old.store.close()
+    stores.push(await open('b'))
+    expect(await order.later(1)).toBe(1)
   },
 )

@@ -10,7 +10,7 @@ const loops = 'tests/integration/test/composition/replicate-time-limits.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'program-claims-erased-field',
-    file: `${source}/batch.ts`,
+    file: `${source}/command-runner.ts`,
     find: 'if (erased !== undefined) this.#undeclare(erased())',
     replace: '',
     breaks: 'A field that old code erases returns.',
@@ -18,16 +18,16 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-undo-order',
-    file: `${source}/batch.ts`,
-    find: '.splice(0).reverse()',
-    replace: '.splice(0)',
+    file: `${source}/batch-writes.ts`,
+    find: 'this.#writes.pop()) this.#writes.at(-1)',
+    replace: 'this.#writes.splice(kept, 1)) this.#writes.at(kept)',
     breaks: 'Later drafts are undone first.',
     killedBy: [{ file: limits, name: 'undone exactly' }],
   },
   {
     id: 'program-claims-failure-runs',
-    file: `${source}/batch.ts`,
-    find: 'if (this.#failure !== undefined) throw this.#failure',
+    file: `${source}/command-runner.ts`,
+    find: 'if (this.failure !== undefined) throw this.failure',
     replace: '',
     breaks: 'A stopped command does not run again.',
     killedBy: [{ file: slow, name: 'an endless command' }],
@@ -90,7 +90,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-returned-state',
-    file: `${source}/migration.ts`,
+    file: `${source}/program.ts`,
     find: 'result !== state &&',
     replace: 'false &&',
     breaks: 'A migration must work in place.',

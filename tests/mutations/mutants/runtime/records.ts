@@ -1,0 +1,123 @@
+// Removes the guards of stores with `perKey`, one at a time.
+import type { Mutant } from '../../src/mutant.ts'
+
+const source = 'packages/runtime/src/program'
+const unit = 'packages/runtime/test/program/records.test.ts'
+const batches = 'packages/runtime/test/program/batch.test.ts'
+const hosts = 'packages/cluster/test/store/records.test.ts'
+const upgrade = 'tests/integration/test/upgrade/store-errors.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'records-wrong-shard',
+    file: `${source}/records/record.ts`,
+    find: 'shard === placement.shard',
+    replace: 'true',
+    breaks: 'A key has a record in one shard only.',
+    killedBy: [{ file: unit, name: 'refuse a key' }],
+  },
+  {
+    id: 'records-long-key',
+    file: `${source}/records/record.ts`,
+    find: 'key.length * 3',
+    replace: 'key.length',
+    breaks: 'The limit of a key counts bytes.',
+    killedBy: [{ file: unit, name: 'refuse a key' }],
+  },
+  {
+    id: 'records-read-creates',
+    file: `${source}/command-runner.ts`,
+    find: '!exists && !hasChanged',
+    replace: 'false',
+    breaks: 'A key exists only once it is changed.',
+    killedBy: [{ file: unit, name: 'exists from' }],
+  },
+  {
+    id: 'records-removed-field-returns',
+    file: `${source}/command-runner.ts`,
+    find: 'else if (hasChanged) this.#records.noteRemovedFields(key)',
+    replace: '',
+    breaks: 'A field that a command has removed stays away.',
+    killedBy: [{ file: unit, name: 'new fields' }],
+  },
+  {
+    id: 'records-failed-timers-spin',
+    file: `${source}/records/record-index.ts`,
+    find: 'if (failure === undefined) this.#queue',
+    replace: 'this.#queue',
+    breaks: 'The timers of a failed record wait.',
+    killedBy: [{ file: unit, name: 'cannot migrate' }],
+  },
+  {
+    id: 'records-blind-delete',
+    file: `${source}/command-runner.ts`,
+    find: 'hasLooked || ',
+    replace: '',
+    breaks: 'A command that needs the state cannot delete a failed record.',
+    killedBy: [{ file: unit, name: 'cannot migrate' }],
+  },
+  {
+    id: 'records-timer-order',
+    file: `${source}/timer-firing.ts`,
+    find: 'runner.deferredKeys.add(due.key)',
+    replace: '',
+    breaks: 'A migration keeps the order of timers.',
+    killedBy: [{ file: unit, name: 'fire in order' }],
+  },
+  {
+    id: 'records-full-host-fails',
+    file: `${source}/command-runner.ts`,
+    find: 'if (this.refusals > refusals) return false',
+    replace: '',
+    breaks: 'A migration waits for space.',
+    killedBy: [{ file: unit, name: 'a full host' }],
+  },
+  {
+    id: 'records-other-form',
+    file: `${source}/machine.ts`,
+    find: 'hasRecords === this.program.isPerKey',
+    replace: 'true',
+    breaks: 'Records are never taken for one state.',
+    killedBy: [{ file: unit, name: 'other form' }],
+  },
+  {
+    id: 'records-sweep-first',
+    file: `${source}/executor.ts`,
+    find: "round.running?.type === 'migrate'",
+    replace: 'false',
+    breaks: 'Commands pass the background migration.',
+    killedBy: [{ file: batches, name: 'background migration' }],
+  },
+  {
+    id: 'records-restore-unseen',
+    file: `${source}/records/record-sweep.ts`,
+    find: ' && pass.records.deref() === records',
+    replace: '',
+    breaks: 'Restored records migrate.',
+    killedBy: [{ file: hosts, name: 'after a restore' }],
+  },
+  {
+    id: 'records-endless-again',
+    file: `${source}/records/record-migration.ts`,
+    find: 'failure?.stoppedCode !== undefined &&',
+    replace: 'failure?.stoppedCode === "" &&',
+    breaks: 'A stopped migration does not block its shard again.',
+    killedBy: [{ file: hosts, name: 'endless' }],
+  },
+  {
+    id: 'records-old-leader',
+    file: 'packages/cluster/src/store/tags.ts',
+    find: 'isPerKey ? tagged(TAGS.records, request) : request',
+    replace: 'request',
+    breaks: 'A leader of 0.3.0 runs no command on records.',
+    killedBy: [{ file: upgrade, name: 'perKey' }],
+  },
+  {
+    id: 'records-old-caller',
+    file: 'packages/cluster/src/store/definition-check.ts',
+    find: '~fingerprint >>> 0',
+    replace: 'fingerprint',
+    breaks: 'A host of 0.3.0 does not call a store with records.',
+    killedBy: [{ file: upgrade, name: 'perKey' }],
+  },
+]
