@@ -99,6 +99,7 @@ const manual: DefaultTheme.SidebarItem[] = [
       'state-machines',
       'sharded-store',
       'call-a-store',
+      'end-users',
       'change-a-store',
       'own-shards',
       'simulation',

@@ -4,7 +4,7 @@ import { webSocketDialer } from '@quorate/transport-ws/browser'
 import { AUTHORIZATION_PROTOCOL } from './client/addresses.ts'
 import type * as node from './client/connect.ts'
 import { connectKeysWith, connectWith } from './client/connect-with.ts'
-import type { DialerOf } from './client/connect-with.ts'
+import type { DialerOf, StoreClientOptions } from './client/connect-with.ts'
 
 export { ApplicationError, defineStore, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
@@ -18,10 +18,12 @@ export const connect: typeof node.connect = (addresses, options) =>
 
 /** Connects a page to a custom store. */
 export const connectStore: typeof node.connectStore = (
-  ...[definition, addresses, options]: Parameters<typeof node.connectStore>
+  definition: Parameters<typeof connectWith>[0],
+  addresses: string | readonly string[],
+  options?: StoreClientOptions,
 ) =>
   connectWith(definition, addresses, options ?? {}, dialerOf).catch(
-    withOriginRemedy('storeOrigins or --store-origins'),
+    withOriginRemedy('storeOrigins or --store-origins, or in the origins of their end-user port'),
   ) as never
 
 const dialerOf: DialerOf = (authorization, { tls }) => {

@@ -14,7 +14,7 @@ export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
 export type { KvClient, KvEntry, KvKey, KvPage, KvTransaction } from '@quorate/kv'
 export { connect, connectStore } from './client/connect.ts'
-export type { ConnectStoreOptions } from './client/connect-with.ts'
+export type { ConnectStoreOptions, StoreClientOptions } from './client/connect-with.ts'
 export type {
   ClientOf,
   CommandContext,
@@ -28,6 +28,8 @@ export type {
   StoreDefinition,
   TaskError,
 } from '@quorate/cluster'
+export type { AuthenticateEndUser, EndUser, EndUserLimits } from '@quorate/cluster'
+export type { EndUsersOptions, EndUsersTlsOptions } from './host/end-user-options.ts'
 export { openStore } from './host/open-store.ts'
 export type {
   OpenOptions,

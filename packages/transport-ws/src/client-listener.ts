@@ -40,7 +40,7 @@ export interface WebSocketListenerOptions extends ListenOptions {
    */
   readonly origins?: readonly string[] | undefined
   /**
-   * Host names that browsers may connect to, in addition to IP addresses and `localhost`.
+   * Host names that browsers may connect to, in addition to IP addresses and `localhost`. `'*'` allows any name.
    *
    * @defaultValue `[]`
    */

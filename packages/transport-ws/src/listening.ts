@@ -381,7 +381,7 @@ function originFault(request: IncomingMessage, gate: GateOptions): string | unde
   // A page's name can be made to resolve to this machine: the name it used must be known.
   const name = hostName(host ?? '')
   const known = name === 'localhost' || isAddress(name) || gate.hosts.includes(name)
-  return known ? undefined : 'host not allowed'
+  return known || gate.hosts.includes('*') ? undefined : 'host not allowed'
 }
 
 function settle(counted: Counted): void {

@@ -1,6 +1,6 @@
 // The part of `connect` and `connectStore` that Node and browsers share: addresses and credentials.
 import { connectStore } from '@quorate/cluster'
-import type { RemoteStore, StoreDefinition } from '@quorate/cluster'
+import type { RemoteStore, RemoteStoreOptions, StoreDefinition } from '@quorate/cluster'
 import { QuorateError, checkOptionNames, encodeUtf8, isQuorateError } from '@quorate/core'
 import type {
   CallOptions,
@@ -43,6 +43,19 @@ export interface ConnectStoreOptions extends CallOptions, ConnectionObserver {
   readonly logger?: Logger | undefined
 }
 
+/** Options of `connectStore`. */
+export interface StoreClientOptions
+  extends Omit<ConnectStoreOptions, 'token'>, Pick<RemoteStoreOptions, 'partitioner'> {
+  /**
+   * An end user's token or one from `quorate token create`, or a function that returns a fresh one.
+   *
+   * The function runs for each connection, and before an end user's token expires. If it throws, the client retries.
+   */
+  readonly token?: RemoteStoreOptions['token']
+}
+
+const CLUSTER_TOKEN = /^qt\.[!-~]+$/
+
 const OPTIONS: OptionNames<ConnectStoreOptions> = {
   token: true,
   user: true,
@@ -74,16 +87,48 @@ export async function connectKeysWith(
 }
 
 export async function connectWith<Commands, Queries>(
-  definition: StoreDefinition<Commands, Queries>,
+  definition: StoreDefinition<Commands, Queries> | string,
   given: Addresses,
-  options: ConnectStoreOptions,
+  options: StoreClientOptions,
   dialerOf: DialerOf,
 ): Promise<RemoteStore<Commands, Queries>> {
-  const { addresses, ...parts } = prepare('connectStore', given, options, dialerOf)
+  checkOptionNames('connectStore', options, { ...OPTIONS, partitioner: true })
+  const { token, partitioner, ...rest } = options
+  const fixed = { ...rest, token: typeof token === 'function' ? undefined : token }
+  const { addresses, ...prepared } = prepare('connectStore', given, fixed, dialerOf)
+  const credentials =
+    typeof token === 'function' ? renewing(token, fixed, dialerOf) : { token: token?.trim() }
+  const parts = { ...prepared, ...credentials, partitioner }
   const dialer = withProxyPath(parts.dialer, addresses, STORES_PATH)
-  return connectStore(definition, addresses.map(storesAddress), { ...parts, dialer }).catch(
+  const store = definition as StoreDefinition<Commands, Queries>
+  return connectStore(store, addresses.map(storesAddress), { ...parts, dialer }).catch(
     withSignInRemedy,
   )
+}
+
+/**
+ * The client gets a token before each dial. The client port needs it in a header. An end user's token travels only in
+ * messages, because proxies log headers and limit their size.
+ */
+function renewing(
+  getToken: Exclude<RemoteStoreOptions['token'], string | undefined>,
+  options: ConnectStoreOptions,
+  dialerOf: DialerOf,
+): Pick<RemoteStoreOptions, 'token' | 'dialer'> {
+  if (options.user !== undefined)
+    throw invalid('connectStore', 'pass either token, or both user and password')
+  let authorization: string | undefined
+  return {
+    dialer: options.dialer ?? {
+      dial: (...given) => dialerOf(authorization, options).dial(...given),
+    },
+    async token() {
+      const token = await getToken()
+      const text = String(token).trim()
+      authorization = CLUSTER_TOKEN.test(text) ? `Bearer ${text}` : undefined
+      return token
+    },
+  }
 }
 
 function prepare(
@@ -137,7 +182,10 @@ function authorizationOf(
   if (user === undefined && password === undefined) {
     if (token === undefined) return undefined
     if (typeof token === 'string' && /^[!-~]+$/.test(token.trim())) return `Bearer ${token.trim()}`
-    throw invalid(caller, 'token must be a string that "quorate token create" has printed')
+    throw invalid(
+      caller,
+      'token must be a string that "quorate token create" has printed, or for connectStore a function',
+    )
   }
   if (token !== undefined || typeof user !== 'string' || typeof password !== 'string')
     throw invalid(caller, 'pass either token, or both user and password')

@@ -4,13 +4,14 @@ import type {
   PerKeyClientFor,
   PerKeyDefinition,
   PublicCommands,
+  RemoteClientOf,
   RemoteStore,
   StoreDefinition,
 } from '@quorate/cluster'
 import type { KvClient } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { connectKeysWith, connectWith } from './connect-with.ts'
-import type { ConnectStoreOptions, DialerOf } from './connect-with.ts'
+import type { ConnectStoreOptions, DialerOf, StoreClientOptions } from './connect-with.ts'
 import { withClientPath } from './plain-path.ts'
 
 /**
@@ -78,18 +79,30 @@ export function connect(
 export function connectStore<Commands, Queries, Internal>(
   definition: PerKeyDefinition<Commands, Queries, Internal>,
   addresses: string | readonly string[],
-  options?: ConnectStoreOptions,
+  options?: StoreClientOptions,
 ): Promise<PerKeyClientFor<PublicCommands<Commands, Internal>, Queries> & ClosableClient>
+/**
+ * Connects by the store's name, so that a page imports only the type of the definition.
+ *
+ * The client has the functions that its first host runs.
+ *
+ * @typeParam Definition - `typeof` the result of `defineStore`
+ */
+export function connectStore<Definition extends StoreDefinition>(
+  name: string,
+  addresses: string | readonly string[],
+  options?: StoreClientOptions,
+): Promise<RemoteClientOf<Definition>>
 /** Connects to a store with one state per shard. */
 export function connectStore<Commands, Queries, Internal = unknown>(
   definition: StoreDefinition<Commands, Queries, Internal>,
   addresses: string | readonly string[],
-  options?: ConnectStoreOptions,
+  options?: StoreClientOptions,
 ): Promise<RemoteStore<PublicCommands<Commands, Internal>, Queries>>
 export function connectStore<Commands, Queries>(
-  definition: StoreDefinition<Commands, Queries>,
+  definition: StoreDefinition<Commands, Queries> | string,
   addresses: string | readonly string[],
-  options: ConnectStoreOptions = {},
+  options: StoreClientOptions = {},
 ): Promise<RemoteStore<Commands, Queries>> {
   return connectWith(definition, addresses, options, dialerOf)
 }

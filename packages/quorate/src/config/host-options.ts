@@ -49,6 +49,14 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly quotaBytes?: number
   readonly watchHistory?: number
   readonly blobs?: boolean
+  readonly endUsersPort?: number
+  readonly endUsersModule?: string
+  readonly endUsersBind?: string
+  readonly endUsersOrigins?: readonly string[]
+  readonly endUsersStores?: readonly string[]
+  readonly endUsersTlsCert?: string
+  readonly endUsersTlsKey?: string
+  readonly endUsersPerAddress?: number
   readonly redis?: number
   readonly redisSlots?: boolean
   readonly redisPasswordFile?: string

@@ -3,9 +3,10 @@ import type { Logger } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { textByMark } from '../tls/byte-order-mark.ts'
 import type { Certificates, CredentialFiles, Credentials } from '../tls/credentials.ts'
-import { readCredentials } from '../tls/credentials.ts'
+import { readCredential, readCredentials } from '../tls/credentials.ts'
 import type { HostName } from '../tls/host-certificate.ts'
 import { checkReplacement } from '../tls/host-certificate.ts'
+import { checkKeyPair } from '../tls/key-pair.ts'
 import { invalid } from './checks.ts'
 import type { StoreCertificates } from './options.ts'
 import type { StartOptions } from './start-options.ts'
@@ -56,7 +57,8 @@ export class LiveCredentials {
 
   /** Reloads the files periodically, until the result is closed. */
   follow(host: OwningHost): { close(): Promise<void> } {
-    const hasFiles = Object.values(filesOf(this.#options)).some((path) => path !== undefined)
+    const paths = [...Object.values(filesOf(this.#options)), this.#options.endUsers?.tls?.certFile]
+    const hasFiles = paths.some((path) => path !== undefined)
     // `reload` logs its errors.
     const poll = (): void => void this.reload(host).catch(() => {})
     const timer = hasFiles ? setInterval(poll, RELOAD_MS).unref() : undefined
@@ -106,13 +108,25 @@ function filesOf({ tls, secretFile }: StartOptions): CredentialFiles {
   return { secretFile, tlsCert: tls?.certFile, tlsKey: tls?.keyFile, tlsCa: tls?.caFile }
 }
 
-function readFiles(options: StartOptions): Promise<Credentials> {
+async function readFiles(options: StartOptions): Promise<Credentials> {
   const { wording = PROGRAM_WORDING } = options
-  return readCredentials(filesOf(options)).catch((error: Error) => {
+  const read = await readCredentials(filesOf(options)).catch((error: Error) => {
     if (wording !== PROGRAM_WORDING) throw error
     const message = error.message.replace(/^[a-z-]+(?=:)/, (name) => FILE_OPTIONS[name] ?? name)
     throw new QuorateError('INVALID_OPTIONS', message, { cause: error.cause })
   })
+  return { ...read, endUsersTls: await readEndUsersTls(options) }
+}
+
+async function readEndUsersTls({ endUsers }: StartOptions): Promise<Credentials['endUsersTls']> {
+  const tls = endUsers?.tls
+  if (tls === undefined) return undefined
+  const read = async (part: 'cert' | 'key'): Promise<string> =>
+    (await readCredential(`the ${part} of the end-user port`, tls[`${part}File`])) ??
+    (tls[part] instanceof Uint8Array ? textByMark(Buffer.from(tls[part])) : String(tls[part]))
+  const pair = { cert: await read('cert'), key: await read('key') }
+  checkKeyPair(pair, 'the certificate of the end-user port')
+  return pair
 }
 
 function pemOf({ cert, key, ca }: Partial<Record<keyof Certificates, unknown>>): Certificates {

@@ -124,6 +124,8 @@ export interface RunningStore extends Store {
 export interface ServingStore extends RunningStore {
   /** The address for Redis clients, such as `redis://127.0.0.1:6379`; `undefined` without the option `redis`. */
   readonly redisAddress?: string | undefined
+  /** The address of the end-user port, for `connectStore`; `undefined` without the option `endUsers`. */
+  readonly endUsersAddress?: string | undefined
   /**
    * Renews the certificates and secrets of all ports, and keeps open connections.
    *
@@ -226,6 +228,7 @@ export function storeOf(started: StartedHost, options: StoreOptions): ServingSto
     clientAddress,
     httpAddress: options.http ? clientAddress && httpOrigin(clientAddress) : undefined,
     redisAddress: redis?.address,
+    endUsersAddress: started.endUsers?.address,
     blobs,
     topics,
     use: (definition) => started.stores.use(definition),

@@ -12,6 +12,7 @@ import type {
 import type { KvOptions } from '@quorate/kv'
 import type { ClusterLogOptions } from '@quorate/log'
 import type { HostOptions } from '@quorate/runtime'
+import type { EndUsersOptions } from './end-user-options.ts'
 
 /** Settings of the HTTP server, for the option `http` of `openStore`. */
 export interface StoreHttpOptions {
@@ -202,6 +203,12 @@ export interface StoreOptions {
    */
   readonly shutdownDelayMs?: number | undefined
   /**
+   * Serves custom stores to the users of your application, on a separate port.
+   *
+   * @defaultValue no end-user port
+   */
+  readonly endUsers?: EndUsersOptions | undefined
+  /**
    * Serves Redis clients, with the certificates and users of the client port.
    *
    * @defaultValue no Redis port
@@ -358,6 +365,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   connectionsPerAddressMax: true,
   signInTtlMs: true,
   shutdownDelayMs: true,
+  endUsers: true,
   redis: true,
   redisSlots: true,
   signal: true,

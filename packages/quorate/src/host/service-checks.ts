@@ -7,11 +7,22 @@ import type { StoreOptions, StoreReloadOptions } from './options.ts'
 
 const PEM = ['ca', 'cert', 'key'] as const
 const FILES = ['caFile', 'certFile', 'keyFile'] as const
+const END_USERS = [
+  'port',
+  'authenticate',
+  'bind',
+  'origins',
+  'tls',
+  'stores',
+  'limits',
+  'connectionsPerAddressMax',
+]
 
 /** Throws `INVALID_OPTIONS` for the first mistake. */
 export function checkServiceOptions(options: StoreOptions): void {
   checkHttp(options)
-  checkOrigins(options)
+  checkOrigins('storeOrigins', options.storeOrigins)
+  checkEndUsers(options)
   checkTls(options)
   checkRedis(options)
   checkSignal(options.signal)
@@ -69,10 +80,38 @@ function checkRedis({ redis, redisSlots = false, shards }: StoreOptions): void {
   checkString('redis.password', redis.password)
 }
 
-function checkOrigins({ storeOrigins = [] }: StoreOptions): void {
-  if (Array.isArray(storeOrigins) && storeOrigins.every(isOrigin)) return
+function checkEndUsers({ endUsers }: StoreOptions): void {
+  if (endUsers === undefined) return
+  if (
+    !isPlain(endUsers) ||
+    endUsers.port === undefined ||
+    typeof endUsers.authenticate !== 'function'
+  )
+    throw invalid('endUsers must have a port and a function authenticate')
+  rejectUnknownOptions(endUsers, END_USERS, 'the option endUsers')
+  checkInteger('endUsers.port', endUsers.port, 0, 65_535)
+  checkInteger('endUsers.connectionsPerAddressMax', endUsers.connectionsPerAddressMax, 1, 10_000)
+  checkHostName('endUsers.bind', endUsers.bind)
+  checkOrigins('endUsers.origins', endUsers.origins)
+  const { tls } = endUsers
+  if (tls === undefined) return
+  const given = Object.entries(isPlain(tls) ? tls : {}).filter(([, value]) => value !== undefined)
+  const names = given
+    .map(([name]) => name)
+    .toSorted()
+    .join()
+  // The error for a missing file would show a private key that was given as its path.
+  const arePaths = given.every(
+    ([, path]) => typeof path === 'string' && !path.includes('-----BEGIN '),
+  )
+  if (names !== 'cert,key' && !(names === 'certFile,keyFile' && arePaths))
+    throw invalid('endUsers.tls must be { certFile, keyFile } with paths, or { cert, key }')
+}
+
+function checkOrigins(name: string, origins: unknown = []): void {
+  if (Array.isArray(origins) && origins.every(isOrigin)) return
   throw invalid(
-    "storeOrigins must be an array of origins without a path, such as ['https://shop.example']",
+    `${name} must be an array of origins without a path, such as ['https://shop.example']`,
   )
 }
 

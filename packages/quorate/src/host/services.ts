@@ -10,6 +10,8 @@ import { certificateProblems } from '../tls/host-certificate.ts'
 import { checkKeyPair } from '../tls/key-pair.ts'
 import type { ClientPort } from './client-port.ts'
 import { openClientPort } from './client-port.ts'
+import type { EndUserPort } from './end-user-port.ts'
+import { planEndUsers } from './end-user-port.ts'
 import { clientEndpoint } from './endpoint.ts'
 import type { RedisPort } from './redis-port.ts'
 import { planRedis } from './redis-port.ts'
@@ -21,6 +23,7 @@ import { PROGRAM_WORDING } from './wording.ts'
 export interface Services {
   readonly clients: ClientPort | undefined
   readonly redis: RedisPort | undefined
+  readonly endUsers: EndUserPort | undefined
 }
 
 interface ServicePlan {
@@ -37,6 +40,7 @@ interface ServicePlan {
 export function planServices(options: StartOptions): ServicePlan {
   const { data, signInTtlMs: ttlMs } = options
   const openRedis = planRedis(options)
+  const openEndUsers = planEndUsers(options)
   const measured = options.http ? hostMetrics() : undefined
   const own = options.host?.metrics
   return {
@@ -60,6 +64,7 @@ export function planServices(options: StartOptions): ServicePlan {
       const signIn = new SignIn({ access: kv.access, cluster, recoveryFile, ttlMs })
       const clients = await openClientPort(parts, options, signIn, measured)
       const redis = await openRedis?.(parts, signIn)
+      const endUsers = await openEndUsers?.(parts)
       // After the ports, so that a renewal that a port refuses is not reported.
       credentials.onChange(({ tls }) => {
         measured?.setCertificates(tls)
@@ -69,7 +74,7 @@ export function planServices(options: StartOptions): ServicePlan {
       open.push(credentials.follow(host))
       const fields = { cluster, clientAddress: clients?.address, peerPort: options.ports?.peerPort }
       if (clients !== undefined) logger.info(fields, 'this host accepts clients')
-      return { clients, redis }
+      return { clients, redis, endUsers }
     },
   }
 }

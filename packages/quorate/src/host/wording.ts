@@ -11,6 +11,8 @@ export interface Wording {
   readonly tls: string
   /** The option for the Redis password. */
   readonly redisPassword: string
+  /** The option that lists the stores of the end-user port. */
+  readonly endUserStores: string
   /** What to choose if the client port is in use. */
   readonly otherClientPort: string
 }
@@ -21,6 +23,7 @@ export const PROGRAM_WORDING: Wording = {
   mismatchCodes: {},
   tls: 'tls',
   redisPassword: 'redis.password',
+  endUserStores: 'endUsers.stores',
   otherClientPort: 'another client port',
 }
 
@@ -34,5 +37,6 @@ export const FLAG_WORDING: Wording = {
   mismatchCodes: { cluster: 'CLUSTER_MISMATCH', consensus: 'STORAGE_ALGORITHM_MISMATCH' },
   tls: 'tls-cert, tls-key and tls-ca',
   redisPassword: 'redis-password-file',
+  endUserStores: '--end-users-stores',
   otherClientPort: 'another one with --client-port',
 }

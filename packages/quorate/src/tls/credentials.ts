@@ -30,6 +30,8 @@ export interface Certificates {
 export interface Credentials {
   readonly tls: Certificates | undefined
   readonly secret: readonly string[] | undefined
+  /** The certificate of the end-user port. */
+  readonly endUsersTls?: Omit<Certificates, 'ca'> | undefined
 }
 
 /**

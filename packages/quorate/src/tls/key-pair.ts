@@ -6,7 +6,10 @@ import { QuorateError } from '@quorate/core'
 import type { Certificates } from './credentials.ts'
 
 /** Throws `INVALID_OPTIONS` if the certificates are unreadable, or the key belongs to another certificate. */
-export function checkKeyPair(tls: Certificates | undefined): void {
+export function checkKeyPair(
+  tls: Omit<Certificates, 'ca'> | undefined,
+  what = 'the certificates',
+): void {
   if (tls === undefined) return
   let cause: unknown
   try {
@@ -17,7 +20,7 @@ export function checkKeyPair(tls: Certificates | undefined): void {
   }
   throw new QuorateError(
     'INVALID_OPTIONS',
-    'the certificates cannot be used: cert and key must be complete, unencrypted and belong together',
+    `${what} cannot be used: cert and key must be complete, unencrypted and belong together`,
     { cause },
   )
 }

@@ -5,6 +5,7 @@ import type { BatchContext, Outcome } from './command-runner.ts'
 import type { Step } from './entries.ts'
 import { EXPIRED, MIGRATED, NOT_MIGRATED, valueResponse } from './messages.ts'
 import type { BatchRequest, CallRequest, OpenRequest } from './messages.ts'
+import { ENDED_FLOOR } from './sessions.ts'
 import { withStack } from './stacks.ts'
 import { cancelByOperator, fireTimer } from './timer-firing.ts'
 
@@ -14,6 +15,8 @@ export class Batch {
   /** For a retry that arrives in the same batch. */
   readonly #responses = new Map<string, string>()
   #repeatedLength = 0
+  /** The sessions that this batch ends, by end user. */
+  readonly #ended = new Map<string, readonly string[]>()
   #opened = 0
 
   /** @param failure - what every function throws instead of running */
@@ -78,10 +81,22 @@ export class Batch {
     const earlier = sessions.responseTo(session, seq) ?? this.#responses.get(id)
     this.#repeatedLength += earlier?.length ?? 0
     if (earlier !== undefined) return earlier
+    if (call.isEndUser && this.#endExcess(call.user ?? '').includes(session)) return EXPIRED
     const response = this.#runner.invoke('command', call)
     this.#responses.set(id, response)
     this.#add(JSON.stringify(['respond', session, seq, floor, response] satisfies Step))
     return withStack(response, call, this.outcomes.at(-1)?.thrown)
+  }
+
+  /** A user who never acknowledges responses would otherwise fill the session table, and evict everyone else. */
+  #endExcess(user: string): readonly string[] {
+    const known = this.#ended.get(user)
+    if (known !== undefined) return known
+    const ids = this.#context.machine.sessions.excessOf(user)
+    for (const id of ids)
+      this.#add(JSON.stringify(['respond', id, ENDED_FLOOR, ENDED_FLOOR, EXPIRED] satisfies Step))
+    this.#ended.set(user, ids)
+    return ids
   }
 
   #add(step: string): void {

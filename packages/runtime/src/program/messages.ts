@@ -18,7 +18,7 @@ export interface Invocation {
   readonly key?: string | undefined
   /** The caller. A server of remote clients must set it, whatever the client has sent. */
   readonly user?: string | undefined
-  /** Asks for the stack of an unexpected error. A server of remote clients must drop it. */
+  /** Marks a host's own call, which gets stacks and may be an internal command. A server of remote clients must drop it. */
   readonly wantsStack?: true
 }
 
@@ -29,6 +29,8 @@ export interface CallRequest extends Invocation {
   readonly seq: number
   /** The client no longer waits for calls with a lower number. */
   readonly floor: number
+  /** Limits the stored responses of the user. */
+  readonly isEndUser?: true
 }
 
 /** Opens a session, which only the same user can use. */

@@ -3,6 +3,7 @@ import { QuorateError } from '@quorate/core'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
+import { isFromHost, refuseInternal } from './internal-commands.ts'
 import { resultResponse } from './messages.ts'
 import type { Invocation } from './messages.ts'
 import { timeLimitsOf } from './time-limits.ts'
@@ -69,10 +70,12 @@ export function programOf(
 export function invoke(
   program: Program,
   kind: 'command' | 'query' | 'timer',
-  { name, args }: Invocation,
+  call: Invocation,
   state: unknown,
   context: object,
 ): string {
+  const { name, args } = call
+  if (kind === 'command' && !isFromHost(call)) refuseInternal(program, name)
   const list = kind === 'query' ? 'queries' : 'commands'
   const functions = program[list]
   if (!Object.hasOwn(functions, name)) {

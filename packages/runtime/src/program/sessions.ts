@@ -9,6 +9,12 @@ const LENGTH_MAX = 67_108_864
 const RESPONSES_MAX = 262_144
 /** Longer responses are kept outside the heap, which the limits of a few shards would otherwise exceed. */
 const HEAP_LENGTH_MAX = 1_024
+/** What a response counts towards a user's share besides its length, so that one number covers both limits. */
+const RESPONSE_WEIGHT = LENGTH_MAX / RESPONSES_MAX
+const USER_WEIGHT_MAX = LENGTH_MAX / 8
+
+/** Above every sequence number. A session with this floor accepts no call, also on replicas of release 0.3.0. */
+export const ENDED_FLOOR: number = 2 ** 53
 
 /** A response, or its UTF-8 with its length in characters. */
 type Stored = string | { readonly length: number; readonly bytes: Uint8Array }
@@ -85,6 +91,20 @@ export class Sessions {
     // A client that never acknowledges responses loses its own session first.
     if ((this.#sessions.get(id)?.responses.size ?? 0) > RESPONSES_MAX / 2) this.#end(id)
     while (this.#count > RESPONSES_MAX) this.#end()
+  }
+
+  /** The sessions that must end, oldest first, to bring a user's stored responses down to an eighth of the limits. */
+  excessOf(user: string): string[] {
+    if (this.#length + this.#count * RESPONSE_WEIGHT <= USER_WEIGHT_MAX) return []
+    const own = [...this.#sessions].filter(
+      ([id, { floor }]) => floor < ENDED_FLOOR && id.slice(id.indexOf('@')) === `@${user}`,
+    )
+    let weight = 0
+    const last = own.findLastIndex(([, { responses }]) => {
+      for (const { length } of responses.values()) weight += length + RESPONSE_WEIGHT
+      return weight > USER_WEIGHT_MAX
+    })
+    return own.slice(0, last + 1).map(([id]) => id)
   }
 
   save(): SavedSessions {

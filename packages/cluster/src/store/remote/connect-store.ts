@@ -21,10 +21,13 @@ import type {
   Clock,
   ConnectionObserver,
   Logger,
+  MaybePromise,
   OptionNames,
+  Partitioner,
   Random,
   ShardId,
 } from '@quorate/core'
+import { hashRing } from '@quorate/ring'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import type { StoreDefinition } from '../definition.ts'
 import type { ListedKeys } from '../keys/key-range.ts'
@@ -39,17 +42,27 @@ import type {
   PerKeyClientFor,
   PerKeyDefinition,
   PublicCommands,
+  RemoteClientOf,
 } from '../typing/clients.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription, StoreWelcome } from './protocol.ts'
 import { RemoteHosts } from './remote-hosts.ts'
 import type { RemoteContext } from './remote-hosts.ts'
 import { RemoteSubscriptions } from './remote-subscriptions.ts'
+import { withToken } from './token-dialer.ts'
 
 /** Options of {@link connectStore}. `signal` and `timeoutMs` apply to connecting. */
 export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
   /** Client transport, such as `webSocketDialer()`. */
   readonly dialer: ClientDialer
+  /**
+   * The token for an end-user port, or a function that returns a fresh one.
+   *
+   * The function runs for each connection and before each expiry. If it throws, the client retries.
+   */
+  readonly token?: string | (() => MaybePromise<string | null | undefined>) | undefined
+  /** The definition's `partitioner`, if it has one and the client connects by name. */
+  readonly partitioner?: Pick<Partitioner, 'shards' | 'shardOf'> | undefined
   /**
    * Logger for failed connections.
    *
@@ -84,6 +97,8 @@ export interface RemoteStore<Commands, Queries>
 
 const OPTIONS: OptionNames<RemoteStoreOptions> = {
   dialer: true,
+  token: true,
+  partitioner: true,
   logger: true,
   onConnectionChange: true,
   clock: true,
@@ -131,6 +146,18 @@ export function connectStore<Commands, Queries, Internal>(
   addresses: string | readonly string[],
   options: RemoteStoreOptions,
 ): Promise<PerKeyClientFor<PublicCommands<Commands, Internal>, Queries> & ClosableClient>
+/**
+ * Connects by the store's name, so that a page imports only the type of the definition.
+ *
+ * The client has the functions that its first host runs.
+ *
+ * @typeParam Definition - `typeof` the result of `defineStore`
+ */
+export function connectStore<Definition extends StoreDefinition>(
+  name: string,
+  addresses: string | readonly string[],
+  options: RemoteStoreOptions,
+): Promise<RemoteClientOf<Definition>>
 /** Connects to a store with one state per shard. */
 export function connectStore<Commands, Queries, Internal = unknown>(
   definition: StoreDefinition<Commands, Queries, Internal>,
@@ -138,10 +165,13 @@ export function connectStore<Commands, Queries, Internal = unknown>(
   options: RemoteStoreOptions,
 ): Promise<RemoteStore<PublicCommands<Commands, Internal>, Queries>>
 export async function connectStore<Commands, Queries>(
-  definition: StoreDefinition<Commands, Queries>,
+  definition: StoreDefinition<Commands, Queries> | string,
   addresses: string | readonly string[],
   options: RemoteStoreOptions,
 ): Promise<RemoteStore<Commands, Queries>> {
+  if (typeof definition === 'string')
+    return (await connectByName(definition, addresses, options, { routesKeys: true }))
+      .client as never
   const spec = specOf(definition)
   const expected = { shards: spec.partitioner.shards, hashing: fingerprint(spec.partitioner) }
   const hosts = remoteHosts(addresses, options, spec.name, expected)
@@ -159,11 +189,12 @@ export async function listStores(
   return stores
 }
 
-/** Connects without a definition. Such a client has no partitioner, so use `locate` and `shard` instead of `key`. */
+/** Connects without a definition. Without `routesKeys`, use `locate` and `shard` instead of `key`. */
 export async function connectByName(
   name: string,
-  addresses: readonly string[],
+  addresses: string | readonly string[],
   options: RemoteStoreOptions,
+  { routesKeys = false }: { readonly routesKeys?: boolean } = {},
 ): Promise<{
   readonly client: RemoteCalls
   readonly description: StoreDescription
@@ -183,7 +214,19 @@ export async function connectByName(
     hasContext: true,
     isPerKey: description.perKey,
   }
-  const spec = { program, partitioner: { shards, shardOf: () => Number.NaN } }
+  const partitioner = routesKeys
+    ? (options.partitioner ?? hashRing({ members: [], shards }))
+    : undefined
+  if (partitioner !== undefined) {
+    const hashing = fingerprint(partitioner)
+    if (hashing !== welcome.hashing) {
+      await hosts.close()
+      const message = `store "${name}" has another partitioner: pass that of its definition as the option partitioner`
+      throw new QuorateError('INVALID_OPTIONS', message)
+    }
+    hosts.expected = { shards, hashing }
+  }
+  const spec = { program, partitioner: partitioner ?? { shards, shardOf: () => Number.NaN } }
   return { client: new RemoteCalls(spec, hosts, welcome), description, timers: remoteTimers(hosts) }
 }
 
@@ -259,10 +302,13 @@ function remoteHosts(
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   const logger = readableErrors(options.logger ?? silentLogger)
-  const { onConnectionChange } = options
+  const { onConnectionChange, token, partitioner } = options
+  if (partitioner !== undefined)
+    requirePart('the partitioner of connectStore', partitioner, ['shardOf'], 'hashRing({ … })')
+  const getToken = typeof token === 'function' ? token : () => token
   return new RemoteHosts({
     addresses,
-    dialer,
+    dialer: token === undefined ? dialer : withToken(dialer, getToken, logger),
     clock,
     random,
     logger,

@@ -1,7 +1,13 @@
 // Passes the calls of remote users from this host to the shards of one store, and holds the host's subscriptions.
 import { QuorateError, checkInteger, decodeUtf8, encodeUtf8 } from '@quorate/core'
-import type { CallOptions, ShardId, Unsubscribe } from '@quorate/core'
-import { AGAIN, invocationOf, linesOf, unlessPostponed } from '@quorate/runtime/internal'
+import type { CallOptions, MaybePromise, ShardId, Unsubscribe } from '@quorate/core'
+import {
+  AGAIN,
+  invocationOf,
+  linesOf,
+  refuseInternal,
+  unlessPostponed,
+} from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import { QueryQueue } from '../queries/query-queue.ts'
@@ -16,12 +22,19 @@ import { TAGS, tagged } from '../tags.ts'
 import type { TimerAdmin } from '../timers/protocol.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription } from './protocol.ts'
-import { checkedCommands, checkedKeyRange, checkedQuery } from './untrusted.ts'
+import { checkedCommands, checkedKeyRange, checkedQuery, targetOfQuery } from './untrusted.ts'
+import type { Target } from './untrusted.ts'
 
 /** Most users whose sessions this host keeps. */
 const CLIENTS_MAX = 256
 
 type User = string | undefined
+
+interface CommandGuards {
+  /** Throws or rejects to refuse one request of a message. */
+  readonly permit?: (target: Target) => MaybePromise<void>
+  readonly isEndUser?: true | undefined
+}
 
 interface Readers {
   readonly queue: QueryQueue
@@ -53,7 +66,7 @@ export class StoreGateway {
       name,
       version: program.version,
       shards: partitioner.shards,
-      commands: Object.keys(program.commands),
+      commands: Object.keys(program.commands).filter((one) => !program.internal.includes(one)),
       queries: Object.keys(program.queries),
       ...(program.isPerKey && { perKey: true }),
     }
@@ -69,9 +82,23 @@ export class StoreGateway {
     shard: ShardId,
     message: Uint8Array,
     options: CallOptions,
+    { permit, isEndUser }: CommandGuards = {},
   ): Promise<Uint8Array> {
     this.#check(shard, message.length)
-    const requests = checkedCommands(message, user)
+    const permits: Promise<void>[] = []
+    const inspect = (target: Target, at: number): void => {
+      // The executing host checks too. During a deployment, either one may have the older definition.
+      if (target.name !== undefined) refuseInternal(this.spec.program, target.name)
+      const permitted = permit?.(target)
+      if (permitted === undefined) return
+      const leaveOut = (error: unknown): void => {
+        if (requests.length === 1) throw error
+        requests[at] = undefined
+      }
+      permits.push(Promise.resolve(permitted).catch(leaveOut))
+    }
+    const requests = checkedCommands(message, user, inspect, isEndUser)
+    if (permits.length > 0) await Promise.all(permits)
     const valid = requests.filter((request) => request !== undefined)
     const bytes = encodeUtf8(valid.join('\n'))
     // The user's name can take a full message over the limit.
@@ -107,6 +134,12 @@ export class StoreGateway {
     this.#check(shard, range.length)
     const page = await this.clientOf(user).keys({ ...checkedKeyRange(range), ...options })
     return encodeUtf8(JSON.stringify(page))
+  }
+
+  /** What a remote query calls. Throws if the query is invalid. */
+  targetOf(query: string): Target {
+    checkSize(query.length, this.#channel.commandBytesMax)
+    return targetOfQuery(query)
   }
 
   subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {

@@ -52,6 +52,8 @@ export interface RemoteContext extends ConnectionObserver {
 
 export class RemoteHosts {
   readonly context: RemoteContext
+  /** A client that connects by name sets this after its first welcome, since a restore can change the shards. */
+  expected: RemoteContext['expected']
   readonly #pool: Pool<StoreRequest, StoreWelcome>
   readonly #calls: RoutedCalls<StoreRequest>
   readonly #overdue: OverdueCalls
@@ -63,6 +65,7 @@ export class RemoteHosts {
 
   constructor(context: RemoteContext) {
     this.context = context
+    this.expected = context.expected
     this.#overdue = new OverdueCalls(context.clock)
     this.#pool = new Pool({
       ...context,
@@ -175,7 +178,8 @@ export class RemoteHosts {
     address: string,
     isReplaced: boolean,
   ): void {
-    const { addresses, store, expected } = this.context
+    const { addresses, store } = this.context
+    const { expected } = this
     // From this machine, an advertised address may lead to another cluster.
     if (!addresses.includes(address) && (isReplaced || !hasCluster))
       throw new QuorateError('UNAVAILABLE', `${address} is not a known host of this cluster`)

@@ -20,14 +20,9 @@ import type { PerKeyClient } from '../typing/clients.ts'
 import { gatewayOf } from './gateway.ts'
 import type { HostAddresses } from './protocol.ts'
 import { StoreSession } from './store-session.ts'
-import type {
-  ServerContext,
-  StoreAction,
-  StoreAdminAction,
-  StoreCall,
-  Watcher,
-} from './store-session.ts'
+import type { ServerContext, StoreAction, StoreAdminAction, StoreCall } from './store-session.ts'
 import { SubscriptionStream } from './subscription-stream.ts'
+import type { Watcher } from './subscription-stream.ts'
 
 const LIMITS: ServerLimits = {
   requestPool: { bytesMax: 67_108_864, connectionBytes: 16_777_216, overheadBytes: 2_048 },
@@ -54,11 +49,11 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    */
   readonly advertise?: string | undefined
   /**
-   * Authorizes each request, and each subscription result before it is sent.
+   * Authorizes each request, then each call in it with its `name` and `key`, and each subscription result before it is sent.
    *
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
    *
-   * @defaultValue Every client that the listener accepts can call every function.
+   * @defaultValue Every client that the listener accepts can call every function that is not internal.
    */
   readonly authorize?:
     | ((action: StoreAction, connection: Connection) => MaybePromise<void>)
@@ -109,16 +104,26 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
 export async function serveStores(
   options: ServeStoresOptions<StoreClient<unknown, unknown> | PerKeyClient<unknown, unknown>>,
 ): Promise<Closeable> {
-  const context = contextOf(options)
+  checkOptionNames('serveStores', options, OPTIONS)
+  const context = contextOf('serveStores', options)
   const { listener, advertise, cluster } = options
   const { host } = context
   const stopAdvertising =
     advertise === undefined
       ? undefined
       : host.serve(serviceOf(cluster as Cluster), () => encodeUtf8(advertise))
+  return startServer(context, listener, stopAdvertising)
+}
+
+/** Serves the store protocol. `onEnd` runs when the server closes or fails to start. */
+export async function startServer(
+  context: ServerContext,
+  listener: ClientListener,
+  onEnd: (() => void) | undefined,
+): Promise<Closeable> {
   let connections = 0
   const server = new ConnectionServer<StoreCall>({
-    host,
+    host: context.host,
     listener,
     limits: LIMITS,
     open: (client) => new StoreSession(context, client, `${++connections}`),
@@ -126,11 +131,11 @@ export async function serveStores(
   try {
     await server.start()
   } catch (error) {
-    stopAdvertising?.()
+    onEnd?.()
     throw error
   }
   const close = (how?: AbortOptions): Promise<void> => {
-    stopAdvertising?.()
+    onEnd?.()
     context.streams.close()
     return server.close(how)
   }
@@ -143,8 +148,8 @@ export async function serveStores(
   }
 }
 
-function contextOf(options: ServeStoresOptions<unknown>): ServerContext {
-  checkOptionNames('serveStores', options, OPTIONS)
+/** Checks the options that the function `of` was given. */
+export function contextOf(of: string, options: ServeStoresOptions<unknown>): ServerContext {
   const {
     stores,
     listener,
@@ -153,20 +158,19 @@ function contextOf(options: ServeStoresOptions<unknown>): ServerContext {
     authorizeAdmin = refuseAdmin,
   } = options
   requirePart(
-    'the cluster of serveStores',
+    `the cluster of ${of}`,
     options.cluster,
     ['clusterIds'],
     'kv.cluster of a managed store',
   )
-  requirePart('the listener of serveStores', listener, ['start'], 'webSocketListener({ … })')
+  requirePart(`the listener of ${of}`, listener, ['start'], 'webSocketListener({ … })')
   if (
     !Array.isArray(stores) ||
     typeof advertise !== 'string' ||
     typeof authorize !== 'function' ||
     typeof authorizeAdmin !== 'function'
   ) {
-    const message =
-      'serveStores: stores must be an array, advertise a string, and authorize and authorizeAdmin functions'
+    const message = `${of}: stores must be an array, advertise a string, and authorize and authorizeAdmin functions`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   const cluster = options.cluster as Cluster & Pick<ServerContext, 'clusterIds'>
@@ -181,7 +185,7 @@ function contextOf(options: ServeStoresOptions<unknown>): ServerContext {
       clock: host.clock,
       random: host.random.fork(`store-streams/${host.id}`),
       mapVersion: () => 0,
-      accept: (stream, { gateway, user }) => new SubscriptionStream(stream, gateway, user),
+      accept: (stream, watcher) => new SubscriptionStream(stream, watcher),
     }),
     addresses: addressBook(cluster),
     clusterIds: () => cluster.clusterIds(),

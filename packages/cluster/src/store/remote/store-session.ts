@@ -8,16 +8,22 @@ import { WELCOME_RECORD, eachRecord } from '../../rpc/frames.ts'
 import type { FrameBuilder } from '../../rpc/frames.ts'
 import type { ServedClient } from '../../rpc/server/served-client.ts'
 import type { ServedCall, Session } from '../../rpc/server/session.ts'
-import type { StreamSender, StreamServer } from '../../streams/stream-server.ts'
+import type { StreamServer } from '../../streams/stream-server.ts'
 import { parseTimerMessage } from '../timers/protocol.ts'
 import { callBudgetOf } from './call-budget.ts'
 import type { StoreGateway } from './gateway.ts'
 import { checkSize, readRequest } from './protocol.ts'
 import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
+import type { SessionPolicy } from './session-policy.ts'
+import { verdictsOn } from './subscription-stream.ts'
+import type { Watcher } from './subscription-stream.ts'
 import { malformed } from './untrusted.ts'
+import type { Target } from './untrusted.ts'
 
 /** Most requests in a frame, which is more than a client puts into one. */
 const RECORDS_MAX = 32_768
+/** A call that fails after this long has not reached its shard. A client's first attempt lasts a little longer. */
+const STALLED_AFTER_MS = 1_500
 
 /** A remote client's operation on a custom store, as passed to `authorize`. */
 export interface StoreAction {
@@ -25,6 +31,14 @@ export interface StoreAction {
   readonly operation: 'describe' | 'command' | 'query' | 'watch'
   /** The name of the store; empty if this host does not run the requested store. */
   readonly store: string
+  /**
+   * The command or query; `keys()` for a listing of keys.
+   *
+   * A request is first authorized without a name, and then once for each call in it.
+   */
+  readonly name?: string | undefined
+  /** The key of the call, which the function gets as `this.key`. A call through `shard()` or `all()` has none. */
+  readonly key?: string | undefined
 }
 
 /** An operator's request about a custom store, as passed to `authorizeAdmin`. */
@@ -49,11 +63,6 @@ const OPERATIONS: Readonly<
   stream: 'watch',
 }
 
-export interface Watcher extends StreamSender {
-  readonly gateway: StoreGateway
-  readonly user: string | undefined
-}
-
 /** What the connections of a server share. */
 export interface ServerContext {
   readonly host: Host
@@ -64,6 +73,7 @@ export interface ServerContext {
   authorizeAdmin(action: StoreAdminAction, connection: Connection): MaybePromise<void>
   addresses(): Promise<HostAddresses>
   clusterIds(): readonly string[]
+  policyOf?(client: ServedClient<StoreCall>): SessionPolicy
 }
 
 /** A request in flight. */
@@ -79,6 +89,8 @@ export class StoreSession implements Session<StoreCall> {
   readonly #client: ServedClient<StoreCall>
   readonly #id: string
   readonly #closed = new AbortController()
+  readonly #policy: SessionPolicy | undefined
+  #watcher: Watcher | undefined
   #gateway: StoreGateway | undefined
   #hasSeenHello = false
   #hasNamedCluster = false
@@ -88,6 +100,7 @@ export class StoreSession implements Session<StoreCall> {
     this.#server = server
     this.#client = client
     this.#id = id
+    this.#policy = server.policyOf?.(client)
   }
 
   onFrame(frame: Uint8Array): void {
@@ -113,6 +126,8 @@ export class StoreSession implements Session<StoreCall> {
 
   fail(call: StoreCall, error: unknown): void {
     this.#finish(call, errorReply(0, error))
+    const tookMs = this.#server.host.clock.now() - (call.untilMs - call.request.timeoutMs)
+    if (!call.isPoll && tookMs >= STALLED_AFTER_MS) this.#policy?.onStall()
   }
 
   onClose(): void {
@@ -128,6 +143,7 @@ export class StoreSession implements Session<StoreCall> {
       throw malformed('a connection must begin with one hello')
     if (request.kind === 'hello')
       this.#gateway = this.#server.gateways.get(decodeUtf8(request.payload))
+    this.#policy?.admit(request)
     const untilMs = this.#server.host.clock.now() + request.timeoutMs
     const call = { id, request, bytes, weight: 1, isPoll: request.kind === 'stream', untilMs }
     const refusal = this.#client.admit(call)
@@ -147,9 +163,9 @@ export class StoreSession implements Session<StoreCall> {
     )
   }
 
-  async #authorize(operation: StoreAction['operation']): Promise<void> {
+  #authorize(operation: StoreAction['operation'], target?: Target): MaybePromise<void> {
     const store = this.#gateway?.spec.name ?? ''
-    await this.#server.authorize({ operation, store }, this.#client.connection)
+    return this.#server.authorize({ operation, store, ...target }, this.#client.connection)
   }
 
   async #handle({ kind, shard, payload, timeoutMs }: StoreRequest): Promise<Uint8Array> {
@@ -174,9 +190,27 @@ export class StoreSession implements Session<StoreCall> {
     }
     return callBudgetOf(this.#server.host).run(call, (leftMs) =>
       kind === 'commands' || kind === 'query' || kind === 'keys'
-        ? gateway[kind](this.user, shard, payload, { timeoutMs: leftMs })
+        ? this.#call(gateway, { kind, shard, payload, timeoutMs: leftMs })
         : this.#administer(gateway, kind, payload, leftMs),
     )
+  }
+
+  async #call(gateway: StoreGateway, request: StoreRequest): Promise<Uint8Array> {
+    const { kind, shard, payload, timeoutMs } = request
+    if (kind === 'keys') {
+      await this.#authorize('query', { name: 'keys()' })
+      return gateway.keys(this.user, shard, payload, { timeoutMs })
+    }
+    if (kind === 'query') {
+      await this.#authorize('query', gateway.targetOf(decodeUtf8(payload)))
+      return gateway.query(this.user, shard, payload, { timeoutMs })
+    }
+    const permit = (target: Target): MaybePromise<void> =>
+      target.name === undefined
+        ? this.#policy?.openSession(gateway.spec.name, shard)
+        : this.#authorize('command', target)
+    const isEndUser = this.#policy && true
+    return gateway.commands(this.user, shard, payload, { timeoutMs }, { permit, isEndUser })
   }
 
   async #administer(
@@ -193,26 +227,48 @@ export class StoreSession implements Session<StoreCall> {
   #welcome(): StoreWelcome {
     const { host, gateways, clusterIds } = this.#server
     this.#client.completeHandshake()
-    return {
+    const welcome = {
       host: host.id,
       commandBytesMax: host.limits.commandBytesMax,
       stores: [...gateways.values()].map(({ description }) => description),
       hashing: this.#gateway?.hashing,
       hasCluster: clusterIds().length > 0,
     }
+    return this.#policy?.welcome(welcome) ?? welcome
   }
 
   async #stream(gateway: StoreGateway, payload: Uint8Array): Promise<Uint8Array> {
-    const watcher = { connection: this.#id, owner: this.#id, gateway, user: this.user }
-    const reply = await new Promise<Reply>((resolve) =>
-      this.#server.streams.handle(payload, watcher, resolve),
+    const watcher: Watcher = (this.#watcher ??= {
+      connection: this.#id,
+      owner: this.#id,
+      gateway,
+      user: this.user,
+      policy: this.#policy,
+      verdicts: undefined,
+      pulled: [],
+    })
+    const authorize = async (target: Target): Promise<void> => this.#authorize('watch', target)
+    watcher.verdicts = await verdictsOn(payload, gateway, authorize)
+    if (this.#client.isClosed) throw new QuorateError('CLOSED', 'the connection has ended')
+    const held = new Promise<[Reply, Target[]]>((resolve) =>
+      this.#server.streams.handle(payload, watcher, (reply) =>
+        resolve([reply, watcher.pulled.splice(0)]),
+      ),
     )
+    watcher.verdicts = undefined
+    const [reply, targets] = await held
     if (!reply.ok) throw errorOf(reply.error)
-    // The permission may have been revoked while the request was held.
-    await this.#authorize('watch').catch((error: unknown) => {
+    // A permission may have been revoked while the request was held.
+    try {
+      await this.#authorize('watch')
+      await Promise.all(targets.map(authorize)).catch(() => {
+        // The client subscribes to everything again, and only the refused subscriptions fail.
+        throw new QuorateError('UNAVAILABLE', 'a permission has changed; open a new stream')
+      })
+    } catch (error) {
       this.#server.streams.disconnect(this.#id)
       throw error
-    })
+    }
     return reply.body
   }
 
@@ -228,7 +284,8 @@ export class StoreSession implements Session<StoreCall> {
       frames.clusterIds(clusterIds())
       this.#hasNamedCluster = true
     }
-    frames.reply(id, reply)
+    if (reply.ok || this.#policy === undefined) frames.reply(id, reply)
+    else frames.reply(id, { ...reply, error: this.#policy.error(reply.error) })
     this.#client.send(frames.take())
   }
 }

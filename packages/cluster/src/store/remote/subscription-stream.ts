@@ -1,32 +1,70 @@
 // The host's end of a client's subscriptions. A slow client gets only the latest response of each.
 import { ByteReader, ByteWriter, QuorateError, isQuorateError } from '@quorate/core'
-import type { ShardId, Unsubscribe } from '@quorate/core'
+import type { MaybePromise, ShardId, Unsubscribe } from '@quorate/core'
 import { errorResponse } from '@quorate/runtime/internal'
-import type { ServerStream, StreamHandler } from '../../streams/stream-server.ts'
+import { decodeStreamFrame } from '../../streams/stream-frame.ts'
+import type { ServerStream, StreamHandler, StreamSender } from '../../streams/stream-server.ts'
 import type { StoreGateway } from './gateway.ts'
 import { MESSAGE_BYTES } from './protocol.ts'
+import type { SessionPolicy } from './session-policy.ts'
+import type { Target } from './untrusted.ts'
 
 /** Most refusals that a client has not read. They are in no memory pool. */
 const REFUSALS_MAX = 8_192
 
+/** The queries of a client's message, each with what it calls if it is authorized, and otherwise with its error response. */
+type Verdicts = ReadonlyMap<string, Target | string>
+
+/** A connection's state. Streams are synchronous and `authorize` is not, so the session asks before and after them. */
+export interface Watcher extends StreamSender {
+  readonly gateway: StoreGateway
+  readonly user: string | undefined
+  readonly policy: SessionPolicy | undefined
+  /** For the message that is being handled. */
+  verdicts: Verdicts | undefined
+  /** The subscriptions with a result in the message that was just pulled. */
+  readonly pulled: Target[]
+}
+
+/** Authorizes the new subscriptions in a stream request. */
+export async function verdictsOn(
+  request: Uint8Array,
+  gateway: StoreGateway,
+  authorize: (target: Target) => MaybePromise<void>,
+): Promise<Verdicts> {
+  const verdicts = new Map<string, Target | string>()
+  const { type, message } = decodeStreamFrame(request)
+  let refusals = 0
+  for (const [, , query] of type === 'send' ? recordsOf(message) : []) {
+    if (query === '' || verdicts.has(query)) continue
+    try {
+      const target = gateway.targetOf(query)
+      await authorize(target)
+      verdicts.set(query, target)
+    } catch (error) {
+      // The client opens the stream again after a temporary failure.
+      if (!isQuorateError(error) || error.retryable) throw error
+      if (++refusals > REFUSALS_MAX) throw tooManyRefusals()
+      verdicts.set(query, errorResponse(error))
+    }
+  }
+  return verdicts
+}
+
 export class SubscriptionStream implements StreamHandler {
   readonly #stream: ServerStream
-  readonly #gateway: StoreGateway
-  readonly #user: string | undefined
-  readonly #active = new Map<number, Unsubscribe>()
+  readonly #watcher: Watcher
+  readonly #active = new Map<number, { readonly target: Target; readonly ends: Unsubscribe[] }>()
   readonly #unsent = new Map<number, string>()
 
-  constructor(stream: ServerStream, gateway: StoreGateway, user: string | undefined) {
+  constructor(stream: ServerStream, watcher: Watcher) {
     this.#stream = stream
-    this.#gateway = gateway
-    this.#user = user
+    this.#watcher = watcher
   }
 
   onMessage(message: Uint8Array): void {
-    for (const reader = new ByteReader(message); reader.remaining > 0;) {
-      const [id, shard, query] = [reader.varint(), reader.varint(), reader.text()]
-      this.#active.get(id)?.()
-      this.#active.delete(id)
+    for (const [id, shard, query] of recordsOf(message)) {
+      this.#end(id)
       this.#unsent.delete(id)
       if (query !== '') this.#subscribe(id, shard, query)
     }
@@ -39,35 +77,57 @@ export class SubscriptionStream implements StreamHandler {
       writer.varint(id)
       writer.text(response)
       this.#unsent.delete(id)
+      const active = this.#active.get(id)
+      if (active !== undefined) this.#watcher.pulled.push(active.target)
     }
     if (this.#unsent.size > 0) this.#stream.notify()
     return writer.finish()
   }
 
   onClose(): void {
-    for (const unsubscribe of this.#active.values()) unsubscribe()
+    for (const id of this.#active.keys()) this.#end(id)
+  }
+
+  #end(id: number): void {
+    for (const end of this.#active.get(id)?.ends ?? []) end()
+    this.#active.delete(id)
   }
 
   #subscribe(id: number, shard: ShardId, query: string): void {
-    if (this.#unsent.size - this.#active.size > REFUSALS_MAX)
-      throw new QuorateError('LIMIT_EXCEEDED', 'too many subscriptions were refused: use fewer')
+    if (this.#unsent.size - this.#active.size > REFUSALS_MAX) throw tooManyRefusals()
+    const { gateway, user, policy, verdicts } = this.#watcher
     const onResponse = (response: string): void => {
       this.#unsent.set(id, response)
       this.#stream.notify()
     }
     // The client continues on another host.
-    const onStall = (): void => this.#stream.close()
+    const onStall = (): void => {
+      this.#stream.close()
+      policy?.onStall()
+    }
     const onError = (error: unknown): void => {
-      this.#active.delete(id)
+      this.#end(id)
       if (isQuorateError(error, 'CLOSED')) onStall()
       else onResponse(errorResponse(error))
     }
+    const verdict = verdicts?.get(query) as Target | string
+    if (typeof verdict === 'string') return onResponse(verdict)
     try {
-      const subscriber = { onResponse, onError, onStall }
-      this.#active.set(id, this.#gateway.subscribe(this.#user, shard, query, subscriber))
+      const ends = policy === undefined ? [] : [policy.subscribe(query)]
+      this.#active.set(id, { target: verdict, ends })
+      ends.push(gateway.subscribe(user, shard, query, { onResponse, onError, onStall }))
     } catch (error) {
       if (!isQuorateError(error)) throw error
       onError(error)
     }
   }
+}
+
+function* recordsOf(message: Uint8Array): Generator<[id: number, shard: ShardId, query: string]> {
+  for (const reader = new ByteReader(message); reader.remaining > 0;)
+    yield [reader.varint(), reader.varint(), reader.text()]
+}
+
+function tooManyRefusals(): QuorateError {
+  return new QuorateError('LIMIT_EXCEEDED', 'too many subscriptions were refused: use fewer')
 }

@@ -12,19 +12,31 @@ const DEPTH_MAX = 100
 
 type Fields = Readonly<Record<string, unknown>>
 
+/** What a request calls. A request that opens a session has neither member. */
+export interface Target {
+  readonly name?: string | undefined
+  readonly key?: string | undefined
+}
+
 /**
  * The requests in a message of `requestBatcher`. An invalid request among several becomes `undefined`, so that it does not
  * fail the others. A single invalid request throws.
+ *
+ * @param inspect - sees each valid request with its position, and throws to refuse it
  */
 export function checkedCommands(
   message: Uint8Array,
   user: string | undefined,
-): readonly (string | undefined)[] {
+  inspect?: (target: Target, at: number) => void,
+  isEndUser?: true,
+): (string | undefined)[] {
   const lines = decodeUtf8(message).split('\n', REQUESTS_MAX + 1)
   if (lines.length > REQUESTS_MAX) throw malformed(`more than ${REQUESTS_MAX} commands`)
-  return lines.map((line) => {
+  return lines.map((line, at) => {
     try {
-      return JSON.stringify({ ...requestOf(parse(line)), user })
+      const request: Target = requestOf(parse(line))
+      inspect?.({ name: request.name, key: request.key }, at)
+      return JSON.stringify({ ...request, user, isEndUser })
     } catch (error) {
       if (lines.length === 1) throw error
       return undefined
@@ -40,6 +52,11 @@ export function checkedQuery(query: string, user: string | undefined): string {
 /** The request for a page of keys. */
 export function checkedKeyRange(request: Uint8Array): KeyRange {
   return checkedRange(parse(decodeUtf8(request)))
+}
+
+export function targetOfQuery(query: string): Target {
+  const { name, key }: Target = invocationOf(parse(query))
+  return { name, key }
 }
 
 export function malformed(what: string): QuorateError {

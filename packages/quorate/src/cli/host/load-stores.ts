@@ -14,27 +14,31 @@ import { QuorateError } from '@quorate/core'
 export async function loadStores(files: readonly string[]): Promise<readonly StoreDefinition[]> {
   const definitions: StoreDefinition[] = []
   for (const path of files.map((file) => resolve(file))) {
-    const exports = await importFile(path)
+    const exports = await importFile('--stores', path)
     // The default export may be a list, or all exports of a CommonJS module.
     const values = [...Object.values(exports), ...Object.values(exports['default'] ?? {})]
     const found = values.flat().filter(isStoreDefinition)
     if (found.length === 0)
-      throw invalid(`${path} exports no store: write "export const NAME = defineStore({ … })"`)
+      throw invalid(
+        '--stores',
+        `${path} exports no store: write "export const NAME = defineStore({ … })"`,
+      )
     definitions.push(...found)
   }
   return [...new Set(definitions)]
 }
 
-async function importFile(path: string): Promise<Record<string, unknown>> {
+/** Imports the module that a flag names. */
+export async function importFile(flag: string, path: string): Promise<Record<string, unknown>> {
   const stats = await stat(path).catch((cause: NodeJS.ErrnoException) => {
-    throw invalid(cause.code === 'ENOENT' ? `${path} does not exist` : cause.message, cause)
+    throw invalid(flag, cause.code === 'ENOENT' ? `${path} does not exist` : cause.message, cause)
   })
-  if (!stats.isFile()) throw invalid(`${path} must be a file: name each module`)
+  if (!stats.isFile()) throw invalid(flag, `${path} must be a file: name each module`)
   try {
     return (await import(pathToFileURL(path).href)) as Record<string, unknown>
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
-    throw invalid(`cannot import ${path}: ${reason}${remedyOf(cause, reason)}`, cause)
+    throw invalid(flag, `cannot import ${path}: ${reason}${remedyOf(cause, reason)}`, cause)
   }
 }
 
@@ -48,6 +52,6 @@ function remedyOf(error: unknown, reason: string): string {
   return error instanceof SyntaxError ? '; run the file with node to see the line' : ''
 }
 
-function invalid(problem: string, cause?: unknown): QuorateError {
-  return new QuorateError('INVALID_OPTIONS', `--stores: ${problem}`, { cause })
+function invalid(flag: string, problem: string, cause?: unknown): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `${flag}: ${problem}`, { cause })
 }

@@ -94,7 +94,7 @@ export function withCluster(command: Command): Command {
 
 /** Adds the options that say which host it is, and where the others are. */
 export function withHost(command: Command): Command {
-  return command
+  command
     .option(
       '--peers <list>',
       'the other initial members: b=ws://127.0.0.1:7502,c=ws://127.0.0.1:7503',
@@ -202,6 +202,38 @@ export function withHost(command: Command): Command {
       'limit topics to these hosts (default: every host that enables topics)',
       parseNames,
     )
+  return withEndUsers(command)
+}
+
+function withEndUsers(command: Command): Command {
+  return command
+    .option(
+      '--end-users-port <port>',
+      'the end-user port, which serves only custom stores; 0: any free port',
+      integer(0, 65_535),
+    )
+    .option(
+      '--end-users-module <file>',
+      'a module that exports authenticate, and optionally limits',
+    )
+    .option('--end-users-bind <address>', 'listen address of the end-user port (default: --bind)')
+    .option(
+      '--end-users-origins <origins>',
+      'origins of pages that may use the end-user port',
+      parseOrigins,
+    )
+    .option(
+      '--end-users-stores <names>',
+      'the stores that end users may call; required with several stores',
+      (text) => text.split(',').map((name) => name.trim()),
+    )
+    .option('--end-users-tls-cert <file>', 'the certificate of the end-user port')
+    .option('--end-users-tls-key <file>', 'the private key of the end-user port')
+    .option(
+      '--end-users-per-address <count>',
+      'maximum end-user connections from one IP address (default: 1000 with TLS, otherwise 10000)',
+      integer(1, 10_000),
+    )
 }
 
 export function addNode(program: Command): void {
@@ -264,16 +296,16 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
   }
   // The host logs why it keeps its previous credentials.
   reload = () => void host.reload().catch(() => {})
-  const { clientAddress, dashboard, redisAddress: redis } = host
+  const { clientAddress, dashboard, redisAddress: redis, endUsersAddress: endUsers } = host
   if (options.peers === undefined)
     await addToClusterFile(options.data, { id: options.id, client: clientAddress }).catch(
       (error: unknown) => logger.warn({ error }, 'commands need --connect to reach this host'),
     )
   printResult(
     options,
-    { id: options.id, clientAddress, dashboard, redis, pid: process.pid },
+    { id: options.id, clientAddress, dashboard, redis, endUsers, pid: process.pid },
     () =>
-      `host ${options.id} accepts clients at ${clientAddress}, dashboard ${dashboard}${redis === undefined ? '' : `, Redis clients at ${redis}`}`,
+      `host ${options.id} accepts clients at ${clientAddress}, dashboard ${dashboard}${redis === undefined ? '' : `, Redis clients at ${redis}`}${endUsers === undefined ? '' : `, end users at ${endUsers}`}`,
   )
   // After the start, because a changed flag invalidates Node's cache of compiled modules.
   tuneV8()

@@ -16,7 +16,7 @@ import { translateFlags } from './translate-flags.ts'
 /** A host of the command. */
 export interface RunningHost extends Pick<
   ServingStore,
-  'host' | 'redisAddress' | 'reload' | 'close'
+  'host' | 'redisAddress' | 'endUsersAddress' | 'reload' | 'close'
 > {
   readonly kv: HostedKv
   readonly clientAddress: string

@@ -6,6 +6,7 @@ import type { NodeOptions } from '../../config/host-options.ts'
 import { resolveSettings } from '../../config/resolve.ts'
 import { boundTo } from '../../net/address.ts'
 import { integer } from '../options/options.ts'
+import { checkEndUserFlags } from './end-user-flags.ts'
 import { runNode, withCluster, withHost } from './node.ts'
 
 interface ServeOptions extends NodeOptions {
@@ -69,6 +70,7 @@ export function servedHost(options: NodeOptions): NodeOptions {
   for (const name of ['id', 'cluster', 'consensus', 'storage'] as const)
     checkName(name, options[name])
   checkDistinctPorts(options)
+  checkEndUserFlags(options)
   const { id, join, peers = {} } = options
   const own = peers[id]
   if (own === undefined) {
@@ -78,8 +80,13 @@ export function servedHost(options: NodeOptions): NodeOptions {
   return { ...options, peers, advertise }
 }
 
-function checkDistinctPorts({ peerPort, clientPort, redis }: NodeOptions): void {
-  const ports = { 'peer-port': peerPort, 'client-port': clientPort, redis }
+function checkDistinctPorts({ peerPort, clientPort, redis, endUsersPort }: NodeOptions): void {
+  const ports = {
+    'peer-port': peerPort,
+    'client-port': clientPort,
+    redis,
+    'end-users-port': endUsersPort,
+  }
   const taken = new Map<number, string>()
   for (const [name, port = 0] of Object.entries(ports)) {
     const other = taken.get(port)

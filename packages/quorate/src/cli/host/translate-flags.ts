@@ -17,6 +17,7 @@ import type { Certificates } from '../../tls/credentials.ts'
 import { readCredential } from '../../tls/credentials.ts'
 import { authorizationOf } from '../options/authorization.ts'
 import { clientAddresses, readClusterFile } from '../options/cluster-file.ts'
+import { endUserOptions } from './end-user-flags.ts'
 import { loadStores } from './load-stores.ts'
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER
@@ -89,6 +90,7 @@ async function serviceOptions(
     connectionsPerAddressMax: flags.connectionsPerAddress,
     signInTtlMs: flags.signInTtl,
     shutdownDelayMs: flags.shutdownDelay,
+    endUsers: await endUserOptions(flags),
     redis: await redisOptions(flags),
     beforeListening(kv, http) {
       if (demoGate !== undefined)

@@ -69,7 +69,9 @@ export async function serveCustomStores(
       stores: [...stores],
       listener,
       advertise,
-      authorize,
+      // Permissions apply to whole stores, so the check of the request covers its calls.
+      authorize: (action, connection) =>
+        action.name === undefined ? authorize(action, connection) : undefined,
       authorizeAdmin: authorize,
     }),
   )

@@ -1,0 +1,129 @@
+// Counts what each end user takes of this host, over all connections.
+import { QuorateError } from '@quorate/core'
+import type { Clock, Unsubscribe } from '@quorate/core'
+import type { Limits } from './options.ts'
+
+/** An account outlives its last connection, or reconnecting would reset its rates. */
+const IDLE_MS = 60_000
+const SESSIONS_PER_SECOND = 1
+
+/** A token bucket. It can be overdrawn, so that a batch larger than the burst still passes. */
+class Rate {
+  readonly #clock: Clock
+  readonly #perMs: number
+  readonly #burst: number
+  #left: number
+  #atMs: number
+
+  constructor(clock: Clock, perSecond: number, burst: number) {
+    this.#clock = clock
+    this.#perMs = perSecond / 1_000
+    this.#burst = this.#left = burst
+    this.#atMs = clock.now()
+  }
+
+  get isExceeded(): boolean {
+    const nowMs = this.#clock.now()
+    this.#left = Math.min(this.#burst, this.#left + (nowMs - this.#atMs) * this.#perMs)
+    this.#atMs = nowMs
+    return this.#left < 1
+  }
+
+  charge(count: number): void {
+    this.#left -= count
+  }
+}
+
+/** The usage of one user. Its methods throw `LIMIT_EXCEEDED`. */
+export class Account {
+  connections = 0
+  readonly #clock: Clock
+  readonly #limits: Limits
+  readonly #calls: Rate
+  readonly #sessions = new Map<string, Rate>()
+  #subscriptions = 0
+  /** Reused, because a stack trace per refusal would make a flood expensive. */
+  #tooFast: QuorateError | undefined
+
+  constructor(clock: Clock, limits: Limits) {
+    this.#clock = clock
+    this.#limits = limits
+    this.#calls = new Rate(clock, limits.callsPerSecond, 2 * limits.callsPerSecond)
+  }
+
+  /** Admits a request. */
+  admit(): void {
+    if (this.#calls.isExceeded)
+      throw (this.#tooFast ??= exceeded(`${this.#limits.callsPerSecond} calls per second`, true))
+    this.charge(1)
+  }
+
+  /** Counts further calls in an admitted request. */
+  charge(count: number): void {
+    this.#calls.charge(count)
+  }
+
+  /**
+   * A shard keeps its 4,096 most recently used sessions, and a command whose session is evicted before its retry has an
+   * unknown outcome. At this rate, one user needs far longer to displace the others than a retry takes.
+   */
+  openSession(shard: string): void {
+    const rate =
+      this.#sessions.get(shard) ??
+      new Rate(this.#clock, SESSIONS_PER_SECOND, this.#limits.connectionsMax)
+    this.#sessions.set(shard, rate)
+    if (rate.isExceeded) throw exceeded('one new client per second; reuse the client', true)
+    rate.charge(1)
+  }
+
+  /** Counts a subscription until the result is called. */
+  subscribe(): Unsubscribe {
+    const { subscriptionsMax } = this.#limits
+    if (this.#subscriptions >= subscriptionsMax)
+      throw exceeded(`${subscriptionsMax} subscriptions`, false)
+    this.#subscriptions++
+    return () => void this.#subscriptions--
+  }
+}
+
+/** The users who are connected, or were recently. */
+export class Accounts {
+  readonly #clock: Clock
+  readonly #limits: Limits
+  readonly #byUser = new Map<string, Account>()
+  /** When users without a connection lost their last one, oldest first. */
+  readonly #idleSinceMs = new Map<string, number>()
+
+  constructor(clock: Clock, limits: Limits) {
+    this.#clock = clock
+    this.#limits = limits
+  }
+
+  of(user: string): Account {
+    const account = this.#byUser.get(user) ?? new Account(this.#clock, this.#limits)
+    this.#byUser.set(user, account)
+    return account
+  }
+
+  /** @throws QuorateError `LIMIT_EXCEEDED` */
+  connect(user: string): void {
+    this.#idleSinceMs.delete(user)
+    for (const [idle, sinceMs] of this.#idleSinceMs) {
+      if (this.#clock.now() - sinceMs < IDLE_MS) break
+      this.#idleSinceMs.delete(idle)
+      this.#byUser.delete(idle)
+    }
+    const { connectionsMax } = this.#limits
+    const account = this.of(user)
+    if (account.connections >= connectionsMax) throw exceeded(`${connectionsMax} connections`, true)
+    account.connections++
+  }
+
+  disconnect(user: string): void {
+    if (--this.of(user).connections === 0) this.#idleSinceMs.set(user, this.#clock.now())
+  }
+}
+
+function exceeded(limit: string, retryable: boolean): QuorateError {
+  return new QuorateError('LIMIT_EXCEEDED', `a user is limited to ${limit}`, { retryable })
+}

@@ -1,0 +1,88 @@
+// Calls the application's `authenticate`, which may throw, hang or return nonsense. None of that admits a user, and
+// none of it signs a user out: only a refusal is final.
+import { QuorateError } from '@quorate/core'
+import type { Clock, Logger, Timer } from '@quorate/core'
+import type { AuthenticateEndUser, EndUser } from './options.ts'
+
+/** Below the client's handshake timeout, so that the client learns the cause. */
+const TIMEOUT_MS = 4_000
+const SIGN_IN_MAX_MS = 3_600_000
+const CONCURRENT_MAX = 1_024
+const USER_LENGTH_MAX = 256
+const LOG_EVERY_MS = 10_000
+/** In milliseconds this is 1973, so a smaller time is in seconds, like the `exp` of a JWT. */
+const SECONDS_BELOW = 1e11
+
+/** An accepted token. */
+export interface SignIn {
+  readonly user: string
+  readonly validMs: number
+}
+
+export class Authenticator {
+  readonly #clock: Clock
+  readonly #logger: Logger
+  readonly #authenticate: AuthenticateEndUser
+  /** One for each running call. */
+  readonly #timeouts = new Set<Timer>()
+  #logAfterMs = -Infinity
+
+  constructor(clock: Clock, logger: Logger, authenticate: AuthenticateEndUser) {
+    this.#clock = clock
+    this.#logger = logger
+    this.#authenticate = (token) => authenticate(token)
+  }
+
+  /** Whether new connections must wait. Renewals do not, so that strangers cannot disconnect users. */
+  get isBusy(): boolean {
+    return this.#timeouts.size >= CONCURRENT_MAX
+  }
+
+  /** Resolves with `undefined` for a refused or expired token, and rejects with `UNAVAILABLE` if that is unknown. */
+  async check(token: string): Promise<SignIn | undefined> {
+    try {
+      const result = await this.#call(token)
+      return result ? this.#signInOf(result) : undefined
+    } catch (error) {
+      if (this.#clock.now() >= this.#logAfterMs) {
+        this.#logAfterMs = this.#clock.now() + LOG_EVERY_MS
+        this.#logger.error(
+          { error },
+          'authenticate has failed; to refuse a token, return undefined',
+        )
+      }
+      // The application's error may describe its database.
+      throw new QuorateError('UNAVAILABLE', "the token could not be checked; see the host's log")
+    }
+  }
+
+  close(): void {
+    for (const timer of this.#timeouts) timer.cancel()
+  }
+
+  async #call(token: string): Promise<EndUser | null | undefined> {
+    let expire = (): void => {}
+    const timer = this.#clock.setTimer(TIMEOUT_MS, () => expire())
+    this.#timeouts.add(timer)
+    try {
+      return await new Promise((resolve, reject) => {
+        expire = () => reject(new QuorateError('TIMEOUT', `no result within ${TIMEOUT_MS} ms`))
+        Promise.resolve(this.#authenticate(token)).then(resolve, reject)
+      })
+    } finally {
+      timer.cancel()
+      this.#timeouts.delete(timer)
+    }
+  }
+
+  #signInOf({ user, expiresAt = Infinity }: EndUser): SignIn | undefined {
+    // An empty name would look like a host's own call to the store's functions.
+    if (typeof user !== 'string' || user === '' || user.length > USER_LENGTH_MAX)
+      throw new TypeError(`it must return { user }, with 1 to ${USER_LENGTH_MAX} characters`)
+    const atMs = Number(expiresAt)
+    const validMs = Math.min(atMs - this.#clock.wallNow(), SIGN_IN_MAX_MS)
+    if (validMs > 0) return { user, validMs }
+    if (atMs >= SECONDS_BELOW || atMs === 0) return undefined
+    throw new TypeError(`expiresAt must be a Date or milliseconds since 1970, got ${atMs}`)
+  }
+}

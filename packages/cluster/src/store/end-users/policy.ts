@@ -1,0 +1,84 @@
+// What sets an end user's connection apart from one on the client port: fewer kinds of requests, limits, and responses that
+// say nothing about the cluster.
+import { QuorateError } from '@quorate/core'
+import type { Clock, ErrorCode, ShardId, Unsubscribe } from '@quorate/core'
+import type { ReplyError } from '../../protocol/reply.ts'
+import { decodeStreamFrame } from '../../streams/stream-frame.ts'
+import { MESSAGE_BYTES, checkSize } from '../remote/protocol.ts'
+import type { StoreRequest, StoreWelcome } from '../remote/protocol.ts'
+import type { SessionPolicy } from '../remote/session-policy.ts'
+import type { Account } from './accounts.ts'
+
+/** Kinds that later releases add are refused until they are listed here. */
+const KINDS: readonly StoreRequest['kind'][] = ['hosts', 'locate', 'commands', 'query', 'stream']
+/** The messages of other errors can name hosts, addresses and files. */
+const CALLER_ERRORS: readonly ErrorCode[] = [
+  'INVALID_ARGUMENT',
+  'LIMIT_EXCEEDED',
+  'MALFORMED',
+  'UNAUTHORIZED',
+  'WIRE_VERSION_MISMATCH',
+]
+/** Limits how often a client reconnects while all hosts fail. */
+const CONNECTION_MIN_MS = 3_000
+const NEWLINE = 0x0a
+
+interface PolicyContext {
+  readonly clock: Clock
+  readonly account: Account
+  readonly callBytesMax: number
+  /** Ends the connection once its calls have their responses. */
+  drain(reason: string): void
+}
+
+export class EndUserPolicy implements SessionPolicy {
+  readonly #context: PolicyContext
+  readonly #openedMs: number
+
+  constructor(context: PolicyContext) {
+    this.#context = context
+    this.#openedMs = context.clock.now()
+  }
+
+  admit({ kind, payload }: StoreRequest): void {
+    const { account, callBytesMax } = this.#context
+    if (kind === 'hello') return
+    // A stream has one such request at a time. Refusing it would hold up the results of a user who sends many commands.
+    if (kind === 'stream' && decodeStreamFrame(payload).type === 'receive') return
+    account.admit()
+    if (!KINDS.includes(kind)) {
+      const message = `an end-user port serves only calls and subscriptions, not "${kind}": use the client port`
+      throw new QuorateError('UNAUTHORIZED', message)
+    }
+    checkSize(payload.length, callBytesMax + (kind === 'stream' ? 2 * MESSAGE_BYTES : 0))
+    if (kind === 'commands')
+      account.charge(payload.reduce((lines, byte) => lines + Number(byte === NEWLINE), 0))
+  }
+
+  openSession(store: string, shard: ShardId): void {
+    this.#context.account.openSession(`${store}/${shard}`)
+  }
+
+  subscribe(query: string): Unsubscribe {
+    const { account, callBytesMax } = this.#context
+    account.charge(1)
+    checkSize(query.length, callBytesMax)
+    return account.subscribe()
+  }
+
+  /** A client that knows only a load balancer's address reaches another host by reconnecting. */
+  onStall(): void {
+    const { clock, drain } = this.#context
+    if (clock.now() - this.#openedMs >= CONNECTION_MIN_MS) drain('try another host')
+  }
+
+  welcome(welcome: StoreWelcome): StoreWelcome {
+    const commandBytesMax = Math.min(welcome.commandBytesMax, this.#context.callBytesMax)
+    return { ...welcome, host: '', commandBytesMax }
+  }
+
+  error({ code, message, retryable }: ReplyError): ReplyError {
+    const shown = CALLER_ERRORS.includes(code) ? message : 'the store cannot serve this request now'
+    return { code, message: shown, retryable, leader: undefined, epoch: 0 }
+  }
+}

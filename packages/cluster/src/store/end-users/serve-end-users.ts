@@ -1,0 +1,97 @@
+// Serves custom stores to the users of an application, on a listener that may face the internet (ADR 102).
+import { QuorateError, checkOptionNames } from '@quorate/core'
+import type { ClientListener, Closeable, OptionNames } from '@quorate/core'
+import { contextOf, startServer } from '../remote/serve-stores.ts'
+import type { ServeStoresOptions } from '../remote/serve-stores.ts'
+import type { ServerContext } from '../remote/store-session.ts'
+import type { StoreClient } from '../store-client.ts'
+import type { PerKeyClient } from '../typing/clients.ts'
+import { Accounts } from './accounts.ts'
+import { Authenticator } from './authenticator.ts'
+import { endUserLimits } from './options.ts'
+import type { AuthenticateEndUser, EndUserLimits } from './options.ts'
+import { EndUserPolicy } from './policy.ts'
+import { TokenGate } from './token-gate.ts'
+
+/** Options of {@link serveEndUsers}. */
+export interface ServeEndUsersOptions extends Pick<
+  ServeStoresOptions<StoreClient<unknown, unknown> | PerKeyClient<unknown, unknown>>,
+  'cluster' | 'stores'
+> {
+  /** Accepts clients, and decides on origins and TLS: `webSocketListener({ port, path: '/stores', origins, tls })`. */
+  readonly listener: ClientListener
+  /** Checks each token. Its user names must differ from those on the stores' other ports. */
+  readonly authenticate: AuthenticateEndUser
+  /** What one user may use of this host. */
+  readonly limits?: EndUserLimits | undefined
+}
+
+const OPTIONS: OptionNames<ServeEndUsersOptions> = {
+  cluster: true,
+  stores: true,
+  listener: true,
+  authenticate: true,
+  limits: true,
+}
+
+/**
+ * Serves the calls and subscriptions of custom stores to users whom `authenticate` accepts.
+ *
+ * Clients cannot call internal commands, or list keys, timers or hosts. With `openStore`, pass `endUsers` instead.
+ *
+ * @returns The server. Close the server before the stores.
+ * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
+ * @throws `PORT_IN_USE` if the listener's port is in use.
+ *
+ * @example
+ * ```ts
+ * import { serveEndUsers, type Cluster, type EndUser, type HostedStore } from '@quorate/cluster'
+ * import { webSocketListener } from '@quorate/transport-ws'
+ *
+ * declare const cluster: Cluster, chat: HostedStore<unknown, unknown>
+ * declare const signedIn: Map<string, EndUser>
+ *
+ * const server = await serveEndUsers({
+ *   cluster,
+ *   stores: [chat],
+ *   listener: webSocketListener({ port: 8443, path: '/stores' }),
+ *   authenticate: (token) => signedIn.get(token),
+ * })
+ * ```
+ */
+export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Closeable> {
+  checkOptionNames('serveEndUsers', options, OPTIONS)
+  const { cluster, stores, listener, authenticate } = options
+  if (typeof authenticate !== 'function')
+    throw new QuorateError('INVALID_OPTIONS', 'serveEndUsers: authenticate must be a function')
+  const limits = endUserLimits(options.limits)
+  const shared = contextOf('serveEndUsers', { cluster, stores, listener })
+  const { clock, logger } = shared.host
+  const accounts = new Accounts(clock, limits)
+  const authenticator = new Authenticator(clock, logger, authenticate)
+  const context: ServerContext = {
+    ...shared,
+    addresses: async () => [],
+    clusterIds: () => [],
+    policyOf: (client) =>
+      new EndUserPolicy({
+        clock,
+        account: accounts.of(client.connection.identity as string),
+        callBytesMax: limits.callBytesMax,
+        drain: (reason) => client.drain(reason),
+      }),
+  }
+  const gated: ClientListener = {
+    get status() {
+      return listener.status
+    },
+    start: (host, accept) =>
+      listener.start(
+        host,
+        (connection) => new TokenGate({ clock, accounts, authenticator, accept }, connection),
+      ),
+    close: (how) => listener.close(how),
+    [Symbol.asyncDispose]: () => listener.close(),
+  }
+  return startServer(context, gated, () => authenticator.close())
+}

@@ -1,0 +1,19 @@
+// The points at which a server can restrict a connection beyond its permissions. End-user ports do.
+import type { ShardId, Unsubscribe } from '@quorate/core'
+import type { ReplyError } from '../../protocol/reply.ts'
+import type { StoreRequest, StoreWelcome } from './protocol.ts'
+
+/** The first three methods throw to refuse. */
+export interface SessionPolicy {
+  /** Sees each request before it is parsed. */
+  admit(request: StoreRequest): void
+  openSession(store: string, shard: ShardId): void
+  /** The result must be called once, when the subscription ends. */
+  subscribe(query: string): Unsubscribe
+  /** A call or subscription has not reached its shard from this host. */
+  onStall(): void
+  /** Returns what the client may see. */
+  welcome(welcome: StoreWelcome): StoreWelcome
+  /** Returns what the client may see. */
+  error(error: ReplyError): ReplyError
+}

@@ -1,0 +1,54 @@
+// Gives an end-user port a token whenever it asks. Calls and subscriptions do not notice a renewal.
+import { QuorateError, abortError, encodeUtf8, isQuorateError } from '@quorate/core'
+import type { ClientDialer, Connection, Logger, MaybePromise } from '@quorate/core'
+import { TOKEN_BYTES_MAX, isTokenRequest, tokenFrame } from './token-frames.ts'
+
+type GetToken = () => MaybePromise<string | null | undefined>
+
+/** Gets a connection's first token before it dials, so that a slow function does not use up the handshake timeout. */
+export function withToken(dialer: ClientDialer, getToken: GetToken, logger: Logger): ClientDialer {
+  return {
+    async dial(address, handlers, options) {
+      let first: string | undefined = await unlessAborted(freshToken(getToken), options?.signal)
+      let connection: Connection | undefined = undefined
+      const respond = async (): Promise<void> => {
+        const token = first ?? (await freshToken(getToken))
+        first = undefined
+        connection?.send(tokenFrame(token))
+      }
+      const onFrame = (frame: Uint8Array): void => {
+        if (!isTokenRequest(frame)) return handlers.onFrame(frame)
+        // The host asks again until the current token has expired.
+        respond().catch((error: unknown) => logger.warn({ error }, 'the token was not renewed'))
+      }
+      const onClose = (reason: string): void => handlers.onClose(reason)
+      connection = await dialer.dial(address, { onFrame, onClose }, options)
+      return connection
+    },
+  }
+}
+
+/** A function that throws may only be offline, so the client retries. One that returns no token has signed out. */
+async function freshToken(getToken: GetToken): Promise<string> {
+  let token: unknown
+  try {
+    token = await getToken()
+  } catch (cause) {
+    if (isQuorateError(cause, 'UNAUTHORIZED')) throw cause
+    const message = `the token function has failed: ${String(cause)}`
+    throw new QuorateError('UNAVAILABLE', message, { cause })
+  }
+  if (typeof token === 'string' && token !== '' && encodeUtf8(token).length <= TOKEN_BYTES_MAX)
+    return token
+  const message = `the token must be a string of 1 to ${TOKEN_BYTES_MAX} bytes`
+  throw new QuorateError('UNAUTHORIZED', message)
+}
+
+/** A function that hangs must not keep the client from closing. */
+function unlessAborted(token: Promise<string>, signal: AbortSignal | undefined): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(abortError(signal as AbortSignal, 'connecting'))
+    signal?.addEventListener('abort', abort)
+    token.finally(() => signal?.removeEventListener('abort', abort)).then(resolve, reject)
+  })
+}
