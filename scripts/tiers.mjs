@@ -9,6 +9,7 @@ export const sampleSizes = {
   COMPOUND_SEEDS: '5',
   DEPLOY_PROCESS_SEEDS: '1',
   DEPLOY_SEEDS: '2',
+  TASK_SEEDS: '1',
   EVENTS_SEEDS: '8',
   KEPT_SEEDS: '6',
   KV_FAULT_ROUNDS: '2',

@@ -100,6 +100,7 @@ const manual: DefaultTheme.SidebarItem[] = [
       'sharded-store',
       'call-a-store',
       'end-users',
+      'tasks',
       'change-a-store',
       'own-shards',
       'simulation',

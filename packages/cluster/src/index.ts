@@ -41,6 +41,8 @@ export type {
 export type { RebalanceOptions } from './rebalance/rebalancer.ts'
 export { ApplicationError } from '@quorate/runtime'
 export { defineStore } from './store/define-store.ts'
+export { withTasks } from './store/tasks/with-tasks.ts'
+export type { TaskContext, WithTasksOptions } from './store/tasks/with-tasks.ts'
 export type * from './store/definition.ts'
 export type * from './store/typing/clients.ts'
 export type * from './store/typing/contexts.ts'

@@ -6,6 +6,8 @@ import type * as node from './client/connect.ts'
 import { connectKeysWith, connectWith } from './client/connect-with.ts'
 import type { DialerOf, StoreClientOptions } from './client/connect-with.ts'
 
+export { withTasks } from '@quorate/cluster'
+export type { TaskContext, WithTasksOptions } from '@quorate/cluster'
 export { ApplicationError, defineStore, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'

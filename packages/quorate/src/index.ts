@@ -9,6 +9,8 @@
  *
  * @packageDocumentation
  */
+export { withTasks } from '@quorate/cluster'
+export type { TaskContext, WithTasksOptions } from '@quorate/cluster'
 export { ApplicationError, defineStore, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'

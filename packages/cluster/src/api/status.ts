@@ -35,7 +35,7 @@ export interface StoreStatus {
   readonly hosts: readonly StoreHostStatus[]
   /** The shards, in order. */
   readonly shards: readonly StoreShardStatus[]
-  /** Failed migrations, and shards whose version no host runs, each with its remedy. */
+  /** Failed migrations, shards whose version no host runs, and tasks that no host implements, each with its remedy. */
   readonly problems: readonly string[]
   /** The records of a store with `perKey`; absent for other stores. */
   readonly records?: RecordCounts | undefined
@@ -45,6 +45,14 @@ export interface StoreStatus {
    * A shard keeps the last 10 for each command, until their id is scheduled again or cancelled.
    */
   readonly failedTimers?: Readonly<Record<string, number>> | undefined
+  /**
+   * The number of tasks by name; absent if there are none. Pending tasks wait or run.
+   *
+   * Failed tasks are kept like failed timers, unless a `failed` command has got their `ApplicationError`.
+   */
+  readonly tasks?:
+    | Readonly<Record<string, Readonly<Record<'pending' | 'failed', number>>>>
+    | undefined
 }
 
 /** The records of a store with `perKey`, in the shards that have responded. */

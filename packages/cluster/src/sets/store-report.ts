@@ -12,6 +12,15 @@ export interface StoreReport extends Omit<StoreHostStatus, 'id'> {
   readonly failedTimers?: readonly (readonly [shard: ShardId, command: string, count: number])[]
   /** The records of its replicas, in a store with `perKey`. */
   readonly records?: readonly RecordReport[] | undefined
+  /** The tasks of its replicas. */
+  readonly tasks?: readonly (readonly [
+    shard: ShardId,
+    name: string,
+    pending: number,
+    failed: number,
+  ])[]
+  /** The tasks that the host implements. */
+  readonly implemented?: readonly string[]
   /** The shards whose migration has failed here, with the first cause. */
   readonly failure?: { readonly shards: readonly ShardId[]; readonly cause: string } | undefined
 }

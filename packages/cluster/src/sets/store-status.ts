@@ -67,11 +67,12 @@ export function withStoreStatus(
   }
   const { problem, ...records } = recordStatus(shards, running, hasUsers)
   if (problem !== undefined) problems.push(problem)
+  problems.push(...unimplementedTasks(set, running))
   return {
     ...status,
     bytes: shards.reduce((sum, { bytes }) => sum + bytes, 0),
     unavailable: [...new Set([...status.unavailable, ...stranded])].sort((a, b) => a - b),
-    store: { hosts, shards, problems, ...records, ...failedTimersOf(shards, running) },
+    store: { hosts, shards, problems, ...records, ...timersAndTasksOf(shards, running) },
   }
 }
 
@@ -96,17 +97,45 @@ function shardsOf(
 }
 
 /** Counts each shard once: as its leader reports it, or else as any replica does. */
-function failedTimersOf(
+function timersAndTasksOf(
   shards: readonly StoreShardStatus[],
   running: readonly (StoreReport & { readonly id: NodeId })[],
-): Pick<StoreStatus, 'failedTimers'> {
+): Pick<StoreStatus, 'failedTimers' | 'tasks'> {
   const reporting = new Set(running.flatMap(({ id, failedTimers }) => (failedTimers ? id : [])))
   const sources = shards.map(({ leader = '' }) => (reporting.has(leader) ? leader : undefined))
   const counts = new Map<string, number>()
   for (const { id, failedTimers = [] } of running)
     for (const [shard, command, count] of failedTimers)
       if ((sources[shard] ??= id) === id) counts.set(command, (counts.get(command) ?? 0) + count)
-  return counts.size === 0 ? {} : { failedTimers: Object.fromEntries(counts) }
+  const totals = new Map<string, Record<'pending' | 'failed', number>>()
+  for (const { id, tasks = [] } of running)
+    for (const [shard, name, pending, failed] of tasks) {
+      if ((sources[shard] ??= id) !== id) continue
+      const total = totals.get(name) ?? { pending: 0, failed: 0 }
+      totals.set(name, { pending: total.pending + pending, failed: total.failed + failed })
+    }
+  return {
+    ...(counts.size > 0 && { failedTimers: Object.fromEntries(counts) }),
+    ...(totals.size > 0 && { tasks: Object.fromEntries(totals) }),
+  }
+}
+
+function unimplementedTasks(
+  set: PlacedSet,
+  running: readonly (StoreReport & { readonly id: NodeId })[],
+): readonly string[] {
+  const names = new Set<string>()
+  for (const [shard, name, pending] of running.flatMap(({ tasks = [] }) => tasks)) {
+    const holders = set.shards.slice(shard, shard + 1).flatMap(holdersOf)
+    const canRun = running.some(
+      ({ id, implemented = [] }) => holders.includes(id) && implemented.includes(name),
+    )
+    if (pending > 0 && !canRun) names.add(name)
+  }
+  return [...names].map(
+    (name) =>
+      `tasks named ${JSON.stringify(name)} are waiting, because no reachable replica implements them; give the hosts that function through withTasks`,
+  )
 }
 
 function listed(shards: readonly ShardId[]): string {

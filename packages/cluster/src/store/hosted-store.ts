@@ -18,6 +18,7 @@ import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
 import type { StoreShard } from './store-shard.ts'
 import { inFormOf } from './tags.ts'
+import { TaskRunner } from './tasks/task-runner.ts'
 import { StoreTimers } from './timers/store-timers.ts'
 import type { ClosableClient, PerKeyClientFor, PerKeyDefinition } from './typing/clients.ts'
 import { verifyStore } from './verify-store.ts'
@@ -115,6 +116,7 @@ export class CustomStore extends ShardCalls {
   readonly #hashing: number
   readonly #check: DefinitionCheck
   readonly #monitor: StoreMonitor
+  readonly #tasks: TaskRunner
   readonly #unregister: () => void
   #creating: Promise<ShardSet> | undefined
 
@@ -136,6 +138,13 @@ export class CustomStore extends ShardCalls {
     this.spec = spec
     this.#hashing = storedHashing(this.gateway.hashing, spec.program.isPerKey)
     this.#monitor = new StoreMonitor(cluster, spec)
+    this.#tasks = new TaskRunner({
+      cluster,
+      spec,
+      channel,
+      client: this,
+      onRun: (hasFailed) => this.#monitor.countTask(hasFailed),
+    })
     this.#check = new DefinitionCheck({
       cluster,
       spec,
@@ -165,6 +174,7 @@ export class CustomStore extends ShardCalls {
     }
     this.#monitor.start()
     this.#check.start()
+    this.#tasks.start()
   }
 
   /** Sends a tagged request to a shard. */
@@ -176,7 +186,7 @@ export class CustomStore extends ShardCalls {
   async close(options?: AbortOptions): Promise<void> {
     this.#unregister()
     this.#check.close()
-    await this.drain(options)
+    await Promise.all([this.#tasks.close(options), this.drain(options)])
     this.gateway.close()
     await this.handle.close().finally(() => this.#monitor.close())
   }
@@ -208,10 +218,12 @@ export class CustomStore extends ShardCalls {
         )
         watchVersion(shard)
         const unwatch = this.#check.watchReplica(shard)
+        const stopTasks = this.#tasks.watch({ ...shard, shard: opening.shard })
         return {
           ...shard,
           async close() {
             unwatch()
+            stopTasks()
             await shard.close?.()
           },
         }

@@ -16,6 +16,11 @@ export interface StoreSpec {
   readonly program: Program
   readonly replicas: number | undefined
   readonly snapshots: SnapshotPolicy | undefined
+  /** Set by `withTasks`. */
+  readonly tasks?: {
+    readonly functions: Readonly<Record<string, (this: never, ...args: never[]) => unknown>>
+    readonly concurrency: number
+  }
 }
 
 /** Whether a value is a result of `defineStore`. */

@@ -2,7 +2,7 @@
 import type { Counter, Gauge, Histogram, Metrics } from '@quorate/core'
 
 /** What has run a function of a store. */
-export type RunKind = 'command' | 'query' | 'timer'
+export type RunKind = 'command' | 'query' | 'timer' | 'task'
 
 type Gauges =
   | 'bytes'
@@ -11,6 +11,10 @@ type Gauges =
   | 'leaders'
   | 'codeVersion'
   | 'stateVersion'
+  | 'pendingTimers'
+  | 'failedTimers'
+  | 'pendingTasks'
+  | 'failedTasks'
   | 'failedMigrations'
 
 export interface StoreMeters extends Readonly<Record<Gauges, Gauge>> {
@@ -27,7 +31,7 @@ export function storeMeters(metrics: Metrics, store: string): StoreMeters {
   const runs = (kind: RunKind): StoreMeters['runs'][RunKind] => ({
     calls: counter(
       'quorate_store_calls_total',
-      'functions that this host has run, by kind: command, query or timer',
+      'functions that this host has run, by kind: command, query, timer or task',
       { kind },
     ),
     errors: counter(
@@ -43,7 +47,12 @@ export function storeMeters(metrics: Metrics, store: string): StoreMeters {
       { store, kind },
     )
   return {
-    runs: { command: runs('command'), query: runs('query'), timer: runs('timer') },
+    runs: {
+      command: runs('command'),
+      query: runs('query'),
+      timer: runs('timer'),
+      task: runs('task'),
+    },
     seconds: { command: seconds('command'), query: seconds('query') },
     requestErrors: counter(
       'quorate_store_request_errors_total',
@@ -60,6 +69,22 @@ export function storeMeters(metrics: Metrics, store: string): StoreMeters {
     ),
     replicas: gauge('quorate_store_replicas', 'running replicas on this host'),
     leaders: gauge('quorate_store_leaders', 'shards that this host leads'),
+    pendingTimers: gauge(
+      'quorate_store_pending_timers',
+      'waiting timers of the shards that this host leads',
+    ),
+    failedTimers: gauge(
+      'quorate_store_failed_timers',
+      'failed timers of the shards that this host leads',
+    ),
+    pendingTasks: gauge(
+      'quorate_store_pending_tasks',
+      'waiting and running tasks of the shards that this host leads',
+    ),
+    failedTasks: gauge(
+      'quorate_store_failed_tasks',
+      'failed tasks of the shards that this host leads',
+    ),
     codeVersion: gauge('quorate_store_code_version', 'the version that this host runs'),
     stateVersion: gauge(
       'quorate_store_state_version',

@@ -1,8 +1,13 @@
 // Connects the replicas of a custom store on one host to the status, the metrics and the quota.
 import { isQuorateError } from '@quorate/core'
 import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
-import { failedTimers } from '@quorate/runtime/internal'
-import type { ProgramEnvironment, ProgramReplica } from '@quorate/runtime/internal'
+import { countFailures } from '@quorate/runtime/internal'
+import type {
+  FailureCounts,
+  ProgramEnvironment,
+  ProgramMachine,
+  ProgramReplica,
+} from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { SetShard } from '../api/sets.ts'
 import { indexInSet, shardNumber } from '../map/shards.ts'
@@ -11,7 +16,6 @@ import type { RecordReport, StoreReport } from '../sets/store-report.ts'
 import type { StoreSpec } from './spec.ts'
 import { storeMeters } from './store-meters.ts'
 import type { StoreMeters } from './store-meters.ts'
-import { timersOf } from './timers/shard-timers.ts'
 
 interface Watched {
   /** Its number in the shard map. */
@@ -80,6 +84,13 @@ export class StoreMonitor {
     }
   }
 
+  /** Counts an attempt of a task. */
+  countTask(hasFailed: boolean): void {
+    const { calls, errors } = this.#meters.runs.task
+    calls.add(1)
+    if (hasFailed) errors.add(1)
+  }
+
   /** Follows a replica until the returned function is called. */
   watch({ set, shard }: SetShard, replica: Replica, program: ProgramReplica): Unsubscribe {
     const watched = { number: shardNumber(set.id, shard), replica, program }
@@ -128,6 +139,8 @@ export class StoreMonitor {
       ]),
       failedTimers: running.flatMap(countFailedTimers),
       records: this.#spec.program.isPerKey ? running.map(reportRecords) : undefined,
+      tasks: running.flatMap(countTasks),
+      implemented: Object.keys(this.#spec.tasks?.functions ?? {}),
       failure: cause === undefined ? undefined : { shards, cause },
     }
   }
@@ -142,6 +155,12 @@ export class StoreMonitor {
     meters.bytes.set(replicas.reduce((sum, [, , bytes]) => sum + bytes, 0))
     meters.replicas.set(replicas.length)
     meters.leaders.set(led.length)
+    const total = (countsOf: (machine: ProgramMachine) => Iterable<number>): number =>
+      led.flatMap(({ program }) => [...countsOf(program.machine)]).reduce((a, b) => a + b, 0)
+    meters.pendingTimers.set(total(({ timers }) => [timers.size]))
+    meters.pendingTasks.set(total(({ tasks }) => [tasks.size]))
+    meters.failedTimers.set(total((machine) => failuresOf(machine).timer.values()))
+    meters.failedTasks.set(total((machine) => failuresOf(machine).task.values()))
     meters.stateVersion.set(versions.length === 0 ? 0 : Math.min(...versions))
     meters.failedMigrations.set(failure?.shards.length ?? 0)
   }
@@ -156,8 +175,26 @@ export class StoreMonitor {
 }
 
 function countFailedTimers({ number, program }: Watched): NonNullable<StoreReport['failedTimers']> {
-  const counts = new Map<string, number>()
-  for (const [, { name }] of failedTimers(timersOf(program.machine)))
-    counts.set(name, (counts.get(name) ?? 0) + 1)
-  return [...counts].map(([command, count]) => [indexInSet(number), command, count])
+  return [...failuresOf(program.machine).timer].map(([command, count]) => [
+    indexInSet(number),
+    command,
+    count,
+  ])
+}
+
+function countTasks({ number, program: { machine } }: Watched): NonNullable<StoreReport['tasks']> {
+  const failed = failuresOf(machine).task
+  return [...new Set([...machine.tasks.names(), ...failed.keys()])].map((name) => [
+    indexInSet(number),
+    name,
+    machine.tasks.countOf(name),
+    failed.get(name) ?? 0,
+  ])
+}
+
+function failuresOf(machine: ProgramMachine): FailureCounts {
+  if (machine.program.isPerKey) return machine.records.failureCounts
+  const counts: FailureCounts = { timer: new Map(), task: new Map() }
+  countFailures(counts, machine.timersOf(), 1)
+  return counts
 }

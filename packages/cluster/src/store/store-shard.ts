@@ -117,6 +117,7 @@ function environmentOf(
     host: cluster.host,
     name: `shard ${shard} of store "${spec.name}"`,
     store: spec.name,
+    tasks: spec.tasks && Object.keys(spec.tasks.functions),
     logFields: { store: spec.name, shard },
     ask: (host, request, options) =>
       handle().call(set.id, shard, inFormOf(spec.program, tagged(TAGS.program, request)), {

@@ -28,6 +28,18 @@ export function failedTimerLines(status: KvStatus): readonly string[] {
   })
 }
 
+/** A line for each store with pending or failed tasks. */
+export function taskLines(status: KvStatus): readonly string[] {
+  return storesOf(status).flatMap(({ name, store: { tasks } }) => {
+    if (tasks === undefined) return []
+    const counts = Object.entries(tasks).map(
+      ([task, { pending, failed }]) =>
+        `${JSON.stringify(task)} (${pending} pending, ${failed} failed)`,
+    )
+    return `store "${name}" has tasks: ${counts.join(', ')}; see "quorate stores timers ${name}"`
+  })
+}
+
 /** The version of the state, such as `2`, or `1 (3 shards), 2 (1 shard)` during a migration, with the records that are left. */
 export function stateVersions(store: StoreStatus): string {
   const { migrating = 0, total } = store.records ?? {}

@@ -1,7 +1,7 @@
 // Timers and errors of a custom store as an operator sees them: the CLI, the console's routes and the log.
 import { memoryStorage } from '@quorate/storage-memory'
 import { afterAll, expect, it, vi } from 'vitest'
-import { ApplicationError, defineStore, openStore } from '../../src/index.ts'
+import { ApplicationError, defineStore, openStore, withTasks } from '../../src/index.ts'
 import { createLogger } from '../../src/output/log.ts'
 import { hashPassword } from '../../src/server/auth/passwords.ts'
 import { newToken } from '../../src/server/auth/tokens.ts'
@@ -23,13 +23,29 @@ const jobs = defineStore({
     },
   },
 })
+const mails = defineStore({
+  name: 'mails',
+  shards: 1,
+  perKey: {},
+  commands: {
+    send(_, how: string) {
+      this.task(how, [], { id: 'mail', attempts: 1 })
+    },
+  },
+})
+const mailTasks = {
+  bounce: () => Promise.reject(new Error('bounced')),
+  hang(this: { signal: AbortSignal }) {
+    return new Promise((resolve) => this.signal.addEventListener('abort', resolve))
+  },
+}
 const log: string[] = []
 const store = await openStore({
   storage: memoryStorage(),
   shards: 1,
   clients: 0,
   http: true,
-  stores: [jobs],
+  stores: [jobs, withTasks(mails, mailTasks)],
   host: { logger: createLogger('warn', {}, (line) => void log.push(line)) },
 })
 afterAll(() => {
@@ -53,7 +69,7 @@ it('a listing does not create an unused store, and invalid requests are refused'
   expect((await store.kv.status()).sets ?? []).toEqual([])
   expect(await quorate('stores timers jobs --after x')).toContain('the cursor must be')
   expect(await quorate('stores cancel jobs x')).toContain('--shard')
-  for (const wrong of [{ id: 1 }, { shard: 3 }, { kind: 'other' }, { key: 'k' }]) {
+  for (const wrong of [{ id: 1 }, { shard: 3 }, { kind: 'other' }, { key: 1 }, { later: 'k' }]) {
     const timer = { kind: 'timer', shard: 0, id: 'x', ...wrong }
     expect((await http('/api/timers/cancel?store=jobs', timer)).status).toBe(400)
   }
@@ -91,6 +107,35 @@ it('a failed timer is in the status, the listing and the log', async () => {
     /error\ntimer +1 +report .* TypeError: x+$/,
   )
   expect(log.find((line) => line.includes('timer has failed'))).toMatch(/timers\.test\.ts:\d+/)
+})
+
+it('tasks are listed with their keys, counted, logged and cancelled', async () => {
+  for (const [key, how] of Object.entries({ a: 'bounce', b: 'hang', c: 'forgotten' }))
+    await store.use(mails).key(key).send(how)
+  const patient = { timeout: 20_000 }
+  await expect.poll(() => log.join(), patient).toContain('withTasks(definition, { forgotten })')
+  await expect
+    .poll(() => quorate('stores timers mails'), patient)
+    .toMatch(
+      /a +mail +bounce +failed .*bounced\ntask +0 +b +mail +hang +running .*\n.* c .* waiting/,
+    )
+  const { next } = JSON.parse(await quorate('stores timers mails --json --limit 2')) as {
+    next: string
+  }
+  expect(await quorate(`stores timers mails --after ${next}`)).toBe(
+    await quorate('stores timers mails --key c'),
+  )
+  await expect
+    .poll(async () => (await http('/metrics')).text(), patient)
+    .toMatch(/pending_tasks\{.*"mails".*\} 2\n/)
+  expect(await quorate('stores cancel mails mail')).toContain('add --key')
+  expect(await quorate('stores cancel mails mail --key c')).toBe('cancelled task mail of key c')
+  expect(await quorate('status')).toContain(
+    '"hang" (1 pending, 0 failed), "bounce" (0 pending, 1 failed)',
+  )
+  for (const key of 'ab')
+    await http('/api/timers/cancel?store=mails', { kind: 'task', shard: 0, key, id: 'mail' })
+  expect(await quorate('status')).not.toContain('has tasks')
 })
 
 it('HTTP responses have code and details, but no stack', async () => {

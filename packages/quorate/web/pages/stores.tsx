@@ -42,6 +42,7 @@ function conditionOf({
   shards,
 }: StoreView): readonly [string, Tone] {
   if (unavailable.length > 0) return ['unavailable', 'bad']
+  if (problems.some((problem) => problem.startsWith('tasks '))) return ['tasks blocked', 'warn']
   if (problems.length > 0) return ['migration failed', 'warn']
   const versions = new Set([...hosts, ...shards].flatMap(({ version }) => version ?? []))
   if (versions.size > 1) return ['deploying', 'info']
@@ -58,6 +59,8 @@ function Store({ store }: { store: StoreView }): JSX.Element {
     const ids = hosts.filter((host) => host.version === version).map(({ id }) => id)
     return `${version} on ${ids.join(', ')}`
   })
+  const tasks = Object.entries(store.tasks ?? {})
+  const failedTasks = tasks.flatMap(([task, { failed }]) => (failed > 0 ? task : []))
   const facts = {
     'State version': stateVersion,
     'Code version': codeVersions.join('; '),
@@ -65,7 +68,8 @@ function Store({ store }: { store: StoreView }): JSX.Element {
     'Commands/s': rates && figure(rates.commands),
     'Queries/s': rates && figure(rates.queries),
     'Errors/s': rates && figure(rates.errors),
-    Timers: <a href={`#/stores?timers=${name}`}>List timers</a>,
+    'Pending tasks': figure(tasks.reduce((sum, [, { pending }]) => sum + pending, 0)),
+    Timers: <a href={`#/stores?timers=${name}`}>List timers and tasks</a>,
   }
   const first = page * PAGE_SHARDS
   return (
@@ -77,6 +81,13 @@ function Store({ store }: { store: StoreView }): JSX.Element {
         <Alert>
           <a href={`#/stores?timers=${name}&state=failed`}>
             Timers have failed and will not run again: {Object.keys(store.failedTimers).join(', ')}
+          </a>
+        </Alert>
+      )}
+      {failedTasks.length > 0 && (
+        <Alert>
+          <a href={`#/stores?timers=${name}&state=failed`}>
+            Tasks have failed: {failedTasks.join(', ')}
           </a>
         </Alert>
       )}

@@ -1,4 +1,4 @@
-// The waiting and failed timers of one custom store, each with a button that cancels it.
+// The timers and tasks of one custom store, each with a button that cancels it.
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { TimerView } from '../../src/server/console/view.ts'
@@ -9,8 +9,8 @@ import { List } from '../ui/list.tsx'
 import { Alert, Badge, Dialog, Empty, Segments } from '../ui/parts.tsx'
 import type { PageProps } from './page.ts'
 
-const STATES = { '': 'All', waiting: 'Waiting', failed: 'Failed' }
-const VERBS = { waiting: 'Cancel', failed: 'Dismiss' }
+const STATES = { '': 'All', waiting: 'Waiting', running: 'Running', failed: 'Failed' }
+const VERBS = { waiting: 'Cancel', running: 'Cancel', failed: 'Dismiss' }
 
 type TimersProps = Pick<PageProps, 'revision' | 'onChange'> & { readonly store: string }
 
@@ -24,21 +24,25 @@ export function Timers({ store, revision, onChange }: TimersProps): JSX.Element 
   return (
     <>
       <h2>
-        <a href="#/stores">Stores</a> / Timers of {store}
+        <a href="#/stores">Stores</a> / Timers and tasks of {store}
       </h2>
       <List<TimerView>
         name="timers"
         filter={`&store=${inUrl(store)}&state=${state}`}
         revision={revision}
-        idOf={({ kind, shard, id }) => `${kind}/${shard}/${id}`}
+        idOf={({ shard, key, id }) => JSON.stringify([shard, key, id])}
         tools={<Segments label="State" options={STATES} value={state} set={setState} />}
         empty={
-          <Empty title={`No ${state} timers`} hint="Commands set timers with `this.schedule`." />
+          <Empty
+            title={`No ${state} timers or tasks`}
+            hint="Commands add them with `this.schedule` and `this.task`."
+          />
         }
         columns={[
           ['ID', ({ id }) => <span class="mono key">{printable(id)}</span>],
+          ['Key', ({ key }) => <span class="mono key">{printable(key ?? '–')}</span>],
           ['Shard', ({ shard }) => shard, 'minor'],
-          ['Function', ({ name }) => printable(name), 'minor'],
+          ['Function', ({ kind, name }) => `${printable(name)} (${kind})`, 'minor'],
           ['User', ({ user }) => printable(user ?? '–'), 'minor'],
           ['State', (row) => <State row={row} />, 'grow'],
           [
@@ -58,10 +62,12 @@ export function Timers({ store, revision, onChange }: TimersProps): JSX.Element 
   )
 }
 
-function State({ row: { state, error = '' } }: { row: TimerView }): JSX.Element {
+function State({ row: { state, attempt = 0, error = '' } }: { row: TimerView }): JSX.Element {
   return (
     <span title={error}>
-      <Badge tone={state === 'failed' ? 'warn' : 'info'}>{state}</Badge> {error && printable(error)}
+      <Badge tone={state === 'failed' ? 'warn' : 'info'}>{state}</Badge>{' '}
+      {attempt > 0 && `attempt ${attempt} `}
+      {error && printable(error)}
     </span>
   )
 }
@@ -75,7 +81,7 @@ function Confirmation({
   row: TimerView
   close: () => void
 }): JSX.Element {
-  const { kind, shard, id, name, state, error } = row
+  const { kind, shard, key, id, name, state, error = '' } = row
   const [isBusy, setBusy] = useState(false)
   const [problem, setProblem] = useState<string>()
   const fail = (message: string): void => {
@@ -87,6 +93,7 @@ function Confirmation({
     request<{ existed: boolean }>(`/api/timers/cancel?store=${inUrl(store)}`, {
       kind,
       shard,
+      key,
       id,
     }).then(
       ({ existed }) => (existed ? close() : fail(`The ${kind} has already run or been cancelled`)),
@@ -98,8 +105,11 @@ function Confirmation({
     <Dialog title={action} close={close}>
       <div class="stack">
         <p>
-          The {kind} <code>{printable(id)}</code> of shard {shard}{' '}
-          {error === undefined ? `will not run ${name}.` : `has failed with ${printable(error)}`}
+          The {kind} <code>{printable(id)}</code> of{' '}
+          {key === undefined ? `shard ${shard}` : `key ${printable(key)}`}{' '}
+          {state !== 'failed'
+            ? `will ${state === 'running' ? 'abort' : 'not run'} ${name}.`
+            : `has failed with ${printable(error)}`}
         </p>
         {problem && <Alert>{problem}.</Alert>}
         <div class="buttons end">

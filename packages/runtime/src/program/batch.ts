@@ -7,6 +7,8 @@ import { EXPIRED, MIGRATED, NOT_MIGRATED, valueResponse } from './messages.ts'
 import type { BatchRequest, CallRequest, OpenRequest } from './messages.ts'
 import { ENDED_FLOOR } from './sessions.ts'
 import { withStack } from './stacks.ts'
+import { runTaskRequest } from './tasks/task-request.ts'
+import type { TaskRequest } from './tasks/task-steps.ts'
 import { cancelByOperator, fireTimer } from './timer-firing.ts'
 
 export class Batch {
@@ -45,7 +47,8 @@ export class Batch {
   }
 
   /** Runs a request, unless it has run before, and returns its response. Throws if it cannot run now. */
-  run(request: BatchRequest): string {
+  run(request: BatchRequest | TaskRequest): string {
+    if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
     if (request.type === 'migrate')
       return this.#runner.migrate('command', request.key) ? MIGRATED : NOT_MIGRATED

@@ -1,11 +1,13 @@
 // What a command, or the migration of a record, gets as `this`.
 import { QuorateError } from '@quorate/core'
+import type { Random } from '@quorate/core'
 import { emptyLike } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { cancelTimer, forgetFailure } from './failed-timers.ts'
 import type { Program } from './program.ts'
+import { newTask } from './tasks/stored-task.ts'
 import { FAILURES_ID } from './timers.ts'
-import type { StoredTimers } from './timers.ts'
+import type { StoredTimer, StoredTimers } from './timers.ts'
 
 /** What a function can change: the root of a shard with `initial`, or one record with `perKey`. */
 export interface Scope {
@@ -23,13 +25,21 @@ export interface Run {
   /** `undefined` in a store with `initial`. */
   readonly exists: boolean | undefined
   readonly now: () => number
+  /** Absent in a migration, which cannot start tasks. */
+  readonly random?: Random
   /** Set by `this.delete()`. */
   isDeleted: boolean
 }
 
 /** The members are closures, so that a function can destructure `this`. */
 export function commandContext({ commands, isPerKey }: Program, run: Run): object {
-  const { scope, user, key, shard, exists, now } = run
+  const { scope, user, key, shard, exists, now, random } = run
+  const store = (id: string, timer: StoredTimer): void => {
+    if (id === FAILURES_ID)
+      throw new QuorateError('INVALID_ARGUMENT', 'this timer id is reserved; use another id')
+    forgetFailure(timersOf(scope), id)
+    timersOf(scope)[id] = { ...timer, user, key: isPerKey ? undefined : key }
+  }
   return {
     user,
     key,
@@ -41,12 +51,15 @@ export function commandContext({ commands, isPerKey }: Program, run: Run): objec
         const message = `schedule needs a string id, a delay in milliseconds and the name of a command, got ${typeof id}, ${delayMs} and "${name}"`
         throw new QuorateError('INVALID_ARGUMENT', message)
       }
-      if (id === FAILURES_ID)
-        throw new QuorateError('INVALID_ARGUMENT', 'this timer id is reserved; use another id')
-      forgetFailure(timersOf(scope), id)
       const args = Object.assign({ length: given.length }, given)
-      const at = Math.ceil(now() + delayMs)
-      timersOf(scope)[id] = { at, name, args, user, key: isPerKey ? undefined : key }
+      store(id, { at: Math.ceil(now() + delayMs), name, args })
+    },
+    task(name: string, args?: readonly unknown[], options?: object): string {
+      if (random === undefined)
+        throw new TypeError('a migration cannot start a task; schedule a command that starts it')
+      const [id, task] = newTask({ commands, nowMs: now(), random }, name, args, options)
+      store(id, task)
+      return id
     },
     cancel: (id: string): boolean => scope.timers !== undefined && cancelTimer(scope.timers, id),
     delete(): void {

@@ -147,6 +147,18 @@ export class CommandRunner {
     return this.writes.growth - growth
   }
 
+  /** Makes changes that run no function of the application, or throws and makes none. */
+  atomically(needsQuota: boolean, change: () => void): void {
+    const before = this.writes.savepoint()
+    try {
+      change()
+      if (needsQuota && this.writes.growth > before.growth) this.#reserve()
+    } catch (error) {
+      this.#abort(error, before)
+      throw error
+    }
+  }
+
   /** Restores the state. It then throws if the batch must not be proposed; see {@link BuiltInGuard}. */
   undo(): void {
     this.#builtIns.repair()
@@ -195,11 +207,11 @@ export class CommandRunner {
 
   /** @param standIn - what the command gets instead of its state */
   #run(kind: Kind, call: Invocation, exists: boolean | undefined, standIn?: object): Result {
-    const { program, shard } = this.machine
+    const { program, shard, random } = this.machine
     const { user, key } = call
     const result = { response: '', hasChanged: false, isDeleted: false }
     const write = (scope: Scope): void => {
-      const run: Run = { scope, user, key, shard, exists, now: this.now, isDeleted: false }
+      const run: Run = { scope, user, key, shard, exists, now: this.now, random, isDeleted: false }
       const self = program.hasContext ? commandContext(program, run) : program.commands
       result.response = this.#builtIns.run(kind, () =>
         invoke(program, kind, call, standIn ?? scope.state, self),

@@ -15,6 +15,8 @@ export interface ProgramEnvironment {
   readonly logFields: LogFields
   /** Whether a group that replays commands switches to effects only when `replicate` calls it. */
   readonly keepsReplaying?: boolean
+  /** The tasks that this host implements. */
+  readonly tasks?: readonly string[] | undefined
   /** Sends a request once to `ProgramReplica.answer` on another host. */
   ask(to: NodeId, request: Uint8Array, options: CallOptions): Promise<Uint8Array>
   /** Adds what the state machines around the program's expect of an entry. */

@@ -4,6 +4,7 @@
 // Release 0.3.0 keeps only `state` and `timers` in its snapshots. The record is therefore stored as one timer that is
 // never due, which hosts of that release replicate without knowing what it is.
 import type { Response } from './messages.ts'
+import { isTask } from './tasks/stored-task.ts'
 import { FAILURES_ID } from './timers.ts'
 import type { StoredTimer, StoredTimers } from './timers.ts'
 
@@ -11,12 +12,17 @@ import type { StoredTimer, StoredTimers } from './timers.ts'
 const FAILURES_PER_COMMAND_MAX = 10
 const ERROR_LENGTH_MAX = 256
 
-/** A timer whose command has thrown at the time `at`. */
-export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user'> {
+/** A timer whose command has thrown, or a task that has failed, at the time `at`. */
+export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user' | 'key'> {
+  /** Absent for a timer. */
+  readonly kind?: 'task' | undefined
   readonly error: string
 }
 
 type Failures = Record<string, FailedTimer>
+
+/** Numbers of failures, by kind and function. */
+export type FailureCounts = Readonly<Record<'timer' | 'task', Map<string, number>>>
 
 function failuresIn(timers: StoredTimers): Failures | undefined {
   return (timers[FAILURES_ID] as { readonly failures?: Failures } | undefined)?.failures
@@ -40,10 +46,12 @@ export function errorText(response: string): string {
 export function recordFailure(
   timers: StoredTimers,
   id: string,
-  { at, name, user }: StoredTimer,
+  timer: StoredTimer,
   response: string,
 ): void {
-  const failed = { at, name, user, error: errorText(response) }
+  const { at, name, user, key } = timer
+  const kind = isTask(timer) ? 'task' : undefined
+  const failed: FailedTimer = { kind, at, name, user, key, error: errorText(response) }
   const failures = failuresIn(timers)
   if (failures === undefined) {
     const record = { at: Number.MAX_SAFE_INTEGER, name: '', args: [], failures: { [id]: failed } }
@@ -68,4 +76,13 @@ export function cancelTimer(timers: StoredTimers, given: unknown): boolean {
   const id = String(given)
   forgetFailure(timers, id)
   return id !== FAILURES_ID && id in timers && delete timers[id]
+}
+
+/** Adds the failures among `timers` to `counts`, or subtracts them. */
+export function countFailures(counts: FailureCounts, timers: StoredTimers, sign: 1 | -1): void {
+  for (const [, { kind = 'timer', name }] of failedTimers(timers)) {
+    const count = (counts[kind].get(name) ?? 0) + sign
+    if (count === 0) counts[kind].delete(name)
+    else counts[kind].set(name, count)
+  }
 }

@@ -1,12 +1,13 @@
 // The state machine of a program: a JSON state with its timers and client sessions. It applies the effects of commands
 // without running them (ADR 76). Until a `declare` entry, it replays commands as release 0.2.0 did.
-import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
 import type {
   Clock,
   Command,
   LogIndex,
   MaybePromise,
   NodeId,
+  Random,
   StateMachine,
   Unsubscribe,
 } from '@quorate/core'
@@ -38,7 +39,8 @@ import { Sessions } from './sessions.ts'
 import type { SavedSessions } from './sessions.ts'
 import { withStack } from './stacks.ts'
 import type { Failure } from './stacks.ts'
-import { TimerQueue } from './timers.ts'
+import { TimersAndTasks } from './tasks/task-index.ts'
+import type { TaskIndex } from './tasks/task-index.ts'
 import type { StoredTimers } from './timers.ts'
 
 /** The result of a request that was proposed for replay after the group had switched to effects. */
@@ -78,7 +80,7 @@ export class ProgramMachine implements StateMachine {
   readonly program: Program
   /** Has the members `state` and `timers`. */
   tree: Tree = new Tree()
-  timers: TimerQueue = new TimerQueue({})
+  timers: TimersAndTasks = new TimersAndTasks({})
   records: RecordIndex = new RecordIndex(this.tree, this.timers)
   sessions: Sessions = new Sessions()
   /** `undefined` while the group is unused, or replays commands. */
@@ -97,6 +99,8 @@ export class ProgramMachine implements StateMachine {
   appliesAtOnce: boolean = false
   /** The time for a migration that a query runs; `undefined` while it is unknown. */
   timeMs: () => number | undefined = () => undefined
+  /** For the idempotency keys and the backoff of tasks, in the batches that this host runs. */
+  random: Random = createRandom(0)
   readonly #placement: Placement
   readonly #recordListeners = new Set<(key: string | undefined) => void>()
   readonly #clock: Pick<Clock, 'defer'>
@@ -108,6 +112,10 @@ export class ProgramMachine implements StateMachine {
     this.program = program
     this.#clock = clock
     this.tree.put(this.tree.root, 'state', this.#unusedState())
+  }
+
+  get tasks(): TaskIndex {
+    return this.timers.tasks
   }
 
   get shard(): number {
@@ -232,7 +240,7 @@ export class ProgramMachine implements StateMachine {
     if (root['state'] !== null) this.#checkForm(format === 3)
     for (const key of ['format', 'sessions', 'ledger']) tree.put(root, key, undefined)
     if (root['state'] === null) tree.put(root, 'state', this.#unusedState())
-    const timers = new TimerQueue((root['timers'] ?? {}) as StoredTimers)
+    const timers = new TimersAndTasks((root['timers'] ?? {}) as StoredTimers)
     const records = new RecordIndex(tree, timers)
     if (this.program.isPerKey) await records.load(this.#clock)
     Object.assign(this, { tree, ledger, timers, records, sessions: new Sessions(sessions) })
@@ -416,7 +424,7 @@ export class ProgramMachine implements StateMachine {
     )
     tree.put(tree.root, 'timers', timers)
     this.tree = tree
-    this.timers = new TimerQueue(timers as StoredTimers)
+    this.timers = new TimersAndTasks(timers as StoredTimers)
     this.records = new RecordIndex(tree, this.timers)
     this.ledger = { version, revision, initial }
     if (isUsed) this.replayedUntil = revision

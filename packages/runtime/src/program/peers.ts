@@ -21,6 +21,8 @@ export const PEER_REQUESTS = { report: 0, submit: 1, execute: 2, query: 3 } as c
 /** What a member says about its program. */
 export interface Report {
   readonly version: number
+  /** The tasks that it implements. */
+  readonly tasks?: readonly string[] | undefined
   /** Why its migration has failed. */
   readonly failure?: string | undefined
 }

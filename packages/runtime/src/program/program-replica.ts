@@ -12,7 +12,7 @@ import type { ProgramMachine } from './machine.ts'
 import { RESPONSES_LENGTH_MAX } from './messages.ts'
 import { Migrator } from './migrator.ts'
 import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } from './peers.ts'
-import type { Report } from './peers.ts'
+import type { Report, Survey } from './peers.ts'
 import { permitsOf } from './permits.ts'
 import { catchUp, declare } from './proposer.ts'
 import { Queries } from './queries.ts'
@@ -83,6 +83,7 @@ export class ProgramReplica {
     machine.timeMs = () => environment.timeMs?.()
     // A query runs under a time limit, which must not stop the logger halfway.
     machine.onFailure = (failure) => queueMicrotask(() => logFailure(context, failure))
+    machine.random = random.fork('tasks')
     machine.onChange = () => {
       for (const job of this.#jobs) job.update()
       for (const listener of this.#listeners) listener()
@@ -99,7 +100,7 @@ export class ProgramReplica {
   /** This host's version of the program, and why its migration has failed. */
   get report(): Report {
     const failure = this.#migrator.hasWork ? this.#migrator.failure : undefined
-    return { version: this.machine.program.version, failure }
+    return { version: this.machine.program.version, failure, tasks: this.#context.tasks }
   }
 
   /** Whether the migration that this host's start has made possible is still to come. */
@@ -111,6 +112,15 @@ export class ProgramReplica {
   onChange(listener: () => void): Unsubscribe {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
+  }
+
+  get isLeader(): boolean {
+    return this.#context.isLeader()
+  }
+
+  /** The reports of the members that respond. */
+  survey(): Promise<Survey> {
+    return surveyMembers(this.#context)
   }
 
   /** A host whose release cannot apply effects. */

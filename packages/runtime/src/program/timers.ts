@@ -4,6 +4,8 @@ import type { Invocation } from './messages.ts'
 /** A command that runs at a time, in milliseconds since 1970. */
 export interface StoredTimer extends Invocation {
   readonly at: number
+  /** Marks the `done` or `failed` command of a task. */
+  readonly isOutcome?: true
 }
 
 /** The timers of a group or record, by id. */
@@ -18,6 +20,8 @@ export interface TimerId {
   readonly key?: string | undefined
 }
 
+type Timed = Pick<StoredTimer, 'at'>
+
 interface Slot extends TimerId {
   readonly at: number
   /** Its position in the heap. */
@@ -27,10 +31,14 @@ interface Slot extends TimerId {
 /** A binary heap of timers. Remove a timer before it is changed or deleted, and add it afterwards. */
 export class TimerQueue {
   readonly #heap: Slot[] = []
-  readonly #slots = new Map<StoredTimer | undefined, Slot>()
+  readonly #slots = new Map<Timed | undefined, Slot>()
 
   constructor(timers: StoredTimers) {
     for (const id in timers) this.add(timers[id], id)
+  }
+
+  get size(): number {
+    return this.#heap.length
   }
 
   /** The time of the first timer; `Infinity` without one. */
@@ -38,14 +46,14 @@ export class TimerQueue {
     return this.#heap[0]?.at ?? Infinity
   }
 
-  add(timer: StoredTimer | undefined, id: string, key?: string): void {
+  add(timer: Timed | undefined, id: string, key?: string): void {
     if (timer === undefined || id === FAILURES_ID) return
     const slot = { at: timer.at, id, key, index: 0 }
     this.#slots.set(timer, slot)
     this.#settle(slot, this.#heap.length)
   }
 
-  remove(timer: StoredTimer | undefined): void {
+  remove(timer: Timed | undefined): void {
     const slot = this.#slots.get(timer)
     if (slot === undefined) return
     this.#slots.delete(timer)

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { openStore } from 'quorate'
+import { answerParent } from './answer-parent.ts'
 import { callByName, release } from './releases.ts'
 
 /** The argument of the process. */
@@ -21,16 +22,8 @@ const consensus = (algorithm === 'raft' ? raft : paxos)()
 const store = await openStore({ ...options, shards: 1, consensus, stores: [awards] })
 await store.kv.cluster!.refresh(CALL)
 
-process.on('disconnect', () => process.exit())
-process.on('message', ([call, shard, name, args]: [number, number, string, unknown[]]) => {
-  const result =
-    name === 'verify'
-      ? store.kv.cluster!.admin.verify({ restore: false, ...CALL })
-      : callByName(store.use(awards).shard(shard, CALL), name, args)
-  result.then(
-    (value) => process.send!([call, value]),
-    ({ code, message }: Error & { code?: string }) =>
-      process.send!([call, null, { code, message }]),
-  )
-})
-process.send!([0])
+answerParent((shard, name, args) =>
+  name === 'verify'
+    ? store.kv.cluster!.admin.verify({ restore: false, ...CALL })
+    : callByName(store.use(awards).shard(shard, CALL), name, args),
+)

@@ -1,25 +1,28 @@
-// An operator's requests about the timers of a store, and their responses. They pass from a client to any host, and from
-// there to the leaders of the shards. Every row has a `kind` and a `state`, and cursors are opaque, so that other
-// background work can join the listing without a new request.
+// An operator's requests about the timers and tasks of a store, and their responses. They pass from a client to any host,
+// and from there to the leaders of the shards.
 import { QuorateError, checkInteger, decodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 
 /** The most rows of a page. */
 export const TIMER_ROWS_MAX = 1_000
 
-/** Identifies a row. */
+/** Identifies a row. Timers and tasks share their ids. */
 export interface TimerRef {
-  readonly kind: 'timer'
+  readonly kind: 'timer' | 'task'
   readonly shard: ShardId
   readonly id: string
+  /** With `initial`, ids are unique in a shard, and the key is only that of the scheduling command. */
+  readonly key?: string | undefined
 }
 
-/** A timer as operators see it. Its arguments are left out, because they can be large. */
+/** A timer or task as operators see it. Its arguments are left out, because they can be large. */
 export interface TimerRow extends TimerRef {
-  readonly state: 'waiting' | 'failed'
+  readonly state: 'waiting' | 'running' | 'failed'
+  /** The number of a task's attempts that have started. */
+  readonly attempt?: number | undefined
   /** The function that the timer runs. */
   readonly name: string
-  /** When the timer is due, or when it has failed, in milliseconds since 1970. */
+  /** When the timer is due or has failed, or when the lease of a running task ends, in milliseconds since 1970. */
   readonly atMs: number
   readonly user?: string | undefined
   readonly error?: string | undefined
@@ -31,13 +34,14 @@ export interface TimerFilter {
   /** The `next` of the previous page. */
   readonly after?: string | undefined
   readonly shard?: ShardId | undefined
+  readonly key?: string | undefined
   /** The start of the ids. */
   readonly prefix?: string | undefined
   readonly user?: string | undefined
   readonly state?: string | undefined
 }
 
-/** Rows in the order of shard and id. The order of due times would repeat or skip timers that fire between two pages. */
+/** Rows in the order of shard, id and key. The order of due times would repeat or skip timers that fire between two pages. */
 export interface TimerPage {
   readonly rows: readonly TimerRow[]
   /** Present if more rows follow. */
@@ -52,17 +56,22 @@ export interface TimerAdmin {
 }
 
 /** The cursor of the page after a row. It needs no quotes in a shell or URL. */
-export function cursorAfter({ shard, id }: TimerRef): string {
+export function cursorAfter({ shard, id, key = '' }: TimerRef): string {
   const escaped = (character: string): string => `%${character.charCodeAt(0).toString(16)}`
-  return encodeURIComponent(JSON.stringify([shard, id])).replaceAll(/[!'()*~]/g, escaped)
+  return encodeURIComponent(JSON.stringify([shard, id, key])).replaceAll(/[!'()*~]/g, escaped)
 }
 
 /** The row after which a page starts. */
-export function parseCursor(cursor: string | undefined): { shard: ShardId; id?: string } {
+export function parseCursor(cursor: string | undefined): {
+  shard: ShardId
+  id?: string
+  key?: string
+} {
   if (cursor === undefined) return { shard: 0 }
   try {
-    const [shard, id] = JSON.parse(decodeURIComponent(cursor)) as [number, unknown]
-    if (typeof id === 'string') return { shard: checkInteger('shard', shard, 0), id }
+    const [shard, id, key] = JSON.parse(decodeURIComponent(cursor)) as [number, unknown, unknown]
+    if (typeof id === 'string' && typeof key === 'string')
+      return { shard: checkInteger('shard', shard, 0), id, key }
   } catch {
     // Reported below.
   }
@@ -71,18 +80,21 @@ export function parseCursor(cursor: string | undefined): { shard: ShardId; id?: 
 
 /** Validates a remote caller's filter. */
 export function checkFilter(filter: TimerFilter, shards: number): void {
-  const { limit, shard = 0, after, prefix, user, state, ...unknown } = filter
+  const { limit, shard = 0, after, key, prefix, user, state, ...unknown } = filter
   checkCommon(shard, shards, unknown)
   checkInteger('the limit', limit, 1, TIMER_ROWS_MAX, 'INVALID_ARGUMENT')
-  if ([after, prefix, user, state].some((one) => one !== undefined && typeof one !== 'string'))
-    throw invalid('after, prefix, user and state must be strings')
+  if ([after, key, prefix, user, state].some((one) => one !== undefined && typeof one !== 'string'))
+    throw invalid('after, key, prefix, user and state must be strings')
 }
 
 /** Validates a remote caller's reference to a timer. */
-export function checkRef({ kind, shard, id, ...unknown }: TimerRef, shards: number): void {
+export function checkRef(
+  { kind, shard, id, key = '', ...unknown }: TimerRef,
+  shards: number,
+): void {
   checkCommon(shard, shards, unknown)
-  if (kind !== 'timer' || typeof id !== 'string')
-    throw invalid('kind must be "timer", and id must be a string')
+  if (!['timer', 'task'].includes(kind) || typeof id !== 'string' || typeof key !== 'string')
+    throw invalid('kind must be "timer" or "task", and id and key must be strings')
 }
 
 /** The object in a request or response, without validation of its fields. */

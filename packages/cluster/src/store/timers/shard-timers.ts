@@ -1,7 +1,7 @@
-// Lists and cancels the timers of one shard, on its leader.
+// Lists and cancels the timers and tasks of one shard, on its leader.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Replica, ShardId } from '@quorate/core'
-import { EXPIRED, FAILURES_ID, failedTimers } from '@quorate/runtime/internal'
+import { EXPIRED, FAILURES_ID, failedTimers, isTask } from '@quorate/runtime/internal'
 import type {
   CancelRequest,
   ProgramMachine,
@@ -11,13 +11,8 @@ import type {
 import { cursorAfter, parseCursor, parseTimerMessage, timersNotSupported } from './protocol.ts'
 import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 
-/** A page ends once its ids have this many characters. */
+/** A page ends once its ids and keys have this many characters. */
 const IDS_LENGTH_MAX = 65_536
-
-/** The timers of a replica. An unused shard has none. */
-export function timersOf({ tree }: ProgramMachine): StoredTimers {
-  return (tree.root['timers'] ?? {}) as StoredTimers
-}
 
 /** Responds with a linearizable page. It runs no function of the store, so any version of the state will do. */
 export async function listShardTimers(
@@ -29,6 +24,7 @@ export async function listShardTimers(
   const {
     shard = 0,
     after,
+    key,
     prefix = '',
     user,
     state,
@@ -39,12 +35,13 @@ export async function listShardTimers(
   await replica.readBarrier('quorum', options)
   while (machine.applying !== undefined) await machine.applying
   const matches = (row: TimerRow): boolean =>
-    (afterId === undefined || row.id > afterId) &&
+    (afterId === undefined || isAfter(row, { id: afterId, key: cursor.key })) &&
+    (key === undefined || row.key === key) &&
     row.id.startsWith(prefix) &&
     (user === undefined || row.user === user) &&
     (state === undefined || row.state === state)
   // One more row than the limit shows whether another page follows.
-  const rows = firstById(rowsOf(timersOf(machine), shard), matches, limit + 1)
+  const rows = firstById(rowsOfShard(machine, key), matches, limit + 1)
   return encodeUtf8(JSON.stringify(pageOf(rows, limit)))
 }
 
@@ -54,7 +51,8 @@ export async function cancelShardTimer(
   request: Uint8Array,
   options: CallOptions,
 ): Promise<Uint8Array> {
-  const cancel: CancelRequest = { type: 'cancel', id: parseTimerMessage<TimerRef>(request).id }
+  const { id, key } = parseTimerMessage<TimerRef>(request)
+  const cancel: CancelRequest = { type: 'cancel', id, key }
   const response = await program.submit(encodeUtf8(JSON.stringify(cancel)), options)
   if (decodeUtf8(response) === EXPIRED) throw timersNotSupported()
   return response
@@ -64,22 +62,39 @@ export async function cancelShardTimer(
 export function pageOf(sorted: readonly TimerRow[], limit: number): TimerPage {
   let length = 0
   for (const [at, row] of sorted.slice(0, -1).entries()) {
-    length += row.id.length
+    length += row.id.length + (row.key?.length ?? 0)
     if (at + 1 === limit || length > IDS_LENGTH_MAX)
       return { rows: sorted.slice(0, at + 1), next: cursorAfter(row) }
   }
   return { rows: sorted }
 }
 
-function* rowsOf(timers: StoredTimers, shard: ShardId): Generator<TimerRow> {
-  for (const [id, { at, name, user, error }] of failedTimers(timers))
-    yield { kind: 'timer', shard, id, state: 'failed', name, atMs: at, user, error }
+function* rowsOfShard(machine: ProgramMachine, onlyKey: string | undefined): Generator<TimerRow> {
+  const { program, records, shard } = machine
+  if (!program.isPerKey) return yield* rowsOf(machine.timersOf(), shard)
+  for (const key of onlyKey === undefined ? records.withTimers : [onlyKey])
+    yield* rowsOf(machine.timersOf(key), shard, key)
+}
+
+function* rowsOf(timers: StoredTimers, shard: ShardId, recordKey?: string): Generator<TimerRow> {
+  for (const [id, { kind = 'timer', key = recordKey, at, name, user, error }] of failedTimers(
+    timers,
+  ))
+    yield { kind, shard, id, key, state: 'failed', name, atMs: at, user, error }
   for (const id in timers) {
     const timer = timers[id]
     if (timer === undefined || id === FAILURES_ID) continue
-    const { at, name, user } = timer
-    yield { kind: 'timer', shard, id, state: 'waiting', name, atMs: at, user }
+    const { name, user, key = recordKey } = timer
+    if (isTask(timer)) {
+      const { at, lease, started: attempt, error } = timer.task
+      const state = lease === undefined ? 'waiting' : 'running'
+      yield { kind: 'task', shard, id, key, state, name, atMs: at, user, attempt, error }
+    } else yield { kind: 'timer', shard, id, key, state: 'waiting', name, atMs: timer.at, user }
   }
+}
+
+function isAfter(row: TimerRow, other: Pick<TimerRef, 'id' | 'key'>): boolean {
+  return row.id === other.id ? (row.key ?? '') > (other.key ?? '') : row.id > other.id
 }
 
 /** Holds at most twice `count` rows, since a shard can have hundreds of thousands. */
@@ -90,10 +105,10 @@ function firstById(
 ): readonly TimerRow[] {
   const kept: TimerRow[] = []
   const trim = (): TimerRow | undefined =>
-    kept.sort((a, b) => (a.id < b.id ? -1 : 1)).splice(count)[0]
+    kept.sort((a, b) => (isAfter(a, b) ? 1 : -1)).splice(count)[0]
   let firstDropped: TimerRow | undefined
   for (const row of rows) {
-    if ((firstDropped !== undefined && row.id > firstDropped.id) || !matches(row)) continue
+    if ((firstDropped !== undefined && isAfter(row, firstDropped)) || !matches(row)) continue
     if (kept.push(row) === 2 * count) firstDropped = trim()
   }
   trim()

@@ -14,6 +14,7 @@ import {
   storeLimitShare,
   storeProblems,
   storesOf,
+  taskLines,
 } from '../../membership/stores.ts'
 import { zoneLines } from '../../membership/zones.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
@@ -213,7 +214,13 @@ function storeLines(status: KvStatus): readonly string[] {
   const title = ['store', 'shards', 'leaders', 'bytes', ...counts, 'state version', 'code version']
   return rows.length === 0
     ? []
-    : ['', ...table([title, ...rows]), ...storeProblems(status), ...failedTimerLines(status)]
+    : [
+        '',
+        ...table([title, ...rows]),
+        ...storeProblems(status),
+        ...failedTimerLines(status),
+        ...taskLines(status),
+      ]
 }
 
 /** Names the groups that the cluster does not manage, after an empty line. */

@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { StoreDefinition } from '@quorate/cluster'
-import { isStoreDefinition } from '@quorate/cluster/internal'
+import { isStoreDefinition, specOf } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 
 /**
@@ -25,7 +25,12 @@ export async function loadStores(files: readonly string[]): Promise<readonly Sto
       )
     definitions.push(...found)
   }
-  return [...new Set(definitions)]
+  // A module may export a definition for clients, and the same definition with tasks for hosts.
+  const implemented = new Set(definitions.map(specOf).map(({ tasks, program }) => tasks && program))
+  return [...new Set(definitions)].filter((definition) => {
+    const { tasks, program } = specOf(definition)
+    return tasks !== undefined || !implemented.has(program)
+  })
 }
 
 /** Imports the module that a flag names. */

@@ -1,8 +1,8 @@
-// stores timers and stores cancel: the timers of custom stores, for operators.
+// stores timers and stores cancel: the timers and tasks of custom stores, for operators.
 import type { Command } from 'commander'
 import { TIMER_ROWS_MAX, connectByName, listStores } from '@quorate/cluster/internal'
 import type { TimerPage, TimerRow } from '@quorate/cluster/internal'
-import { isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
 import { withProxyPath } from '../../client/proxy-path.ts'
 import { selectShard } from '../../client/untyped-calls.ts'
@@ -18,6 +18,7 @@ const USER_ROWS = 10
 
 interface ListFlags extends ClientOptions {
   readonly shard?: number
+  readonly key?: string
   readonly prefix?: string
   readonly owner?: string
   readonly failed?: true
@@ -36,21 +37,22 @@ interface UserTimers extends TimerPage {
 }
 
 export function addTimers(stores: Command): void {
-  withClient(stores.command('timers'))
-    .description('print the waiting and failed timers of a store, by shard and id')
+  withTuples(withClient(stores.command('timers')), '--key')
+    .description('print the timers and tasks of a store, by shard and id')
     .argument('<store>')
     .option('--shard <number>', 'only timers of this shard', integer(0, 8_191))
+    .option('--key <key>', 'only timers of this key')
     .option('--prefix <text>', 'only timers whose id has this prefix')
     .option('--owner <user>', 'only timers that run as this user')
-    .option('--failed', 'only timers whose command has thrown')
+    .option('--failed', 'only failed timers and tasks')
     .option('--limit <count>', 'the most timers of a page', integer(1, TIMER_ROWS_MAX), 100)
     .option('--after <cursor>', 'continue after the page that has printed this cursor')
     .action(list)
   withTuples(withClient(stores.command('cancel')), '--key')
-    .description('cancel a waiting timer, or dismiss a failed timer')
+    .description('cancel a timer or task, or dismiss its failure')
     .argument('<store>')
-    .argument('<id>', 'the id of the timer')
-    .option('--key <key>', 'use the shard of this key')
+    .argument('<id>', 'the id of the timer or task')
+    .option('--key <key>', 'its key, which also selects the shard')
     .option('--shard <number>', 'use this shard', integer(0, 8_191))
     .action(cancel)
 }
@@ -75,8 +77,8 @@ export async function withStoreClient<Result>(
 }
 
 async function list(store: string, flags: ListFlags): Promise<void> {
-  const { shard, prefix, owner: user, failed, limit, after, timeout } = flags
-  const filter = { shard, prefix, user, state: failed && 'failed', limit, after }
+  const { shard, key, prefix, owner: user, failed, limit, after, timeout } = flags
+  const filter = { shard, key, prefix, user, state: failed && 'failed', limit, after }
   const page = await withStoreClient(store, flags, ({ timers }) => timers.list(filter, timeout))
   printResult(flags, page, () => (page.rows.length === 0 ? 'no timers found' : tableOf(page.rows)))
   if (page.next !== undefined && flags.json !== true)
@@ -86,16 +88,24 @@ async function list(store: string, flags: ListFlags): Promise<void> {
 function cancel(store: string, id: string, flags: CancelFlags): Promise<void> {
   const { key, timeout: timeoutMs } = flags
   return withStoreClient(store, flags, async ({ client, description, timers }) => {
+    if (description.perKey === true && key === undefined)
+      throw new QuorateError(
+        'INVALID_ARGUMENT',
+        `the timers of "${store}" belong to keys: add --key`,
+      )
     const shard = selectShard(description, {
       '--key': key === undefined ? undefined : await client.locate(key, { timeoutMs }),
       '--shard': flags.shard,
     }) as number
-    const timer = { kind: 'timer', shard, id } as const
+    const where = { shard, key: description.perKey && key }
+    const { rows } = await timers.list({ ...where, prefix: id, limit: 1 }, timeoutMs)
+    const timer = { kind: rows[0]?.kind ?? 'timer', ...where, id }
+    const owner = where.key === undefined ? `shard ${shard}` : `key ${shownText(where.key)}`
     if (!(await timers.cancel(timer, timeoutMs))) {
-      const message = `shard ${shard} has no timer ${JSON.stringify(id)}; see "quorate stores timers ${store}"`
+      const message = `${owner} has no timer ${JSON.stringify(id)}; see "quorate stores timers ${store}"`
       throw new CommandEnd('notFound', message)
     }
-    printResult(flags, timer, () => `cancelled timer ${shownText(id)} of shard ${shard}`)
+    printResult(flags, timer, () => `cancelled ${timer.kind} ${shownText(id)} of ${owner}`)
   })
 }
 
@@ -133,15 +143,21 @@ export function userTimerLines(user: string, found: readonly UserTimers[]): Line
     `these timers of store "${store}" still run as ${user}:`,
     tableOf(rows).map((line) => `  ${line}`),
     next === undefined ? [] : `  and more: see "quorate stores timers ${store} --owner ${user}"`,
-    `  "quorate stores cancel ${store} ID --shard NUMBER" cancels a timer`,
+    `  "quorate stores cancel ${store} ID" with --key or --shard cancels a timer`,
   ])
 }
 
 function tableOf(rows: readonly TimerRow[]): readonly string[] {
-  const cells = rows.map(({ kind, shard, id, name, state, atMs, user = '', error = '' }) => {
+  const cells = rows.map((row) => {
+    const { kind, shard, key, id, name, state, attempt = 0, atMs, user = '', error = '' } = row
     // A delay can lead beyond the last date that JavaScript has.
     const time = (new Date(atMs).toJSON() as string | null) ?? 'never'
-    return [kind, `${shard}`, shownText(id), name, state, time, user, error]
+    const progress = attempt === 0 ? state : `${state} (attempt ${attempt})`
+    const shownKey = key === undefined ? '' : shownText(key)
+    return [kind, `${shard}`, shownKey, shownText(id), name, progress, time, user, error]
   })
-  return table([['kind', 'shard', 'id', 'function', 'state', 'time', 'user', 'error'], ...cells])
+  return table([
+    ['kind', 'shard', 'key', 'id', 'function', 'state', 'time', 'user', 'error'],
+    ...cells,
+  ])
 }

@@ -89,6 +89,10 @@ export interface StoreView {
   readonly problems: readonly string[]
   /** By command. */
   readonly failedTimers?: Readonly<Record<string, number>> | undefined
+  /** By name. */
+  readonly tasks?:
+    | Readonly<Record<string, Readonly<Record<'pending' | 'failed', number>>>>
+    | undefined
   /** Per second; absent without a recent view to compare with. */
   readonly rates?: Readonly<Record<'commands' | 'queries' | 'errors', number>> | undefined
 }
@@ -210,12 +214,14 @@ export interface LockRow {
   waiting: number
 }
 
-/** A waiting or failed timer of a custom store. */
+/** A timer or task of a custom store. */
 export interface TimerView {
   readonly kind: string
   readonly shard: number
   readonly id: string
-  readonly state: 'waiting' | 'failed'
+  readonly key?: string
+  readonly attempt?: number
+  readonly state: 'waiting' | 'running' | 'failed'
   readonly name: string
   readonly atMs: number
   readonly user?: string

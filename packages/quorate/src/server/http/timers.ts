@@ -16,7 +16,7 @@ export async function listTimers(call: Call): Promise<TimerPage> {
   return timers.list({ limit: ROWS, prefix, after, state }, TIMEOUT_MS)
 }
 
-/** `POST /api/timers/cancel?store=NAME`, with the `kind`, `shard` and `id` of a row. */
+/** `POST /api/timers/cancel?store=NAME`, with the `kind`, `shard`, `key` and `id` of a row. */
 export async function cancelTimer(call: Call): Promise<{ readonly existed: boolean }> {
   const body = await call.bodies.readJson(call.request, call.response, BODY_BYTES_MAX)
   const timers = await permitted(call, 'cancel-timer')

@@ -3,6 +3,9 @@
 import type { Clock } from '@quorate/core'
 import type { Change } from '../../json/changes.ts'
 import type { Tree } from '../../json/tree.ts'
+import { countFailures } from '../failed-timers.ts'
+import type { FailureCounts } from '../failed-timers.ts'
+import { isTask } from '../tasks/stored-task.ts'
 import { FAILURES_ID } from '../timers.ts'
 import type { TimerQueue } from '../timers.ts'
 import type { StoredRecord, StoredRecords } from './record.ts'
@@ -15,8 +18,8 @@ export class RecordIndex {
   size = 0
   /** The keys that may have timers. */
   readonly withTimers: Set<string> = new Set()
-  /** The keys that may have failed timers. */
-  readonly withFailedTimers: Set<string> = new Set()
+  /** The failed timers and tasks of all records. */
+  readonly failureCounts: FailureCounts = { timer: new Map(), task: new Map() }
   /** The keys whose migration has failed. */
   readonly failed: Set<string> = new Set()
   readonly #tree: Tree
@@ -64,7 +67,7 @@ export class RecordIndex {
     else if (path[2] === 'timers') {
       const id = path[3] ?? (change[2] as string)
       const record = this.get(key) as StoredRecord
-      this.#leaveTimer(key, record, id)
+      this.#leaveTimer(record, id)
       this.#tree.apply(change)
       this.#enterTimer(key, record, id)
     } else {
@@ -94,17 +97,17 @@ export class RecordIndex {
     this.#count(record, -1)
     this.failed.delete(key)
     this.withTimers.delete(key)
-    for (const id in record.timers) this.#leaveTimer(key, record, id)
+    for (const id in record.timers) this.#leaveTimer(record, id)
   }
 
-  /** The timers of a failed record cannot run. In the queue, they would be due again and again. */
+  /** The timers of a failed record cannot run. In the queue, they would be due again and again. Its tasks need no state. */
   #enterTimer(key: string, { timers, failure }: StoredRecord, id: string): void {
-    if (id === FAILURES_ID && timers?.[id] !== undefined) this.withFailedTimers.add(key)
-    if (failure === undefined) this.#queue.add(timers?.[id], id, key)
+    if (id === FAILURES_ID) countFailures(this.failureCounts, { [id]: timers?.[id] }, 1)
+    if (failure === undefined || isTask(timers?.[id])) this.#queue.add(timers?.[id], id, key)
   }
 
-  #leaveTimer(key: string, { timers }: StoredRecord, id: string): void {
-    if (id === FAILURES_ID) this.withFailedTimers.delete(key)
+  #leaveTimer({ timers }: StoredRecord, id: string): void {
+    if (id === FAILURES_ID) countFailures(this.failureCounts, { [id]: timers?.[id] }, -1)
     this.#queue.remove(timers?.[id])
   }
 

@@ -40,7 +40,7 @@ export function needsMigration(record: StoredRecord | undefined, version: number
 
 /** A started task stays when its key is deleted, so that a command can send a last message and delete its record. */
 export function outlivesRecord(timer: StoredTimer | undefined): boolean {
-  return timer !== undefined && 'task' in timer
+  return timer !== undefined && ('task' in timer || timer.isOutcome === true)
 }
 
 /** Throws unless this shard may serve `key`. A key in the wrong shard would get a second record. */

@@ -1,0 +1,89 @@
+// Gives a host the implementations of a store's tasks, which stay out of the definition that clients import.
+import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
+import type { StoreDefinition } from '../definition.ts'
+import { SPEC, specOf } from '../spec.ts'
+import type { StoreSpec } from '../spec.ts'
+import type { HostClientOf, TaskFunctions } from '../typing/clients.ts'
+
+const CONCURRENCY = { default: 64, max: 4_096 }
+
+/** `this` in the function of a task. */
+export interface TaskContext {
+  /** A UUID that all attempts of the task share, also after a restore. Pass it to the service that the task calls. */
+  readonly idempotencyKey: string
+  /**
+   * Aborts when the task is cancelled or times out, or when its host closes or loses the lease.
+   *
+   * What the function returns or throws afterwards is ignored.
+   */
+  readonly signal: AbortSignal
+  /** The number of this attempt, from 1. */
+  readonly attempt: number
+  /** `this.key` of the command that started the task. */
+  readonly key: string | undefined
+  /** `this.user` of the command that started the task. */
+  readonly user: string | undefined
+  /**
+   * Returns this host's client for a store, including its internal commands.
+   *
+   * @typeParam Definition - the result of `defineStore`
+   * @throws `INVALID_ARGUMENT` if the host does not run the store.
+   */
+  use<Definition extends StoreDefinition>(definition: Definition): HostClientOf<Definition>
+}
+
+/** Options of {@link withTasks}. */
+export interface WithTasksOptions {
+  /**
+   * The most tasks of the store that run at once on one host, up to 4,096.
+   *
+   * @defaultValue `64`
+   */
+  readonly concurrency?: number | undefined
+}
+
+/**
+ * Returns a definition for hosts, with the functions that commands start with `this.task`.
+ *
+ * A function runs at least once. If it throws an `ApplicationError`, its task fails. Other errors are retried with backoff.
+ *
+ * @typeParam Definition - the result of `defineStore`
+ * @throws `INVALID_OPTIONS` if a task is not a function, or an option is unknown or invalid.
+ *
+ * @example
+ * ```ts
+ * import { withTasks, type StoreDefinition } from '@quorate/cluster'
+ *
+ * declare const orders: StoreDefinition
+ * declare function pay(cents: number, idempotencyKey: string): Promise<string>
+ *
+ * export default withTasks(orders, {
+ *   charge(cents: number) {
+ *     return pay(cents, this.idempotencyKey)
+ *   },
+ * })
+ * ```
+ */
+export function withTasks<Definition extends StoreDefinition>(
+  definition: Definition,
+  tasks: TaskFunctions<NoInfer<Definition>, TaskContext>,
+  options: WithTasksOptions = {},
+): Definition {
+  const base = specOf(definition)
+  rejectUnknownOptions(options, ['concurrency'], 'withTasks')
+  const { concurrency = base.tasks?.concurrency ?? CONCURRENCY.default } = options
+  checkInteger('concurrency of withTasks', concurrency, 1, CONCURRENCY.max)
+  const given = Object.values({ ...tasks })
+  if (
+    Array.isArray(tasks) ||
+    given.length === 0 ||
+    given.some((one) => typeof one !== 'function')
+  ) {
+    const message =
+      'withTasks: the tasks must be a plain object of functions, such as { async charge() {} }'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  const functions = { ...base.tasks?.functions, ...tasks }
+  const spec: StoreSpec = { ...base, tasks: { functions, concurrency } }
+  return Object.freeze(Object.defineProperty({ ...definition }, SPEC, { value: spec }))
+}

@@ -1,0 +1,110 @@
+// A task in the replicated state, and how `this.task` creates one.
+//
+// A task is stored among the timers, so that it is moved, backed up and cancelled like a timer. As a timer it is never due:
+// hosts of release 0.3.0 therefore replicate it without running or dropping it. Its real due time is `task.at`.
+import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
+import type { Random } from '@quorate/core'
+import type { StoredTimer } from '../timers.ts'
+
+const DEFAULTS = { attempts: 10, timeoutMs: 60_000 }
+const NAME_LENGTH_MAX = 256
+/** The longest delay of a JavaScript timer. */
+const TIMEOUT_MS_MAX = 2 ** 31 - 1
+
+interface TaskOptions {
+  readonly id?: string | undefined
+  readonly done?: string | undefined
+  readonly failed?: string | undefined
+  readonly attempts?: number | undefined
+  readonly timeoutMs?: number | undefined
+}
+
+/** The options and progress of a task. */
+export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
+  /** Also tells the task from a later task with the same id. */
+  readonly idempotencyKey: string
+  readonly attempts: number
+  readonly timeoutMs: number
+  /** When the next attempt may start: at the end of the backoff or the lease. */
+  at: number
+  /** The number of attempts that have started. */
+  started: number
+  /** The number of attempts that have thrown or timed out. */
+  failures?: number
+  /** The number of attempts whose lease has expired. */
+  expiries?: number
+  /** Identifies the running attempt. */
+  lease?: string | undefined
+  /** Why the last attempt has failed. */
+  error?: string
+}
+
+/** `name` and `args` are those of the host's function. */
+export interface StoredTask extends StoredTimer {
+  readonly task: TaskState
+}
+
+/** The command that calls `this.task`. */
+interface Origin {
+  readonly commands: object
+  readonly nowMs: number
+  readonly random: Random
+}
+
+export function isTask(timer: StoredTimer | undefined): timer is StoredTask {
+  return timer !== undefined && 'task' in timer
+}
+
+/** Validates the arguments of `this.task`, and returns the task with its id. */
+export function newTask(
+  { commands, nowMs, random }: Origin,
+  name: string,
+  given: readonly unknown[] = [],
+  options: TaskOptions = {},
+): readonly [id: string, task: StoredTask] {
+  if (typeof name !== 'string' || name === '' || name.length > NAME_LENGTH_MAX)
+    throw invalid(`the name must be a string of 1 to ${NAME_LENGTH_MAX} characters`)
+  if (!Array.isArray(given))
+    throw invalid(`the arguments must be an array, as in this.task("${name}", [first, second])`)
+  rejectUnknownOptions(options, ['id', 'done', 'failed', 'attempts', 'timeoutMs'], 'this.task')
+  const idempotencyKey = uuidV7(nowMs, random)
+  const { id = idempotencyKey, done, failed } = options
+  const { attempts = DEFAULTS.attempts, timeoutMs = DEFAULTS.timeoutMs } = options
+  if (typeof id !== 'string') throw invalid(`id must be a string, got ${typeof id}`)
+  for (const [option, command] of Object.entries({ done, failed })) {
+    if (command === undefined || (typeof command === 'string' && Object.hasOwn(commands, command)))
+      continue
+    const got = typeof command === 'string' ? `"${command}"` : typeof command
+    throw invalid(`${option} must be the name of a command, got ${got}`)
+  }
+  const task: TaskState = {
+    idempotencyKey,
+    done,
+    failed,
+    attempts: limitOf('attempts', attempts, Number.MAX_SAFE_INTEGER),
+    timeoutMs: limitOf('timeoutMs', timeoutMs, TIMEOUT_MS_MAX),
+    at: Math.floor(nowMs),
+    started: 0,
+  }
+  const args = Object.assign({ length: given.length }, given)
+  return [id, { at: Number.MAX_SAFE_INTEGER, name, args, task }]
+}
+
+/** JSON has no `Infinity`, so the largest value stands for it. */
+function limitOf(option: string, value: number, max: number): number {
+  if (value === Infinity) return max
+  return checkInteger(`this.task: ${option}`, value, 1, max, 'INVALID_ARGUMENT')
+}
+
+/** RFC 9562. The time keeps keys apart when a reopened replica repeats its random sequence. */
+function uuidV7(nowMs: number, random: Random): string {
+  const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, '0')
+  const drawn = (digits: number): string => hex(random.below(16 ** digits), digits)
+  const time = hex(Math.floor(nowMs), 12)
+  const variant = hex(8 + random.below(4), 1)
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${drawn(3)}-${variant}${drawn(3)}-${drawn(6)}${drawn(6)}`
+}
+
+function invalid(rule: string): QuorateError {
+  return new QuorateError('INVALID_ARGUMENT', `this.task: ${rule}`)
+}

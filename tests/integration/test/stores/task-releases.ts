@@ -1,0 +1,109 @@
+// Two releases of a store that starts tasks and keeps every outcome, and the requests of a schedule to one of its hosts.
+import { ApplicationError, defineStore, withTasks } from '@quorate/cluster'
+import type {
+  BackupSource,
+  Cluster,
+  StandaloneCluster,
+  StoreClient,
+  StoreDefinition,
+} from '@quorate/cluster'
+import type { Answer } from './answer-parent.ts'
+import { callByName } from './releases.ts'
+
+const CALL = { timeoutMs: 60_000 }
+
+/** What a task does. A flaky task throws in its first attempt. */
+export type Plan = 'plain' | 'flaky' | 'declined'
+
+/** A started task, and the argument of each `done` or `failed` command that has run for it. */
+export interface Job {
+  readonly plan: Plan
+  readonly idempotencyKey: string
+  readonly outcomes: string[]
+}
+
+type State = Record<string, Record<string, Job>>
+
+/** Version 2 renames the field of the jobs, and starts a task that version 1 does not implement. */
+export function taskRelease(
+  form: 'perKey' | 'initial',
+  version: number,
+  sleep: (ms: number) => Promise<void>,
+): StoreDefinition {
+  const field = `jobs${version}`
+  const rename = (state: State): void => {
+    state['jobs2'] = state['jobs1']!
+    delete state['jobs1']
+  }
+  const definition = defineStore({
+    name: form,
+    version,
+    shards: form === 'perKey' ? 2 : 1,
+    snapshots: { everyEntries: 50, keepEntries: 5 },
+    ...({ [form]: { [field]: {} } } as { initial: State }),
+    migrations: version === 1 ? {} : { 2: rename },
+    commands: {
+      begin(state: State, id: string, plan: Plan, ms: number) {
+        const idempotencyKey = this.task(`work${version}`, [id, plan, ms], {
+          done: 'done',
+          failed: 'failed',
+        })
+        state[field]![id] = { plan, idempotencyKey, outcomes: [] }
+      },
+      done: (state: State, result: string, id: string) =>
+        state[field]![id]!.outcomes.push(`done ${result}`),
+      failed: (state: State, error: Error, id: string) =>
+        state[field]![id]!.outcomes.push(`failed ${error.message}`),
+    },
+    queries: { jobs: (state: State) => state[field] },
+  })
+  async function work(
+    this: { attempt: number; idempotencyKey: string },
+    _: string,
+    plan: Plan,
+    ms: number,
+  ): Promise<string> {
+    await sleep(ms)
+    if (plan === 'declined') throw new ApplicationError(this.idempotencyKey)
+    if (plan === 'flaky' && this.attempt === 1) throw new Error('flaky')
+    return this.idempotencyKey
+  }
+  return withTasks(
+    definition,
+    { work1: work, ...(version > 1 && { work2: work }) },
+    { concurrency: 8 },
+  )
+}
+
+/** The number of a call selects a key. The first key is one of the store with `initial`. */
+export function taskAnswers(
+  cluster: Cluster,
+  backups: {
+    backup: StandaloneCluster['backup']
+    restore(source: BackupSource, options: { overwrite: true }): Promise<unknown>
+  },
+  [initial, perKey]: readonly StoreClient<unknown, unknown>[],
+): Answer {
+  const operations = {
+    drain: (host: string) => cluster.admin.drain(host, CALL),
+    verify: () => cluster.admin.verify({ restore: false, ...CALL }),
+    sets: async () => (await cluster.status(CALL)).sets,
+    async backup() {
+      const chunks: Uint8Array[] = []
+      for await (const chunk of backups.backup({ compress: false, ...CALL })) chunks.push(chunk)
+      return Buffer.concat(chunks).toString('base64')
+    },
+    async restore(backup: string) {
+      async function* chunks(): AsyncGenerator<Uint8Array> {
+        yield Buffer.from(backup, 'base64')
+      }
+      await backups.restore(chunks, { overwrite: true, ...CALL })
+    },
+  }
+  return (key, name, args) =>
+    callByName(
+      name in operations ? operations : (key === 0 ? initial : perKey)!.key(`key-${key}`, CALL),
+      name,
+      args,
+    )
+}

@@ -1,0 +1,143 @@
+// A seeded schedule that starts tasks during kills, a move, a rolling migration and a restore, and checks their outcomes.
+import type { SetStatus } from '@quorate/cluster'
+import { createRandom } from '@quorate/core'
+import type { Random } from '@quorate/core'
+import { assert } from 'vitest'
+import type { Driver } from './deployment.ts'
+import type { Job, Plan } from './task-releases.ts'
+
+/** One more than a shard has replicas, so that shards can move. */
+export const TASK_HOSTS: readonly string[] = ['a', 'b', 'c', 'd']
+const KEYS = [0, 1, 2, 3]
+const PLANS: readonly Plan[] = ['plain', 'flaky', 'declined']
+
+type Jobs = Readonly<Record<string, Job>>
+
+/** Every acknowledged task is stored, and every stored task has had exactly one command, with its own result. */
+export function checkJobs(jobs: Jobs, acknowledged: readonly string[]): void {
+  assert.deepEqual(
+    acknowledged.filter((id) => !(id in jobs)),
+    [],
+    'tasks were lost',
+  )
+  for (const [id, { plan, idempotencyKey, outcomes }] of Object.entries(jobs)) {
+    const expected = `${plan === 'declined' ? 'failed' : 'done'} ${idempotencyKey}`
+    assert.deepEqual(outcomes, [expected], `the outcomes of ${id}`)
+  }
+  const keys = Object.values(jobs).map(({ idempotencyKey }) => idempotencyKey)
+  assert.equal(new Set(keys).size, keys.length, 'idempotency keys repeat')
+}
+
+export class TaskSchedule {
+  readonly #driver: Driver
+  readonly #random: Random
+  /** The tasks that must be stored. A restore replaces the list with that of its backup. */
+  #acknowledged: string[] = []
+  #ids = 0
+
+  constructor(driver: Driver, seed: number) {
+    this.#driver = driver
+    this.#random = createRandom(seed)
+  }
+
+  /** The outcomes are checked before the restore too, which would otherwise erase a wrong one. */
+  async run(): Promise<void> {
+    await Promise.all(TASK_HOSTS.map((id) => this.#driver.start(id, 1)))
+    await Promise.all(KEYS.map((key) => this.#begin('a', key, 500)))
+    const drained = this.#pick(Object.keys(this.#pick(await this.#sets()).hosts))
+    let backup: readonly [unknown, string[]] = ['', []]
+    const takeBackup = async (): Promise<void> => {
+      await Promise.all([0, 1].map((key) => this.#begin('a', key, 1_000)))
+      const acknowledged = [...this.#acknowledged]
+      backup = [await this.#ask('backup'), acknowledged]
+    }
+    await this.#underLoad([
+      ...TASK_HOSTS.map((id) => () => this.#restart(id, 2)),
+      () => this.#ask('drain', drained),
+      takeBackup,
+    ])
+    await this.#check()
+    await this.#underLoad([
+      () => this.#restart(this.#pick(TASK_HOSTS), 2),
+      async () => {
+        await this.#ask('restore', backup[0])
+        this.#acknowledged = backup[1]
+      },
+    ])
+    await this.#check()
+    const isSettled = ({ hosts, store }: SetStatus): boolean =>
+      !hosts[drained] && store!.shards.every(({ version = 2 }) => version === 2)
+    await this.#until('the move and the migration', async () =>
+      (await this.#sets()).every(isSettled),
+    )
+    assert.deepEqual(
+      (await this.#driver.verify('a')).flatMap(({ problems }) => problems),
+      [],
+    )
+  }
+
+  /** Runs the faults in a random order. Each meets tasks that are starting, running and ending. */
+  async #underLoad(faults: (() => Promise<unknown>)[]): Promise<void> {
+    const random = this.#random
+    const load: Promise<void>[] = []
+    while (faults.length > 0) {
+      for (const key of KEYS) {
+        const [host, ms] = [this.#pick(TASK_HOSTS), random.below(this.#pick([30, 300, 2_000]))]
+        load.push(this.#driver.sleep(random.below(300)).then(() => this.#begin(host, key, ms)))
+      }
+      await this.#driver.sleep(random.below(400))
+      await faults.splice(random.below(faults.length), 1)[0]!()
+    }
+    await Promise.all(load)
+  }
+
+  async #restart(id: string, version: number): Promise<void> {
+    await this.#driver.kill(id)
+    await this.#driver.sleep(this.#random.below(800))
+    await this.#driver.start(id, version)
+  }
+
+  /** A restore ends sessions, so the outcome of a call may be unknown. */
+  async #begin(host: string, key: number, ms: number): Promise<void> {
+    const [id, acknowledged] = [`job-${this.#ids++}`, this.#acknowledged]
+    try {
+      await this.#driver.call(host, key, 'begin', [id, this.#pick(PLANS), ms])
+      acknowledged.push(id)
+    } catch (error) {
+      if (!['KILLED', 'OUTCOME_UNKNOWN'].includes((error as { code: string }).code)) throw error
+    }
+  }
+
+  /** Waits until no task is stored, because one that remained could still deliver a second outcome. */
+  async #check(): Promise<void> {
+    let jobs: Jobs = {}
+    await this.#until('the tasks', async () => {
+      const counts = (await this.#sets()).flatMap(({ store }) => Object.values(store!.tasks ?? {}))
+      if (counts.some(({ pending }) => pending > 0)) return false
+      const parts = await Promise.all(KEYS.map((key) => this.#driver.call('a', key, 'jobs', [])))
+      jobs = Object.assign({}, ...parts) as Jobs
+      return Object.values(jobs).every(({ outcomes }) => outcomes.length > 0)
+    })
+    assert.isAbove(this.#acknowledged.length, KEYS.length)
+    checkJobs(jobs, this.#acknowledged)
+  }
+
+  async #until(what: string, isOver: () => Promise<boolean>): Promise<void> {
+    for (let waits = 0; !(await isOver()); waits++) {
+      assert.isBelow(waits, 40, `${what} did not end`)
+      await this.#driver.sleep(1_500)
+    }
+  }
+
+  #sets(): Promise<readonly SetStatus[]> {
+    return this.#ask('sets') as Promise<SetStatus[]>
+  }
+
+  #ask(name: string, ...args: unknown[]): Promise<unknown> {
+    return this.#driver.call('a', 0, name, args)
+  }
+
+  #pick<T>(choices: readonly T[]): T {
+    return choices[this.#random.below(choices.length)]!
+  }
+}

@@ -1,0 +1,54 @@
+// The result of every task is applied exactly once through kills, a move, a migration and a restore.
+import { createCluster, hostStore } from '@quorate/cluster'
+import { sleep } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { describe, expect, test } from 'vitest'
+import { seedsOf } from './deployment.ts'
+import { processHosts } from './process-hosts.ts'
+import { simulatedHosts } from './simulated-hosts.ts'
+import { taskAnswers, taskRelease } from './task-releases.ts'
+import { TASK_HOSTS, TaskSchedule, checkJobs } from './task-schedule.ts'
+
+const TIMING = { electionTimeoutMs: 1_000, heartbeatIntervalMs: 330 }
+
+describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
+  test.each(seedsOf('TASK_SEEDS', 200))(
+    'on simulated hosts, each task has exactly one outcome (SOAK_SEED=%i)',
+    async (seed) => {
+      const { driver, finish } = await simulatedHosts({
+        seed,
+        consensus,
+        hosts: TASK_HOSTS,
+        async open(host, version) {
+          const cluster = await createCluster({ host, consensus, members: TASK_HOSTS })
+          const stores = (['initial', 'perKey'] as const).map((form) =>
+            hostStore(
+              cluster,
+              taskRelease(form, version, (ms) => sleep(host.clock, ms)),
+            ),
+          )
+          return { cluster, answer: taskAnswers(cluster, cluster, stores) }
+        },
+      })
+      expect(await finish(new TaskSchedule(driver, seed).run())).toBe(true)
+    },
+  )
+
+  test.each(seedsOf('TASK_PROCESS_SEEDS', 3))(
+    'on processes, each task has exactly one outcome (SOAK_SEED=%i)',
+    { tags: ['soak'] },
+    async (seed) => {
+      const { processes } = await processHosts('task-process.ts', TASK_HOSTS, consensus.name)
+      await expect(new TaskSchedule(processes, seed).run()).resolves.toBeUndefined()
+    },
+  )
+})
+
+test('the checker rejects a lost task, and a missing, repeated or foreign outcome', () => {
+  expect(() => checkJobs({}, ['job'])).toThrow('tasks were lost')
+  for (const outcomes of [[], ['done k', 'done k'], ['done other'], ['failed k']]) {
+    const job = { plan: 'plain', idempotencyKey: 'k', outcomes } as const
+    expect(() => checkJobs({ job }, [])).toThrow('the outcomes of job')
+  }
+})
