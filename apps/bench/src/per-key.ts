@@ -59,11 +59,13 @@ async function watches(hosts: Hosts<Orders>): Promise<object> {
 
 async function rates(hosts: Hosts<Orders>): Promise<object> {
   const rows: object[] = []
-  for (const shards of [1, 16])
+  for (const shards of [1, 16]) {
+    await hosts.order('a', 'createPlayers', shards)
     rows.push({
       shards,
       perSecond: await compare(hosts, (side) => hosts.order('a', 'rate', shards, side)),
     })
+  }
   return rows
 }
 

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Store } from 'quorate'
+import type { RunningStore, Store } from 'quorate'
 
 export const HOSTS: readonly string[] = ['a', 'b', 'c']
 export const SLOW = { timeoutMs: 300_000 }
@@ -61,7 +61,7 @@ export async function withHosts<Orders>(
 }
 
 /** Reports to the parent once the host has caught up, and then follows its orders. */
-export async function followOrders(store: Store, orders: object): Promise<void> {
+export async function followOrders(store: RunningStore, orders: object): Promise<void> {
   await store.kv.cluster!.refresh(SLOW)
   await store.ready(SLOW)
   const run = async (name: string, args: number[]): Promise<unknown> => {

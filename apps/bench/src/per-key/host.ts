@@ -56,6 +56,16 @@ function rowsOf(version: number) {
   })
 }
 
+/** Makes `count` calls, with enough in flight to fill the batches of all shards. */
+async function callEach(count: number, call: (n: number) => Promise<unknown>): Promise<void> {
+  let next = 1
+  const caller = async (): Promise<void> => {
+    while (next < count) await call(next++)
+  }
+  await call(0)
+  await Promise.all(Array.from({ length: 4_096 }, caller))
+}
+
 /** What the parent process can ask of a host. */
 export class Orders {
   readonly #store: Store
@@ -108,27 +118,34 @@ export class Orders {
     for (const watch of this.#watches.splice(0).flat()) await watch.return?.()
   }
 
+  /** Otherwise the first slices would create players, and the later ones update them. */
+  async createPlayers(shards: number): Promise<void> {
+    for (const side of [0, 1]) await callEach(PLAYERS, this.#adder(shards, side))
+  }
+
   /** One slice of commands from 64 callers, with `initial` (side 0) or `perKey` (side 1). */
   async rate(shards: number, side: number): Promise<number> {
-    const pair = scores.find(({ initial }) => initial.shards === shards)!
-    const [initial, perKey] = [this.#store.use(pair.initial), this.#store.use(pair.perKey)]
-    const [began, calls] = [performance.now(), this.#calls]
+    const [add, began, calls] = [this.#adder(shards, side), performance.now(), this.#calls]
     const caller = async (): Promise<void> => {
-      while (performance.now() < began + SLICE_MS) {
-        const key = `player/${this.#calls++ % PLAYERS}`
-        await (side === 0 ? initial.key(key).add(key) : perKey.key(key).add())
-      }
+      while (performance.now() < began + SLICE_MS) await add(this.#calls++ % PLAYERS)
     }
     await Promise.all(Array.from({ length: 64 }, caller))
     return (1_000 * (this.#calls - calls)) / (performance.now() - began)
   }
 
-  async fill(records: number): Promise<void> {
-    let next = 0
-    const caller = async (): Promise<void> => {
-      while (next < records) await this.#rows.key(`row/${next++}`, SLOW).add()
+  #adder(shards: number, side: number): (player: number) => Promise<number> {
+    const pair = scores.find(({ initial }) => initial.shards === shards)!
+    const [initial, perKey] = [this.#store.use(pair.initial), this.#store.use(pair.perKey)]
+    return (player) => {
+      const key = `player/${player}`
+      return side === 0 ? initial.key(key, SLOW).add(key) : perKey.key(key, SLOW).add()
     }
-    await Promise.all(Array.from({ length: 4_096 }, caller))
+  }
+
+  async fill(records: number): Promise<void> {
+    const began = performance.now()
+    await callEach(records, (row) => this.#rows.key(`row/${row}`, SLOW).add())
+    console.log(`created ${records} records in ${Math.round(performance.now() - began)} ms`)
   }
 
   /** The milliseconds for one page of keys. */

@@ -46,6 +46,15 @@ it('HTTP, the CLI and a client call and watch the same record', async () => {
   expect(events).toContain('{"value":2}')
 })
 
+it('the console shows the store and its shards', async () => {
+  await store.use(votes).key('coffee').vote()
+  await expect
+    .poll(() => json('/api/console/state'), { timeout: 20_000 })
+    .toMatchObject({
+      view: { stores: [{ name: 'votes', stateVersion: '1', problems: [], shards: [{}, {}] }] },
+    })
+})
+
 it('HTTP and the CLI list keys in pages, and tuples in the order of their parts', async () => {
   for (const key of ['k/1', 'k/2', 'k/3', ['poll', 10], ['poll', 9]])
     await store.use(votes).key(key).vote()

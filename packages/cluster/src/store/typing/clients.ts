@@ -26,8 +26,8 @@ export interface PerKeyDefinition<
 
 /** Options of {@link PerKeyClient.keys}. */
 export interface StoreKeysOptions extends CallOptions {
-  /** Lists only the keys that begin with this string. */
-  readonly prefix?: string | undefined
+  /** Lists only the keys that begin with this string, or the tuples that begin with these parts. */
+  readonly prefix?: string | readonly KeyPart[] | undefined
   /** Lists only later keys. Pass `next` of the previous page. */
   readonly after?: string | undefined
   /**
@@ -40,7 +40,7 @@ export interface StoreKeysOptions extends CallOptions {
 
 /** A result of {@link PerKeyClient.keys}. */
 export interface StoreKeysPage {
-  /** The keys, in ascending order. */
+  /** The keys, in the order of `<` on strings. A tuple is listed as the string that it is stored as. */
   readonly keys: string[]
   /** The `after` of the next page; absent on the last page. */
   readonly next?: string | undefined
@@ -67,7 +67,7 @@ export interface PerKeyClient<Commands, Queries> {
   readonly shards: number
   /** Returns the commands and queries of one record. */
   key(key: string | readonly KeyPart[], options?: CallOptions): Calls<Commands & Queries>
-  /** Lists a page of the existing keys. End users may not call it. */
+  /** Lists a page of the existing keys. Each shard is read at its own moment. End users may not call it. */
   keys(options?: StoreKeysOptions): Promise<StoreKeysPage>
   /** Subscriptions to the results of queries. */
   readonly watch: PerKeyWatches<Queries>
