@@ -45,10 +45,10 @@ async function open(endUsers: Partial<EndUsersOptions>) {
 
 async function ring(address: string | undefined, options: StoreClientOptions, note = '') {
   const client = await connectStore<typeof doors>('doors', address!, options)
+  onTestFinished(() => client.close())
   return client
     .key('front')
     .ring(note)
-    .finally(() => client.close())
 }
 
 it('the port serves only the listed stores and origins, and no cluster user', async () => {
@@ -83,11 +83,11 @@ it('HTTP refuses an internal command, and a client by name needs a custom partit
   ])
   await expect(connectStore('ledger', clientAddress)).rejects.toThrow('option partitioner')
   const client = await connectStore<typeof ledger>('ledger', clientAddress, { partitioner })
+  onTestFinished(() => client.close())
   expect(
     await client
       .key('k')
-      .add()
-      .finally(() => client.close()),
+      .add(),
   ).toBe(1)
 })
 
