@@ -185,7 +185,7 @@ describe('a file', () => {
         choice: choices?.[0],
         integer: bounds?.max,
         addresses: { b: 'wss://b:1' },
-        list: [name === 'store-origins' ? 'https://a' : 'a'],
+        list: [name.endsWith('-origins') ? 'https://a' : 'a'],
         path: 'x',
         paths: ['seats.js'],
         text: name === 'consensus' ? 'paxos' : name === 'storage' ? 'memory' : 'x',

@@ -46,9 +46,7 @@ async function open(endUsers: Partial<EndUsersOptions>) {
 async function ring(address: string | undefined, options: StoreClientOptions, note = '') {
   const client = await connectStore<typeof doors>('doors', address!, options)
   onTestFinished(() => client.close())
-  return client
-    .key('front')
-    .ring(note)
+  return client.key('front').ring(note)
 }
 
 it('the port serves only the listed stores and origins, and no cluster user', async () => {
@@ -84,11 +82,7 @@ it('HTTP refuses an internal command, and a client by name needs a custom partit
   await expect(connectStore('ledger', clientAddress)).rejects.toThrow('option partitioner')
   const client = await connectStore<typeof ledger>('ledger', clientAddress, { partitioner })
   onTestFinished(() => client.close())
-  expect(
-    await client
-      .key('k')
-      .add(),
-  ).toBe(1)
+  expect(await client.key('k').add()).toBe(1)
 })
 
 it.each([
@@ -139,22 +133,21 @@ it('serve takes authenticate and limits from a module, and renews the certificat
   expect(await ring(host.endUsersAddress, second)).toBe('ada')
 })
 
-it('a page that connects by name bundles neither the definition nor the engine', async () => {
-  const contents = `
-    import { connectStore } from '../../../src/browser.ts'
-    import type { doors } from './doors.ts'
-    const client = await connectStore<typeof doors>('doors', location.hash, { token: () => 'ada' })
-    await client.key('front').ring('hello')`
-  const { outputFiles } = await build({
-    stdin: { contents, loader: 'ts', resolveDir: fixture('') },
-    bundle: true,
-    write: false,
-    format: 'esm',
-    platform: 'browser',
-    conditions: ['@quorate/source'],
-  })
-  const { text } = outputFiles[0]!
-  expect(text).toContain('the token was not renewed')
-  const serverCode = ['the code of the lock', 'function defineStore', 'ProgramMachine', 'TokenGate']
-  expect(serverCode.filter((code) => text.includes(code))).toEqual([])
+it('a page that connects by name bundles no server code, unlike one that imports the definition', async () => {
+  const serverCodeIn = async (page: string): Promise<string[]> => {
+    const contents = `import { connectStore } from '../../../src/browser.ts'; ${page}`
+    const { outputFiles } = await build({
+      stdin: { contents, loader: 'ts', resolveDir: fixture('') },
+      bundle: true,
+      write: false,
+      platform: 'browser',
+      conditions: ['@quorate/source'],
+    })
+    const marks = ['the code of the lock', 'function defineStore', 'ProgramMachine', 'TokenGate']
+    return marks.filter((mark) => outputFiles[0]!.text.includes(mark))
+  }
+  const byName = `import type { doors } from './doors.ts'; connectStore<typeof doors>('doors', url)`
+  const byValue = `import { doors } from './doors.ts'; connectStore(doors, url)`
+  expect(await serverCodeIn(byName)).toEqual([])
+  expect(await serverCodeIn(byValue)).toContain('the code of the lock')
 })
