@@ -7,8 +7,8 @@
 // A time limit or a stack overflow can end a function in the middle of a trap, and the function may catch the overflow.
 // So a trap records how to undo a write before it writes, and a record without its write has no effect.
 import { AssignedObjects } from './assigned.ts'
-import { effectsOf } from './effects.ts'
-import type { Effects, Visited, Written } from './effects.ts'
+import { ROOT, effectsOf } from './effects.ts'
+import type { Effects, Position, Visited, Written } from './effects.ts'
 import { isInteger } from './key-index.ts'
 import type { KeyIndex } from './key-index.ts'
 import { checkKey, isContainer } from './values.ts'
@@ -40,19 +40,21 @@ export class Draft {
    * @param added - shared by the drafts of a batch; without it, the draft is read-only
    * @param guardsAssigned - whether assigned objects are treated as {@link AssignedObjects}
    * @param index - lists the keys of large objects as they were before the batch
+   * @param position - where `root` is, if it is only a part of the tree
    */
   constructor(
     root: Container,
     added?: AddedKeys,
     guardsAssigned: boolean = false,
     index?: KeyIndex,
+    position: Position = ROOT,
   ) {
     if (guardsAssigned) this.#assigned = new AssignedObjects((value) => this.#visited.has(value))
     this.#added = added
     this.#isWritable = added !== undefined
     this.#index = index
     this.#traps = this.#trapsOf(undefined)
-    this.root = this.#visit(root, undefined, '').proxy
+    this.root = this.#visit(root, position.parent, position.key).proxy
   }
 
   /**
@@ -101,7 +103,7 @@ export class Draft {
     return traps
   }
 
-  #visit(target: Container, parent: Visited | undefined, key: string): Visited {
+  #visit(target: Container, parent: Position | undefined, key: string): Visited {
     const depth = parent === undefined ? 0 : parent.depth + 1
     // Engines check the result of `ownKeys` against all keys of the proxy's target, which they sort first. A large object
     // therefore has a small stand-in as the target. Its one member is for `console.log`, which bypasses traps.

@@ -5,13 +5,20 @@ import type { Move } from './changes.ts'
 import { STATE_DEPTH_MAX, TOO_DEEP, checkDense, footprint, withoutPrototypes } from './values.ts'
 import type { Container } from './values.ts'
 
-/** A container that a function has reached, and its position before the function ran. */
-export interface Visited {
-  readonly target: Container
-  readonly proxy: Container
-  readonly parent: Visited | undefined
+/** The place of a container in its tree. */
+export interface Position {
+  readonly parent: Position | undefined
   readonly key: string
   readonly depth: number
+}
+
+/** The position of a tree's root. */
+export const ROOT: Position = { parent: undefined, key: '', depth: 0 }
+
+/** A container that a function has reached, and its position before the function ran. */
+export interface Visited extends Position {
+  readonly target: Container
+  readonly proxy: Container
 }
 
 /** The writes to one container. */
@@ -51,9 +58,9 @@ export function effectsOf(written: Written[], unwrap: Unwrap): Effects {
   return effects
 }
 
-function pathOf(visited: Visited): string[] {
+function pathOf(position: Position): string[] {
   const path: string[] = []
-  for (let at = visited; at.parent !== undefined; at = at.parent) path.push(at.key)
+  for (let at = position; at.parent !== undefined; at = at.parent) path.push(at.key)
   return path.reverse()
 }
 

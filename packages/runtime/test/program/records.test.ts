@@ -1,7 +1,7 @@
 // Records on a state machine without consensus: existence, timers, new fields, migrations, the quota and the stored form.
 import { Readable } from 'node:stream'
 import { QuorateError, createRandom, decodeUtf8 } from '@quorate/core'
-import { expect, test } from 'vitest'
+import { assert, expect, test } from 'vitest'
 import { Batch } from '../../src/program/batch.ts'
 import { declarationOf, encodeEntry } from '../../src/program/entries.ts'
 import type { Header } from '../../src/program/entries.ts'
@@ -101,7 +101,7 @@ class Shard {
     const [before, batch] = [textOf(machine), new Batch({ machine, checkGrowth }, this.#nowMs)]
     const result = fill(batch)
     batch.undo()
-    expect(textOf(machine)).toBe(before)
+    assert.strictEqual(textOf(machine), before)
     this.apply({ type: 'page', base: machine.ledger!.revision }, [...batch.lines()].join(''))
     return result
   }
@@ -130,7 +130,7 @@ class Shard {
       this.batch((batch) => {
         for (const { id, key } of this.machine.timers.due(this.#nowMs, 100)) batch.fire(id, key)
       })
-    expect(this.machine.timers.nextAt).toBeGreaterThan(this.#nowMs)
+    assert.isAbove(this.machine.timers.nextAt, this.#nowMs)
   }
 
   async deploy(changes: Partial<Program>): Promise<void> {
