@@ -43,8 +43,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'records-failed-timers-spin',
     file: `${source}/records/record-index.ts`,
-    find: 'if (failure === undefined) this.#queue',
-    replace: 'this.#queue',
+    find: 'failure === undefined ||',
+    replace: 'true ||',
     breaks: 'The timers of a failed record wait.',
     killedBy: [{ file: unit, name: 'cannot migrate' }],
   },
