@@ -9,7 +9,7 @@ import type { HostSettings } from './host-process.ts'
 import { taskAnswers, taskRelease } from './task-releases.ts'
 
 const { version, algorithm, ...options } = JSON.parse(process.argv[2]!) as HostSettings
-const stores = [taskRelease('initial', version, sleep), taskRelease('perKey', version, sleep)]
+const stores = [taskRelease('initial', version, sleep), taskRelease('perKey', version, sleep, 2)]
 const consensus = (algorithm === 'raft' ? raft : paxos)()
 const store = await openStore({ ...options, shards: 1, consensus, stores })
 await store.kv.cluster!.refresh({ timeoutMs: 60_000 })

@@ -29,6 +29,7 @@ export function taskRelease(
   form: 'perKey' | 'initial',
   version: number,
   sleep: (ms: number) => Promise<void>,
+  shards: number = 1,
 ): StoreDefinition {
   const field = `jobs${version}`
   const rename = (state: State): void => {
@@ -38,7 +39,7 @@ export function taskRelease(
   const definition = defineStore({
     name: form,
     version,
-    shards: form === 'perKey' ? 2 : 1,
+    shards,
     snapshots: { everyEntries: 50, keepEntries: 5 },
     ...({ [form]: { [field]: {} } } as { initial: State }),
     migrations: version === 1 ? {} : { 2: rename },

@@ -8,7 +8,6 @@ import type { Job, Plan } from './task-releases.ts'
 
 /** One more than a shard has replicas, so that shards can move. */
 export const TASK_HOSTS: readonly string[] = ['a', 'b', 'c', 'd']
-const KEYS = [0, 1, 2, 3]
 const PLANS: readonly Plan[] = ['plain', 'flaky', 'declined']
 
 type Jobs = Readonly<Record<string, Job>>
@@ -31,6 +30,7 @@ export function checkJobs(jobs: Jobs, acknowledged: readonly string[]): void {
 export class TaskSchedule {
   readonly #driver: Driver
   readonly #random: Random
+  readonly #keys: readonly number[]
   /** The tasks that must be stored. A restore replaces the list with that of its backup. */
   #acknowledged: string[] = []
   #ids = 0
@@ -38,16 +38,18 @@ export class TaskSchedule {
   constructor(driver: Driver, seed: number) {
     this.#driver = driver
     this.#random = createRandom(seed)
+    // Every third schedule uses the store with `initial`.
+    this.#keys = seed % 3 === 0 ? [0, 0, 0] : [1, 2, 3]
   }
 
   /** The outcomes are checked before the restore too, which would otherwise erase a wrong one. */
   async run(): Promise<void> {
     await Promise.all(TASK_HOSTS.map((id) => this.#driver.start(id, 1)))
-    await Promise.all(KEYS.map((key) => this.#begin('a', key, 500)))
+    await this.#begin('a', this.#pick(this.#keys), 500)
     const drained = this.#pick(Object.keys(this.#pick(await this.#sets()).hosts))
     let backup: readonly [unknown, string[]] = ['', []]
     const takeBackup = async (): Promise<void> => {
-      await Promise.all([0, 1].map((key) => this.#begin('a', key, 1_000)))
+      await Promise.all(this.#keys.map((key) => this.#begin('a', key, 1_000)))
       const acknowledged = [...this.#acknowledged]
       backup = [await this.#ask('backup'), acknowledged]
     }
@@ -81,7 +83,7 @@ export class TaskSchedule {
     const random = this.#random
     const load: Promise<void>[] = []
     while (faults.length > 0) {
-      for (const key of KEYS) {
+      for (const key of this.#keys) {
         const [host, ms] = [this.#pick(TASK_HOSTS), random.below(this.#pick([30, 300, 2_000]))]
         load.push(this.#driver.sleep(random.below(300)).then(() => this.#begin(host, key, ms)))
       }
@@ -114,11 +116,13 @@ export class TaskSchedule {
     await this.#until('the tasks', async () => {
       const counts = (await this.#sets()).flatMap(({ store }) => Object.values(store!.tasks ?? {}))
       if (counts.some(({ pending }) => pending > 0)) return false
-      const parts = await Promise.all(KEYS.map((key) => this.#driver.call('a', key, 'jobs', [])))
+      const parts = await Promise.all(
+        this.#keys.map((key) => this.#driver.call('a', key, 'jobs', [])),
+      )
       jobs = Object.assign({}, ...parts) as Jobs
       return Object.values(jobs).every(({ outcomes }) => outcomes.length > 0)
     })
-    assert.isAbove(this.#acknowledged.length, KEYS.length)
+    assert.isAbove(this.#acknowledged.length, this.#keys.length)
     checkJobs(jobs, this.#acknowledged)
   }
 

@@ -10,7 +10,7 @@ import { simulatedHosts } from './simulated-hosts.ts'
 import { taskAnswers, taskRelease } from './task-releases.ts'
 import { TASK_HOSTS, TaskSchedule, checkJobs } from './task-schedule.ts'
 
-const TIMING = { electionTimeoutMs: 1_000, heartbeatIntervalMs: 330 }
+const TIMING = { electionTimeoutMs: 1_500, heartbeatIntervalMs: 500 }
 
 describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
   test.each(seedsOf('TASK_SEEDS', 200))(
@@ -21,7 +21,12 @@ describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
         consensus,
         hosts: TASK_HOSTS,
         async open(host, version) {
-          const cluster = await createCluster({ host, consensus, members: TASK_HOSTS })
+          const cluster = await createCluster({
+            host,
+            consensus,
+            members: TASK_HOSTS,
+            intervalMs: 2_000,
+          })
           const stores = (['initial', 'perKey'] as const).map((form) =>
             hostStore(
               cluster,

@@ -1,11 +1,11 @@
-// Stacks, failed timers and records in a cluster in which one host still runs release 0.3.0, as gateway and as leader.
+// Stacks, failed timers, tasks and records in a cluster in which one host still runs release 0.3.0, as gateway and as leader.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { gatewayOf } from '@quorate/cluster/internal'
 import { silentLogger } from '@quorate/core'
-import { connectStore, defineStore, openStore } from 'quorate'
+import { connectStore, defineStore, openStore, withTasks } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
 import { hasReleases, V0_3_0 } from '../../../../scripts/releases.mjs'
 import { freePorts, runCommand } from '../support/processes.ts'
@@ -18,24 +18,28 @@ const priceOf = (state: object): number => (state as { total: { cents: number } 
 const errorOf = (call: Promise<unknown>): Promise<unknown> =>
   call.catch((error: unknown) => inspect(error))
 
-async function openHost(library: typeof current, options: object) {
+async function openHost(library: typeof current, options: object, send?: () => unknown) {
   const orders = library.defineStore({
     name: 'orders',
-    initial: {},
+    initial: { sent: 0 },
     commands: {
       charge: (state) => priceOf(state),
+      mail() {
+        this.task('send', [], { done: 'sent' })
+      },
+      sent: (state) => ++state.sent,
       later(_, delayMs: number) {
         this.schedule('t', delayMs, 'charge')
       },
     },
-    queries: { price: (state) => priceOf(state) },
+    queries: { price: (state) => priceOf(state), count: (state) => state.sent },
   })
   const host = { logger: silentLogger }
   const store = await library.openStore({
     ...options,
     shards: 1,
     clients: 0,
-    stores: [orders],
+    stores: [send ? withTasks(orders, { send }) : orders],
     host,
   })
   return { store, orders, shard: store.use(orders).shard(0, CALL) }
@@ -54,15 +58,17 @@ async function moveLeader(
 }
 
 test.skipIf(!hasReleases())(
-  'a host of 0.3.0 passes on no stack, and replicates failed timers',
+  'a host of 0.3.0 passes on no stack, and replicates failed timers and tasks',
   { timeout: 300_000 },
   async () => {
     const released = (await import((await buildRelease(V0_3_0)).library)) as typeof current
     const data = await mkdtemp(join(tmpdir(), 'quorate-store-errors-'))
     const ports = await freePorts(2)
     const peers = { a: `ws://127.0.0.1:${ports[0]}`, b: `ws://127.0.0.1:${ports[1]}` }
+    let deliver = (): void => {}
+    const delivered = new Promise<void>((resolve) => (deliver = resolve))
     const hosts = await Promise.all([
-      openHost(current, { id: 'a', data, peers }),
+      openHost(current, { id: 'a', data, peers }, () => delivered),
       openHost(released, { id: 'b', data, peers }),
     ])
     onTestFinished(async () => {
@@ -88,6 +94,7 @@ test.skipIf(!hasReleases())(
     expect(inspect(await runCommand('stores', 'timers', 'orders', '--connect', address))).toContain(
       'upgrade all hosts',
     )
+    await upgraded.shard.mail()
     await old.shard.later(0)
     await expect.poll(failed, POLL).toEqual({ charge: 1 })
     expect(
@@ -95,12 +102,16 @@ test.skipIf(!hasReleases())(
     ).toMatchObject([{ problems: [] }])
 
     await expect.poll(() => lead('b'), POLL).toBe(true)
+    deliver()
     await expect(upgraded.shard.charge()).rejects.toThrow(TypeError)
     expect(await failed()).toEqual({ charge: 1 })
     const { timers } = gatewayOf(upgraded.store.use(upgraded.orders))
     await expect(timers.list({ limit: 1 }, CALL.timeoutMs)).rejects.toThrow('upgrade')
     await old.shard.later(3_600_000)
     await expect.poll(failed, POLL).toBeUndefined()
+    expect(await old.shard.count()).toBe(0)
+    await expect.poll(() => lead('a'), POLL).toBe(true)
+    await expect.poll(() => old.shard.count(), POLL).toBe(1)
   },
 )
 

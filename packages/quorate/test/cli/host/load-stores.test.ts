@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { defineStore } from '@quorate/cluster'
+import { defineStore, withTasks } from '@quorate/cluster'
 import { loadStores } from '../../../src/cli/host/load-stores.ts'
 import { withServe } from '../../../src/cli/host/serve.ts'
 import { resolveSettings } from '../../../src/config/resolve.ts'
@@ -24,6 +24,14 @@ async function file(name: string, text: string): Promise<string> {
   await writeFile(join(folder, name), text)
   return join(folder, name)
 }
+
+it('loads only the definition with tasks if a module also exports it without', async () => {
+  const plain = defineStore({ name: 'a', initial: {}, commands: {} })
+  const implemented = withTasks(plain, { send() {} })
+  vi.stubGlobal('both', [plain, implemented])
+  const loaded = await loadStores([await file('a.mjs', 'export default both')])
+  expect(loaded.map((one) => one === implemented)).toEqual([true])
+})
 
 it('loads every exported definition once, from ES and CommonJS modules', async () => {
   const esm = await file(

@@ -1,0 +1,95 @@
+// The steps of a task when requests race, repeat or share a batch.
+import { systemClock } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { Batch } from '../../src/program/batch.ts'
+import { declarationOf, encodeEntry } from '../../src/program/entries.ts'
+import { ProgramMachine } from '../../src/program/machine.ts'
+import { programOf } from '../../src/program/program.ts'
+
+type Self = Record<'task' | 'delete', (...args: unknown[]) => unknown>
+
+const commands = {
+  begin(this: Self) {
+    this.task('work', [], { id: 't', done: 'done' })
+  },
+  remove(this: Self) {
+    this.delete()
+  },
+  done: (results: unknown[], result: unknown) => results.push(result),
+}
+
+/** A shard with one waiting task, and space for 5,000 more bytes per batch. */
+function withTask() {
+  const program = { ...programOf({ initial: [], commands }), hasContext: true, isPerKey: true }
+  const machine = new ProgramMachine(program, systemClock())
+  let [index, seq] = [1, 0]
+  void machine.apply([{ index, payload: encodeEntry(declarationOf(program)) }])
+  const session = machine.sessions.open(0)
+  const checkGrowth = (bytes: number): void => {
+    if (bytes > 5_000) throw new Error('full')
+  }
+  const run = (...requests: object[]): unknown[] => {
+    const batch = new Batch({ machine, checkGrowth }, 0)
+    const responses = requests.map((request) => batch.run(request as never))
+    batch.fire('t', 'k')
+    batch.undo()
+    const payload = encodeEntry({ type: 'page', base: index }, [...batch.lines()].join(''))
+    void machine.apply([{ index: ++index, payload }])
+    return responses.map((response) => (JSON.parse(response) as { value: unknown }).value)
+  }
+  const call = (name: string) => ({
+    type: 'call',
+    session,
+    seq: ++seq,
+    floor: 1,
+    key: 'k',
+    name,
+    args: [],
+  })
+  run(call('begin'))
+  const [idempotencyKey] = machine.tasks.due('work', 0, 1)
+  const step = (name: string, lease: string, result: string = lease) => ({
+    type: 'task',
+    idempotencyKey,
+    step: name,
+    lease,
+    at: 0,
+    started: 0,
+    result,
+  })
+  return { machine, run, call, step, results: () => machine.records.get('k')?.state }
+}
+
+test('one of two hosts gets the lease, and only the first result counts', () => {
+  const { run, step, results } = withTask()
+  expect(run(step('start', 'a'), step('start', 'b'), step('start', 'a'))).toEqual([
+    true,
+    false,
+    true,
+  ])
+  expect(run(step('renew', 'b'), step('release', 'b'), step('fail', 'b'))).not.toContain(true)
+  expect(run(step('succeed', 'a'), step('succeed', 'b'))).toEqual([true, false])
+  expect([run(step('succeed', 'a')), results()]).toEqual([[false], ['a']])
+})
+
+test('the result of a task that the same batch has replaced is ignored', () => {
+  const { machine, run, call, step, results } = withTask()
+  run(call('begin'), step('succeed', 'a'))
+  expect([machine.tasks.size, results()]).toEqual([1, []])
+})
+
+test('a result is applied although its key is deleted before the command runs', () => {
+  const { run, call, step, results } = withTask()
+  run(step('succeed', 'a'), call('remove'))
+  expect(results()).toEqual(['a'])
+})
+
+test('a result beyond the quota is refused, and the task stays', () => {
+  const { run, step } = withTask()
+  expect(() => run(step('succeed', 'a', 'x'.repeat(9_000)))).toThrow('full')
+  expect(run(step('succeed', 'a'))).toEqual([true])
+})
+
+test('a task is never due for release 0.3.0, which takes it for a timer', () => {
+  expect(withTask().machine.timersOf('k')['t']?.at).toBe(Number.MAX_SAFE_INTEGER)
+})
