@@ -29,7 +29,7 @@ const layers = {
     'files',
   ],
   cluster: [
-    'index.ts internal.ts',
+    'index.ts internal.ts testing.ts',
     'compose store',
     'backup rebalance',
     'reconcile',

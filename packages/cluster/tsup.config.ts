@@ -1,4 +1,6 @@
 import { defineConfig } from 'tsup'
 import { packageBuild } from '../../tsup.base.ts'
 
-export default defineConfig(packageBuild({ index: 'src/index.ts', internal: 'src/internal.ts' }))
+export default defineConfig(
+  packageBuild({ index: 'src/index.ts', internal: 'src/internal.ts', testing: 'src/testing.ts' }),
+)

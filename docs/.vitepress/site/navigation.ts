@@ -101,6 +101,7 @@ const manual: DefaultTheme.SidebarItem[] = [
       'call-a-store',
       'end-users',
       'tasks',
+      'test-a-store',
       'change-a-store',
       'own-shards',
       'simulation',

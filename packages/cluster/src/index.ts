@@ -49,7 +49,6 @@ export type * from './store/typing/contexts.ts'
 export type { StoreDeclaration } from './store/typing/options.ts'
 export { taskTypes } from './store/typing/task-types.ts'
 export type { TaskTypes } from './store/typing/task-types.ts'
-export type { QueryResult, QueryState } from './store/typing/values.ts'
 export { hostStore } from './store/hosted-store.ts'
 export type { HostStoreOptions, HostedStore } from './store/hosted-store.ts'
 export type { AllShards, StoreClient, StoreWatches, WatchedQueries } from './store/store-client.ts'
@@ -63,3 +62,24 @@ export type { ServeEndUsersOptions } from './store/end-users/serve-end-users.ts'
 export { serveStores } from './store/remote/serve-stores.ts'
 export type { ServeStoresOptions } from './store/remote/serve-stores.ts'
 export type { StoreAction, StoreAdminAction } from './store/remote/store-session.ts'
+// Public signatures and emitted declarations refer to these types, which are marked `@internal`.
+export type { Defined, IfPerKey, InferNames, OneForm, SchemaLists } from './store/typing/options.ts'
+export type {
+  Accepting,
+  ArgumentsOf,
+  Declared,
+  FunctionRules,
+  Inferred,
+  SchemaRules,
+  TaskArguments,
+  TaskResult,
+  TaskRules,
+  UncheckedFunctions,
+} from './store/typing/functions.ts'
+export type {
+  AsJson,
+  QueryArray,
+  QueryResult,
+  QueryState,
+  Unchecked,
+} from './store/typing/values.ts'

@@ -19,6 +19,7 @@ export { connect, connectStore } from './client/connect.ts'
 export type { ConnectStoreOptions, StoreClientOptions } from './client/connect-with.ts'
 export type {
   ClientOf,
+  ClosableClient,
   CommandContext,
   HostClientOf,
   KeyCommandContext,

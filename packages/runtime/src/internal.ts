@@ -2,6 +2,7 @@
 export { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from './host/default-timeouts.ts'
 export { proposerOf } from './lanes/envelope.ts'
 export type { ProgramEnvironment } from './program/context.ts'
+export { LocalProgram } from './program/local-program.ts'
 export { ProgramMachine } from './program/machine.ts'
 export { POSTPONED, errorResponse, isErrorResponse } from './program/messages.ts'
 export { ProgramReplica } from './program/program-replica.ts'

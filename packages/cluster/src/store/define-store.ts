@@ -45,11 +45,11 @@ const OPTIONS: OptionNames<AnyOptions> = {
  *
  * Export the result from a module that both hosts and clients import.
  *
- * @typeParam Commands - the functions that change the state of a shard, by name
- * @typeParam Queries - the functions that read the state of a shard, by name
+ * @typeParam Commands - the functions that change the state, by name
+ * @typeParam Queries - the functions that read the state, by name
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid, a migration is missing, or a
  *   command or query is asynchronous.
- * @throws `TypeError` if `initial` is not a JSON object or array.
+ * @throws `TypeError` if `perKey` or `initial` is not a JSON object or array.
  *
  * @example
  * ```ts
@@ -57,19 +57,18 @@ const OPTIONS: OptionNames<AnyOptions> = {
  *
  * const seats = defineStore({
  *   name: 'seats',
- *   shards: 8,
- *   initial: { holders: {} as Record<string, string> },
+ *   perKey: { holder: '' },
  *   commands: {
- *     hold(state, seat: string, guest: string) {
- *       if (state.holders[seat]) throw new Error(`${seat} is taken`)
- *       state.holders[seat] = guest
- *       this.schedule(seat, 600_000, 'release', seat)
+ *     hold(seat, guest: string) {
+ *       if (this.exists) throw new Error(`${this.key} is taken`)
+ *       seat.holder = guest
+ *       this.schedule('expiry', 600_000, 'release')
  *     },
- *     release(state, seat: string) {
- *       delete state.holders[seat]
+ *     release() {
+ *       this.delete()
  *     },
  *   },
- *   queries: { holder: (state, seat: string) => state.holders[seat] },
+ *   queries: { holder: (seat) => seat.holder },
  * })
  * ```
  */
@@ -107,6 +106,7 @@ export function defineStore<
     name,
     version: program.version,
     shards: partitioner.shards,
+    ...(program.isPerKey && { isPerKey: true }),
     commands,
     queries,
   }

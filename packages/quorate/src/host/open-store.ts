@@ -15,6 +15,7 @@ import { httpOrigin, withScheme } from '../net/address.ts'
 import { untilReady } from '../server/monitor/readiness.ts'
 import { checkStoreOptions } from './checks.ts'
 import { needsConversion, withConversionCode } from './conversion.ts'
+import { checkingTimers } from './fake-timers.ts'
 import type { StoreOptions, StoreReloadOptions } from './options.ts'
 import { checkReloadOptions, checkServiceOptions } from './service-checks.ts'
 import { openShared } from './shared-stores.ts'
@@ -184,6 +185,7 @@ export type OpenedStore<Blobs, Topics = undefined> = RunningStore &
  * @throws `UNAVAILABLE` if no host in `join` responds, or this machine does not have the listen
  * address yet. Try again later.
  * @throws `ABORTED` if `signal` is aborted.
+ * @throws `NOT_SUPPORTED` under fake timers that do not advance.
  * @throws The other errors of `createHost`, `createKv` and `serveKv`.
  */
 export function openStore<const Blobs = undefined, const Topics = undefined>(
@@ -197,7 +199,8 @@ export async function openStore(options: StoreOptions): Promise<ServingStore> {
   if (options.signal?.aborted === true) throw abortError(options.signal, 'opening the store')
   const start = async (): Promise<ServingStore> =>
     storeOf(await startHost(withTlsAddresses(options)), options)
-  return openShared(options, start).catch(async (error: unknown) => {
+  const open = options.host?.clock === undefined ? () => checkingTimers(start) : start
+  return openShared(options, open).catch(async (error: unknown) => {
     throw needsConversion(error) ? await withConversionCode(error, options) : error
   })
 }

@@ -22,7 +22,7 @@ export class MigrationError extends Error {}
  * @param limit - runs a migration function, and returns whether it has finished. If not, the steps end at once.
  */
 export function* migrationSteps(
-  { machine, checkGrowth }: ProgramContext,
+  { machine, checkGrowth }: Pick<ProgramContext, 'machine' | 'checkGrowth'>,
   from: Ledger,
   limit: (work: () => void) => boolean,
 ): Generator<readonly string[]> {

@@ -106,9 +106,7 @@ export class TaskAttempt {
   }
 
   #timeOut(): void {
-    const { name, task } = this.#stored
-    const message = `the task "${name}" did not finish within ${task.timeoutMs} ms; if it needs longer, raise its timeoutMs`
-    const error = new QuorateError('TIMEOUT', message)
+    const error = taskTimeoutError(this.#stored)
     this.#report(outcomeOfError(error, this.#context.requestBytesMax))
     this.#abort.abort(error)
   }
@@ -125,4 +123,9 @@ export class TaskAttempt {
     this.#end = undefined
     if (abortReason !== undefined) this.#abort.abort(abortReason)
   }
+}
+
+export function taskTimeoutError({ name, task }: StoredTask): QuorateError {
+  const message = `the task "${name}" did not finish within ${task.timeoutMs} ms; if it needs longer, raise its timeoutMs`
+  return new QuorateError('TIMEOUT', message)
 }

@@ -142,9 +142,13 @@ export type TaskFunctions<Definition extends StoreDefinition, Context> =
         readonly [Name in keyof Declared<Tasks>]: (
           this: Definition extends PerKeyDefinition ? Context & { readonly key: string } : Context,
           ...args: TaskArguments<Declared<Tasks>[Name]>
-        ) => Outcome<TaskResult<Declared<Tasks>[Name]>>
+        ) => TaskReturn<TaskResult<Declared<Tasks>[Name]>>
       }
     : never
 
-/** Like any function that is declared `void`, such a task may return a value. */
-type Outcome<Result> = [void] extends [Result] ? unknown : Result | PromiseLike<Result>
+/**
+ * Like any function that is declared `void`, such a task may return a value.
+ *
+ * @internal
+ */
+export type TaskReturn<Result> = [void] extends [Result] ? unknown : Result | PromiseLike<Result>

@@ -19,6 +19,8 @@ export interface TaskError {
   readonly message: string
   /** The `code` of the error, if it has one. */
   readonly code?: string
+  /** The `details` of an `ApplicationError`. */
+  readonly details?: unknown
 }
 
 /**
@@ -38,9 +40,17 @@ export interface TaskOptions<Done = string, Failed = string> {
    * @defaultValue A random id.
    */
   readonly id?: string | undefined
-  /** How often the task is tried before it fails. */
+  /**
+   * How often the task is tried before it fails, or `Infinity`.
+   *
+   * @defaultValue `10`
+   */
   readonly attempts?: number | undefined
-  /** Time limit of each attempt, in milliseconds. */
+  /**
+   * Time limit of each attempt, in milliseconds.
+   *
+   * @defaultValue `60_000`
+   */
   readonly timeoutMs?: number | undefined
 }
 

@@ -1,7 +1,11 @@
 // Compile-time rules for the commands, queries and schemas of a store with `perKey`.
 import type { AsJson, Mistake, QueryResult, Unchecked } from './values.ts'
 
-/** Functions of which only the names are known. */
+/**
+ * Functions of which only the names are known.
+ *
+ * @internal
+ */
 export type UncheckedFunctions<Names extends PropertyKey = string> = Record<
   Names,
   (...args: Unchecked[]) => Unchecked
@@ -12,12 +16,18 @@ export type UncheckedFunctions<Names extends PropertyKey = string> = Record<
  *
  * The compiler infers no functions from a definition with an error. Without this fallback, one
  * mistake would also be reported at every call of the store.
+ *
+ * @internal
  */
 export type Inferred<Functions, Names extends PropertyKey> = string extends keyof Functions
   ? UncheckedFunctions<Names>
   : Functions
 
-/** The parameters of a command or query after the state. */
+/**
+ * The parameters of a command or query after the state.
+ *
+ * @internal
+ */
 export type ArgumentsOf<Fn> = Fn extends (state: never, ...args: infer Args) => unknown
   ? Args
   : never
@@ -46,12 +56,15 @@ type CallerArguments<Args extends unknown[], Schemas> = Schemas extends readonly
   : Args
 
 /** The functions of a definition, with the arguments and results that callers see. */
-export type Signatures<Functions, Schemas, State> = {
+export type Signatures<Functions, Schemas, State, AreQueries = false> = {
   [Name in keyof Functions]: Functions[Name] extends (
     state: never,
     ...args: infer Args
   ) => infer Result
-    ? (state: State, ...args: CallerArguments<Args, Member<Schemas, Name>>) => QueryResult<Result>
+    ? (
+        state: State,
+        ...args: CallerArguments<Args, Member<Schemas, Name>>
+      ) => AreQueries extends true ? QueryResult<Result> : Result
     : never
 } & {}
 
@@ -63,7 +76,11 @@ type SignatureRule<Args, Result> = [Args] extends [AsJson<Args>]
       : Mistake<'commands and queries must be synchronous: start asynchronous work with this.task'>
   : Mistake<'the arguments must be JSON, without Date, Map, Set, bigint or methods'>
 
-/** A {@link Mistake} for each function that is asynchronous, or takes or returns other values than JSON. */
+/**
+ * A {@link Mistake} for each function that is asynchronous, or takes or returns other values than JSON.
+ *
+ * @internal
+ */
 export type FunctionRules<Functions, Schemas> = {
   [Name in keyof Functions]: Functions[Name] extends (
     state: never,
@@ -86,7 +103,11 @@ type SchemaRule<Fn, List> = List extends readonly unknown[]
       : Mistake<['each parameter must have a schema of its type:', ArgumentsOf<Fn>]>
   : unknown
 
-/** A {@link Mistake} for each list of schemas that does not fit its function. */
+/**
+ * A {@link Mistake} for each list of schemas that does not fit its function.
+ *
+ * @internal
+ */
 export type SchemaRules<Functions, Schemas> = string extends keyof Schemas
   ? unknown
   : {
@@ -95,16 +116,34 @@ export type SchemaRules<Functions, Schemas> = string extends keyof Schemas
         : Mistake<'no command or query has this name'>
     }
 
-/** The declared tasks, or any task if the definition declares none. */
+/**
+ * The declared tasks, or any task if the definition declares none.
+ *
+ * @internal
+ */
 export type Declared<Tasks> = unknown extends Tasks ? UncheckedFunctions : Tasks
 
+/**
+ * The parameters of a declared task.
+ *
+ * @internal
+ */
 export type TaskArguments<Task> = Task extends (...args: infer Args) => unknown ? Args : never
 
+/**
+ * What the `done` command of a declared task receives.
+ *
+ * @internal
+ */
 export type TaskResult<Task> = Task extends (...args: never) => infer Result
   ? Awaited<Result>
   : never
 
-/** A {@link Mistake} if a task takes or returns other values than JSON. */
+/**
+ * A {@link Mistake} if a task takes or returns other values than JSON.
+ *
+ * @internal
+ */
 export type TaskRules<Tasks> = {
   [Name in keyof Tasks]: (
     rule: SignatureRule<TaskArguments<Tasks[Name]>, TaskResult<Tasks[Name]>>,
@@ -113,7 +152,11 @@ export type TaskRules<Tasks> = {
   ? Rule
   : unknown
 
-/** `Name`, if that command can be called with `Args`. */
+/**
+ * `Name`, if that command can be called with `Args`.
+ *
+ * @internal
+ */
 export type Accepting<
   Commands,
   Name extends keyof Commands,

@@ -1,7 +1,12 @@
 // The parameter and result of `defineStore`, for both forms of a store.
 //
 // One signature serves both forms. With overloads, every mistake would be reported as "No overload matches this call".
-import type { ArgumentSchema, DefineStoreOptions, StoreDefinition } from '../definition.ts'
+import type {
+  ArgumentSchema,
+  DefineStoreOptions,
+  Migration,
+  StoreDefinition,
+} from '../definition.ts'
 import type { PerKeyDefinition } from './clients.ts'
 import type {
   KeyCommandContext,
@@ -21,7 +26,11 @@ import type {
 import type { TaskTypes } from './task-types.ts'
 import type { AsJson, Mistake } from './values.ts'
 
-/** Chooses by the form of a store. `PerKey` is `unknown` without the option, and `any` counts as given. */
+/**
+ * Chooses by the form of a store. `PerKey` is `unknown` without the option, and `any` counts as given.
+ *
+ * @internal
+ */
 export type IfPerKey<PerKey, Then, Else = unknown> = unknown extends PerKey
   ? 0 extends 1 & PerKey
     ? Then
@@ -30,15 +39,21 @@ export type IfPerKey<PerKey, Then, Else = unknown> = unknown extends PerKey
     ? Else
     : Then
 
-/** The empty tuple makes the compiler infer each list as a tuple. */
+/**
+ * The empty tuple makes the compiler infer each list as a tuple.
+ *
+ * @internal
+ */
 export type SchemaLists = Readonly<Record<string, readonly [] | readonly ArgumentSchema[]>>
 
-/** Demands nothing. The compiler infers `Name` from the branch that is never taken, before it looks at any function. */
-type InferNames<Name extends PropertyKey> = [Name] extends [unknown]
+/**
+ * Demands nothing. The compiler infers `Name` from the branch that is never taken, before it looks at any function.
+ *
+ * @internal
+ */
+export type InferNames<Name extends PropertyKey> = [Name] extends [unknown]
   ? unknown
   : Record<Name, unknown>
-
-type Common = DefineStoreOptions<unknown, unknown, unknown>
 
 // `commands` has two `ThisType`s, and the compiler takes the first that it can resolve. To infer `Commands`, it evaluates
 // what each command returns. If that reads a `this` which depends on `Commands`, inference ends with nothing. So the exact
@@ -60,11 +75,14 @@ export interface StoreDeclaration<
   Internal,
   Tasks,
   Schemas,
-> extends Omit<Common, 'initial' | 'commands' | 'queries' | 'schemas' | 'migrations'> {
+> extends Omit<
+  DefineStoreOptions<unknown, unknown, unknown>,
+  'initial' | 'commands' | 'queries' | 'schemas' | 'migrations'
+> {
   /** The state of a new shard, for a store with one state per shard: a JSON object or array. */
   readonly initial?: State
   /** The state of a new key, for a store with one record per key: a JSON object or array. */
-  readonly perKey?: State & NoInfer<AsJson<PerKey>>
+  readonly perKey?: IfPerKey<PerKey, State & NoInfer<AsJson<PerKey>>>
   /** Synchronous functions that change the state in place. If a command throws, it changes nothing. */
   readonly commands: Commands &
     InferNames<CommandName> &
@@ -103,19 +121,27 @@ export interface StoreDeclaration<
    * place, or `null` if the state stays as it is. With `perKey`, it runs for each record.
    */
   readonly migrations?:
-    | (NonNullable<Common['migrations']> &
+    | (Readonly<Record<number, Migration | null>> &
         IfPerKey<PerKey, ThisType<KeyMigrationContext<Inferred<Commands, CommandName>>>>)
     | undefined
 }
 
-/** Infers `PerKey`, and requires exactly one of `initial` and `perKey`. */
+/**
+ * Infers `PerKey`, and requires exactly one of `initial` and `perKey`.
+ *
+ * @internal
+ */
 export type OneForm<PerKey> = { readonly perKey?: PerKey } & IfPerKey<
   PerKey,
   { readonly initial?: Mistake<'pass initial or perKey, not both'> }
 > &
   IfPerKey<PerKey, unknown, { readonly initial: unknown }>
 
-/** The result of `defineStore`. */
+/**
+ * The result of `defineStore`.
+ *
+ * @internal
+ */
 export type Defined<
   State,
   Commands,
@@ -130,7 +156,7 @@ export type Defined<
   PerKey,
   PerKeyDefinition<
     Signatures<Inferred<Commands, CommandName>, Schemas, State>,
-    Signatures<Inferred<Queries, QueryName>, Schemas, State>,
+    Signatures<Inferred<Queries, QueryName>, Schemas, State, true>,
     Internal,
     Tasks
   >,

@@ -6,7 +6,11 @@ export interface Mistake<Message> {
   readonly mistake: Message
 }
 
-/** A value that the compiler does not check. */
+/**
+ * A value that the compiler does not check.
+ *
+ * @internal
+ */
 // oxlint-disable-next-line typescript/no-explicit-any -- it must fit both parameters and results
 export type Unchecked = any
 
@@ -17,6 +21,8 @@ type Primitive = string | number | boolean | null | undefined | void
  *
  * A fixed `Json` union would refuse interfaces, which have no index signature. Arrays have their own
  * case here and below: the compiler maps them eagerly, which never ends for a recursive type.
+ *
+ * @internal
  */
 export type AsJson<Value> = unknown extends Value
   ? unknown
@@ -38,6 +44,8 @@ type Mutation = Mistake<'a query must not change the state: copy the array first
  * An array of the state in a query.
  *
  * Unlike `readonly Item[]`, it can be passed to a function that is declared with `Item[]`.
+ *
+ * @internal
  */
 export interface QueryArray<Item> extends Array<Item> {
   readonly [index: number]: Item
@@ -53,7 +61,11 @@ export interface QueryArray<Item> extends Array<Item> {
   unshift(this: Mutation, ...items: Item[]): number
 }
 
-/** The state as a query sees it: read-only at every level, except for tuples. */
+/**
+ * The state as a query sees it: read-only at every level, except for tuples.
+ *
+ * @internal
+ */
 export type QueryState<Value> = unknown extends Value
   ? Value
   : Value extends Primitive
@@ -64,13 +76,19 @@ export type QueryState<Value> = unknown extends Value
         : Value
       : { readonly [Field in keyof Value]: QueryState<Value[Field]> }
 
-/** Undoes {@link QueryState} in a result, which is the caller's own copy. */
-export type QueryResult<Value> = unknown extends Value
+/**
+ * Undoes {@link QueryState} in a result, which is the caller's own copy. It stops at a tuple in a tuple, which may be recursive.
+ *
+ * @internal
+ */
+export type QueryResult<Value, IsInTuple = false> = unknown extends Value
   ? Value
   : Value extends Primitive
     ? Value
     : Value extends readonly (infer Item)[]
       ? Item[] extends Value
         ? QueryResult<Item>[]
-        : Value
+        : IsInTuple extends true
+          ? Value
+          : { [At in keyof Value]: QueryResult<Value[At], true> }
       : { -readonly [Field in keyof Value]: QueryResult<Value[Field]> }

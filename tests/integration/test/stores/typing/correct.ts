@@ -127,6 +127,7 @@ export const threads = defineStore({
     all: (thread) => thread,
     size: (thread) => sizeOf(thread),
     annotated: sizeOf,
+    entries: (thread) => Object.entries(thread.posts),
     latest: (thread, count: number) => thread.posts.slice(-count),
     closedAt: ({ phase }) => (phase.is === 'closed' ? phase.at : null),
     vote(thread) {
@@ -145,6 +146,7 @@ await thread.tag('a', 'b')
 const copy = await thread.all()
 copy.posts.pop()
 sizeOf(copy)
+for (const [, post] of await thread.entries()) post.replies.pop()
 
 export const lists = defineStore({
   name: 'lists',
@@ -206,6 +208,8 @@ export function register<Value>(value: Value): Promise<Value> {
   })
   return store.use(definition).shard(0).get()
 }
+export const loose: Parameters<typeof defineStore>[0] = { name: 'a', initial: {}, commands: {} }
+store.use(JSON.parse('a definition of type any')).shard(0)
 declare const use: <C, Q>(definition: StoreDefinition<C, Q>) => StoreClient<C, Q>
 export const mocks: Pick<Store, 'use'>[] = [{ use }, { use: (definition) => use(definition) }]
 

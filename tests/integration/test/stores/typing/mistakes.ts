@@ -1,7 +1,7 @@
 // Mistakes in an application with `perKey`. Each replaces one part of a correct program.
 
 export const PROGRAM = `
-import { connectStore, defineStore, taskTypes } from 'quorate'
+import { connectStore, defineStore, taskTypes, withTasks } from 'quorate'
 import { z } from 'zod'
 
 const books = defineStore({
@@ -43,6 +43,12 @@ const books = defineStore({
   },
 })
 
+withTasks(books, {
+  async mail(reader) { return reader.length + this.key.length },
+})
+
+const page = await connectStore<typeof books>('books', 'ws://127.0.0.1:7402')
+await page.key('emma').extend(1)
 const client = await connectStore(books, 'ws://127.0.0.1:7401')
 await client.key('emma').lend('kim', 14)
 client.watch.key('emma').next()
@@ -91,7 +97,12 @@ export const MISTAKES: readonly Mistake[] = [
   ['a done command for another result', "done: 'mailed'", "done: 'recall'", 'command must accept'],
   ['a failed command that takes no error', "done: 'mailed'", "failed: 'mailed'", 'TaskError'],
   ['an unknown command of a returned task', "failed: 'discard'", "failed: 'drop'", '"drop"'],
-  ['a task that returns a Date', 'number }>', 'number; today(): Date }>', 'result must be JSON'],
+  [
+    'a task that takes a Date',
+    'string): number',
+    'string, at?: Date): number',
+    'arguments must be JSON',
+  ],
   ['an unknown internal command', "['mailed']", "['sent']", '"sent"'],
   [
     'a remote call of an internal command',
@@ -99,5 +110,7 @@ export const MISTAKES: readonly Mistake[] = [
     'mailed(1)',
     "'mailed' does not exist",
   ],
+  ['an internal command in a page', '.extend(1)', '.mailed(1)', "'mailed' does not exist"],
+  ['a task function with another result', 'reader.length', 'reader', "type 'number'"],
   ['an unknown option', 'version: 2', 'verison: 2', "'verison'"],
 ]

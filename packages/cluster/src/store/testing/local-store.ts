@@ -1,0 +1,126 @@
+// The shards of one store in a test, and the clients that reach them without a network.
+import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
+import type { Clock, Random, ShardId, Unsubscribe } from '@quorate/core'
+import { AGAIN, LocalProgram, linesOf } from '@quorate/runtime/internal'
+import type { KeyRange, ListedKeys } from '../keys/key-range.ts'
+import type { Subscriber } from '../queries/watch-results.ts'
+import { checkSize } from '../remote/protocol.ts'
+import { checkedCommands, checkedQuery } from '../remote/untrusted.ts'
+import type { StoreSpec } from '../spec.ts'
+import { ShardCalls } from '../store-client.ts'
+import { TAGS } from '../tags.ts'
+
+/** What the stores of one test share. */
+export interface TestContext {
+  readonly clock: Clock
+  readonly random: Random
+  /** Reports an error that no caller or `failed` command receives. */
+  readonly onFailure: (thrown: unknown) => void
+}
+
+export class LocalStore {
+  spec: StoreSpec
+  /** The shards that have been used. */
+  shards: Map<ShardId, LocalProgram> = new Map()
+  readonly #context: TestContext
+  readonly #listeners = new Set<() => void>()
+  readonly #clients = new Map<string | undefined, ShardCalls>()
+
+  constructor(spec: StoreSpec, context: TestContext) {
+    this.spec = spec
+    this.#context = context
+  }
+
+  /** The client of a remote user, or without `user` that of a host. */
+  clientOf(user?: string): ShardCalls {
+    const { clock, random } = this.#context
+    const client =
+      this.#clients.get(user) ??
+      new ShardCalls(this.spec, {
+        clock,
+        random: random.fork(`client/${random.uint32()}`),
+        commandBytesMax: defaultLimits.commandBytesMax,
+        wantsStack: user === undefined,
+        send: async (shard, request) => encodeUtf8(this.#respond(user, shard, request)),
+        subscribe: (shard, query, subscriber) =>
+          this.#subscribe(() => this.#query(user, shard, query), subscriber),
+        listKeys: async (range) => this.#listKeys(range),
+      })
+    this.#clients.set(user, client)
+    return client
+  }
+
+  programOf(shard: ShardId): LocalProgram {
+    const { program, partitioner } = this.spec
+    const local =
+      this.shards.get(shard) ??
+      new LocalProgram(program, {
+        ...this.#context,
+        placement: { shard, shardOf: (key) => partitioner.shardOf(key) },
+        onChange: () => this.#notify(),
+      })
+    this.shards.set(shard, local)
+    return local
+  }
+
+  onChange(listener: () => void): Unsubscribe {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  /** The new definition keeps the task functions that it does not bring itself. */
+  async upgrade(next: StoreSpec): Promise<void> {
+    const { program, partitioner, tasks } = this.spec
+    if (
+      next.program.version < program.version ||
+      next.program.isPerKey !== program.isPerKey ||
+      next.partitioner.shards !== partitioner.shards
+    ) {
+      const message = `upgrade: the definition must have ${program.isPerKey ? 'perKey' : 'initial'}, ${partitioner.shards} shards, and version ${program.version} or later`
+      throw new QuorateError('INVALID_OPTIONS', message)
+    }
+    const shards = new Map<ShardId, LocalProgram>()
+    for (const [shard, local] of this.shards) shards.set(shard, await local.upgraded(next.program))
+    const functions = { ...tasks?.functions, ...next.tasks?.functions }
+    const settings = next.tasks ?? tasks
+    this.spec = settings === undefined ? next : { ...next, tasks: { ...settings, functions } }
+    this.shards = shards
+    this.#clients.clear()
+    this.#notify()
+  }
+
+  #notify(): void {
+    for (const listener of this.#listeners) listener()
+  }
+
+  #respond(user: string | undefined, shard: ShardId, request: Uint8Array): string {
+    const body = request.subarray(1)
+    checkSize(body.length, defaultLimits.commandBytesMax)
+    if (request[0] === TAGS.query) return this.#query(user, shard, decodeUtf8(body))
+    const requests = user === undefined ? linesOf(body) : checkedCommands(body, user)
+    return requests
+      .map((each) => (each === undefined ? AGAIN.notRun : this.programOf(shard).run(each)))
+      .join('\n')
+  }
+
+  #query(user: string | undefined, shard: ShardId, query: string): string {
+    const checked = user === undefined ? query : checkedQuery(query, user)
+    return this.programOf(shard).machine.answer(JSON.parse(checked) as never)
+  }
+
+  #subscribe(run: () => string, subscriber: Subscriber): Unsubscribe {
+    const update = (): void => subscriber.onResponse(run())
+    // The first response must come after this call has returned, but an invalid query must throw here.
+    run()
+    this.#context.clock.defer(() => this.#listeners.has(update) && update())
+    return this.onChange(update)
+  }
+
+  #listKeys({ prefix, after, limit }: KeyRange): ListedKeys {
+    const all = [...this.shards.values()]
+      .flatMap(({ machine: { records } }) => [...records.keys()].filter((key) => records.has(key)))
+      .filter((key) => key.startsWith(prefix) && (after === undefined || key > after))
+    const keys = all.sort().slice(0, limit)
+    return all.length > limit ? { keys, next: keys.at(-1) as string } : { keys }
+  }
+}

@@ -1,0 +1,115 @@
+// Runs the tasks of a store in a test. Attempts take the steps that they take on a host, but nothing polls or renews a lease.
+import { QuorateError, defaultLimits } from '@quorate/core'
+import type { ShardId } from '@quorate/core'
+import { outcomeOfError, outcomeOfResult } from '@quorate/runtime/internal'
+import type { StoredTask, TaskOutcome, TaskRequest, TaskStep } from '@quorate/runtime/internal'
+import { taskTimeoutError } from '../tasks/task-attempt.ts'
+import type { TaskContext } from '../tasks/with-tasks.ts'
+import type { LocalStore, TestContext } from './local-store.ts'
+
+const { commandBytesMax } = defaultLimits
+
+/** An attempt that has started, and whose outcome is not yet stored. */
+export interface Attempt {
+  readonly signal: AbortSignal
+  readonly ended: Promise<void>
+}
+
+export class LocalTasks {
+  readonly running: Set<Attempt> = new Set()
+  readonly #store: LocalStore
+  readonly #context: TestContext
+  readonly #use: TaskContext['use']
+
+  constructor(store: LocalStore, context: TestContext, use: TaskContext['use']) {
+    this.#store = store
+    this.#context = context
+    this.#use = use
+  }
+
+  /** When the next attempt can start; `Infinity` without a task or a free slot. */
+  get nextAt(): number {
+    if (this.#freeSlots <= 0) return Infinity
+    const indexes = [...this.#store.shards.values()].map(({ machine }) => machine.tasks)
+    return Math.min(...indexes.flatMap((index) => index.names().map((name) => index.nextAt(name))))
+  }
+
+  startDue(): void {
+    for (const [shard, { machine }] of this.#store.shards)
+      for (const name of machine.tasks.names())
+        for (const key of machine.tasks.due(name, this.#context.clock.now(), this.#freeSlots))
+          this.#start(shard, machine.tasks.copyOf(key))
+  }
+
+  get #freeSlots(): number {
+    return (this.#store.spec.tasks?.concurrency ?? 1) - this.running.size
+  }
+
+  #start(shard: ShardId, stored: StoredTask): void {
+    const { name, task } = stored
+    const { at, started, timeoutMs } = task
+    if (!Object.hasOwn(this.#store.spec.tasks?.functions ?? {}, name)) {
+      const message = `the task "${name}" of store "${this.#store.spec.name}" has no function: pass it in the option tasks of testStore, or to withTasks`
+      throw new QuorateError('INVALID_OPTIONS', message)
+    }
+    // A lease that is dated at the timeout outlasts the attempt.
+    this.#send(shard, stored, { step: 'start', at, started }, this.#context.clock.now() + timeoutMs)
+    const abort = new AbortController()
+    const ended = this.#attempt(shard, stored, abort)
+      .catch(this.#context.onFailure)
+      .finally(() => this.running.delete(attempt))
+    const attempt: Attempt = { signal: abort.signal, ended }
+    this.running.add(attempt)
+  }
+
+  async #attempt(shard: ShardId, stored: StoredTask, abort: AbortController): Promise<void> {
+    const { clock, onFailure } = this.#context
+    const { idempotencyKey, timeoutMs, failed } = stored.task
+    const isStored = (): boolean =>
+      this.#store.programOf(shard).machine.tasks.get(idempotencyKey) !== undefined
+    const timer = clock.setTimer(timeoutMs, () => abort.abort(taskTimeoutError(stored)))
+    const unwatch = this.#store.onChange(() => {
+      if (!isStored()) abort.abort(new QuorateError('ABORTED', 'the task was cancelled'))
+    })
+    let outcome: TaskOutcome
+    let thrown: unknown
+    try {
+      outcome = outcomeOfResult(stored, await this.#call(stored, abort.signal), commandBytesMax)
+    } catch (error) {
+      outcome = outcomeOfError((thrown = error), commandBytesMax)
+    }
+    timer.cancel()
+    unwatch()
+    if (!isStored()) return
+    this.#send(shard, stored, outcome)
+    if (outcome.step === 'fail' && failed === undefined && !isStored())
+      onFailure(thrown ?? new TypeError(outcome.error.message))
+  }
+
+  /** Rejects when `signal` aborts, even if the function ignores it. */
+  #call({ name, args, key, user, task }: StoredTask, signal: AbortSignal): Promise<unknown> {
+    const { idempotencyKey, started } = task
+    const context: TaskContext = {
+      idempotencyKey,
+      signal,
+      attempt: started + 1,
+      key,
+      user,
+      use: this.#use,
+    }
+    const run = this.#store.spec.tasks?.functions[name]
+    return new Promise((resolve, reject) => {
+      signal.addEventListener('abort', () => reject(signal.reason as Error))
+      Promise.resolve(run?.apply(context as never, Array.from(args) as never[])).then(
+        resolve,
+        reject,
+      )
+    })
+  }
+
+  #send(shard: ShardId, { task }: StoredTask, step: TaskStep, nowMs?: number): void {
+    const { idempotencyKey, started } = task
+    const request: TaskRequest = { type: 'task', idempotencyKey, lease: `${started}`, ...step }
+    this.#store.programOf(shard).run(JSON.stringify(request), nowMs)
+  }
+}
