@@ -249,7 +249,10 @@ module.exports = {
       name: 'examples-use-public-exports',
       severity: 'error',
       from: { path: '^examples/' },
-      to: { path: '^(packages|apps|tests|scripts)/', pathNot: entryPoints },
+      to: {
+        path: '^(packages|apps|tests|scripts)/',
+        pathNot: [...entryPoints, '^scripts/chromium-flags'],
+      },
     },
     {
       name: 'sources-import-no-tests',

@@ -24,6 +24,8 @@ catalog:
   '@types/express-session': 1.19.0
   '@types/lodash': 4.17.28
   '@types/node': 20.19.43
+  '@types/react': 19.3.4
+  '@types/react-dom': 19.3.0
   '@types/sql.js': 1.4.11
   '@types/ws': 8.18.2
   ajv: 8.20.0
@@ -51,6 +53,7 @@ catalog:
   fastify-session-oldest: npm:@fastify/session@11.0.0
   hashring: 3.2.0
   ioredis: 6.2.0
+  jose: 6.3.1
   keyv: 5.6.0
   keyv-6: npm:keyv@6.2.0
   keyv-oldest: npm:keyv@5.5.3
@@ -72,6 +75,8 @@ catalog:
   publint: 0.3.25
   rate-limit-redis: 6.0.1
   rate-limiter-flexible: 11.7.1
+  react: 19.3.1
+  react-dom: 19.3.1
   redis: 6.4.0
   redis-semaphore: 5.8.0
   redlock: 5.0.0-beta.2

@@ -23,8 +23,12 @@ async function compile(name = '') {
     format: 'esm',
     target: 'node20',
     conditions: ['@quorate/source'],
-    // It loads its WebAssembly from its own folder.
-    external: ['sql.js'],
+    // These load WebAssembly or native code from their own folders.
+    external: ['sql.js', 'esbuild', 'classic-level', 'lua-redis-wasm'],
+    // The dependency `ws` is CommonJS.
+    banner: {
+      js: "const require = process.getBuiltinModule('module').createRequire(import.meta.url)",
+    },
   })
   return outfile
 }

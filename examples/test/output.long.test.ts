@@ -2,12 +2,17 @@
 import { readFileSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
 
-it.each(['leaderless', 'sharded-counters', 'sqlite', 'cache', 'wide-column', 'map-reduce'])(
-  '%s',
-  async (name) => {
-    using log = vi.spyOn(console, 'log').mockImplementation(() => {})
-    await import(`../${name}/main.ts`)
-    const readme = readFileSync(new URL(`../${name}/README.md`, import.meta.url), 'utf8')
-    expect(log.mock.calls.join('\n')).toBe(/```text\n(.*?)\n```/s.exec(readme)?.[1])
-  },
-)
+it.each([
+  'orders',
+  'leaderless',
+  'sharded-counters',
+  'sqlite',
+  'cache',
+  'wide-column',
+  'map-reduce',
+])('%s', async (name) => {
+  using log = vi.spyOn(console, 'log').mockImplementation(() => {})
+  await import(`../${name}/main.ts`)
+  const readme = readFileSync(new URL(`../${name}/README.md`, import.meta.url), 'utf8')
+  expect(log.mock.calls.join('\n')).toBe(/```text\n(.*?)\n```/s.exec(readme)?.[1])
+})
