@@ -47,5 +47,5 @@ it('creates a TypeScript project with a custom store, which compiles and passes 
     status: 0,
     stdout: '',
   })
-  expect(node('dist/test/seats.test.js').stdout).toContain('pass 2')
+  expect(node('dist/test/seats.test.js').stdout).toContain('pass 3')
 }, 120_000)

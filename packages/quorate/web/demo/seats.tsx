@@ -2,7 +2,7 @@
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { Claim, Claims } from '../../src/dev/demo/seat-plan.ts'
-import { HOLD_MS, SEATS, SEATS_STORE } from '../../src/dev/demo/seat-plan.ts'
+import { HOLD_MS, SEATS, SEATS_STORE, SHOW } from '../../src/dev/demo/seat-plan.ts'
 import { request } from '../data/api.ts'
 import { useSubscription } from '../data/use-subscription.ts'
 import { Alert, Badge, Card } from '../ui/parts.tsx'
@@ -18,8 +18,7 @@ const STATES = {
 } as const
 const PROGRAM = `defineStore({
   name: '${SEATS_STORE}',
-  shards: 3,
-  initial: {},
+  perKey: {}, // for each show
   commands: {
     hold(claims, seat, guest) {
       if (claims[seat])
@@ -45,6 +44,10 @@ export function Seats(): JSX.Element {
       <Card title="The store, abridged" aside={<a href="#/stores">Shards and rates</a>}>
         <pre class="program">{PROGRAM}</pre>
         <p class="soft">
+          Each show is a key with its own seats and timers. For queries over many shows, keep one
+          state per shard with <code>initial</code>.
+        </p>
+        <p class="soft">
           Start traffic to add other guests. Then kill a host, or swap the algorithm or storage:
           bookings stay, and holds still expire.
         </p>
@@ -54,17 +57,16 @@ export function Seats(): JSX.Element {
 }
 
 function SeatMap(): JSX.Element {
-  const { value: shards = [], isLive } = useSubscription<Claims[]>(`${PATH}/claims?all&watch`)
+  const { value: claims = {}, isLive } = useSubscription<Claims>(`${PATH}/claims?key=${SHOW}&watch`)
   const [problem, setProblem] = useState<string>()
   const [, setTick] = useState(0)
   useEffect(() => {
     const timer = setInterval(() => setTick((tick) => tick + 1), 500)
     return () => clearInterval(timer)
   }, [])
-  const claims = new Map(shards.flatMap((shard) => Object.entries(shard)))
   const call = (command: string, seat: string): void => {
     setProblem(undefined)
-    request(`${PATH}/${command}?key=${seat}`, [seat, GUEST]).catch((error: Error) =>
+    request(`${PATH}/${command}?key=${SHOW}`, [seat, GUEST]).catch((error: Error) =>
       setProblem(error.message),
     )
   }
@@ -79,7 +81,7 @@ function SeatMap(): JSX.Element {
       </p>
       <div class="seats">
         {SEATS.map((seat) => {
-          const claim = claims.get(seat)
+          const claim = claims[seat]
           const state = stateOf(claim)
           const [tone, , command] = STATES[state]
           const left =

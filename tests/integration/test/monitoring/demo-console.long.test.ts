@@ -264,6 +264,11 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await visit(page, 'Hosts')
   })
 
+  it('still runs the store that a demo directory of 0.3.0 contains', async () => {
+    const response = await fetch(`${origin}/v1/stores/sample-seats/claims?all&timeoutMs=60000`)
+    expect(await response.json()).toEqual({ value: [{}, {}, {}] })
+  })
+
   it('restores the backup of the last swap into a demo of three hosts', async () => {
     const { lastSwap } = (await (await fetch(`${origin}/api/demo`)).json()) as {
       lastSwap: { backup: string }

@@ -1,35 +1,32 @@
-// The store: its state, and the functions that change and read it. Hosts and clients import this module.
+// The store: its state, and the functions that change and read it. Each key names a seat.
 import { defineStore } from 'quorate'
-
-interface Claim {
-  guest: string
-  isBooked: boolean
-}
 
 export const seats = defineStore({
   name: 'seats',
-  // To change the shape of the state, raise the version and add `migrations: { 2(state) { … } }`.
+  // To change the shape of a record, raise the version and add `migrations: { 2(seat) { … } }`.
   version: 1,
-  shards: 4,
-  initial: { claims: {} as Record<string, Claim> },
+  perKey: { guest: '', isBooked: false },
   commands: {
-    hold(state, seat: string, guest: string, holdMs: number = 30_000) {
-      if (state.claims[seat]) throw new Error(`${seat} is taken`)
-      state.claims[seat] = { guest, isBooked: false }
-      this.schedule(seat, holdMs, 'release', seat)
+    hold(seat, guest: string, holdMs: number = 30_000) {
+      if (this.exists) throw new Error(`${this.key} is taken`)
+      seat.guest = guest
+      this.schedule('expiry', holdMs, 'release')
     },
-    book(state, seat: string, guest: string) {
-      const claim = state.claims[seat]
-      if (claim?.guest !== guest) throw new Error(`${guest} does not hold ${seat}`)
-      claim.isBooked = true
-      this.cancel(seat)
+    book(seat, guest: string) {
+      if (!this.exists || seat.guest !== guest)
+        throw new Error(`${guest} does not hold ${this.key}`)
+      seat.isBooked = true
+      this.cancel('expiry')
     },
-    release(state, seat: string) {
-      delete state.claims[seat]
-      this.cancel(seat)
+    release() {
+      this.delete()
     },
   },
+  // Timers and hosts can call these commands, but remote clients cannot.
+  internal: ['release'],
   queries: {
-    claim: (state, seat: string) => state.claims[seat],
+    claim(seat) {
+      return this.exists ? seat : undefined
+    },
   },
 })

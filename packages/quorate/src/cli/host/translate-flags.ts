@@ -1,7 +1,7 @@
 // Translates the flags of `serve` and `node` into the options of the start path. It decides nothing about the start.
 import { checkId } from '@quorate/core'
 import type { NodeOptions } from '../../config/host-options.ts'
-import { sampleSeats } from '../../dev/demo/sample-seats.ts'
+import { formerSampleSeats, sampleSeats } from '../../dev/demo/sample-seats.ts'
 import { serveOrders } from '../../dev/supervisor/host-orders.ts'
 import { COMMAND_PATH } from '../../host/client-port.ts'
 import type { StartOptions } from '../../host/start-options.ts'
@@ -47,7 +47,7 @@ export async function translateFlags(
     blobs: flags.blobs,
     stores: [
       ...(await loadStores(flags.stores ?? [])),
-      ...((await isOfDemo(flags)) ? [sampleSeats] : []),
+      ...((await isOfDemo(flags)) ? [sampleSeats, formerSampleSeats] : []),
     ],
     rejoin,
     ports,

@@ -1,15 +1,15 @@
 // A light, steady workload for the demo, so that charts, locks and consumer lag have something to show.
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { RemoteStore } from '@quorate/cluster'
+import type { RemoteClientOf } from '@quorate/cluster'
 import type { Closeable } from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { CallCounts } from './demo-view.ts'
 import { SAMPLE_TOPIC } from './sample-data.ts'
-import type { SeatCommands } from './sample-seats.ts'
-import { SEATS } from './seat-plan.ts'
+import type { sampleSeats } from './sample-seats.ts'
+import { SEATS, SHOW } from './seat-plan.ts'
 
 const PAGES = 64
 const VISIT_MS = 100
@@ -26,7 +26,7 @@ export interface Traffic extends Pick<Closeable, 'close'> {
 export function startTraffic(
   kv: KvClient,
   log: Log | undefined,
-  seats: RemoteStore<SeatCommands, unknown> | undefined,
+  seats: RemoteClientOf<typeof sampleSeats> | undefined,
 ): Traffic {
   const stop = new AbortController()
   const { signal } = stop
@@ -71,7 +71,7 @@ export function startTraffic(
       repeat(SEAT_MS, () => {
         const seat = SEATS[random.below(SEATS.length)] as string
         return seats
-          .key(seat, { signal })
+          .key(SHOW, { signal })
           .hold(seat, 'visitor')
           .catch((error: Error) => {
             if (!error.message.includes(`${seat} is taken`)) throw error

@@ -1,6 +1,8 @@
 // The hall of the demo's custom store, which the store and its page share.
 
-export const SEATS_STORE = 'sample-seats'
+export const SEATS_STORE = 'sample-shows'
+/** The key of the record that the page displays. */
+export const SHOW = 'tonight'
 export const HOLD_MS = 30_000
 
 /** The names of the seats, row by row. */
