@@ -23,7 +23,7 @@ export async function checkingTimers<S extends Closeable>(start: () => Promise<S
     throw new QuorateError('NOT_SUPPORTED', message)
   }
   let store: S | undefined
-  void warnOfFrozenTimeouts(() => store?.status !== 'closed')
+  warnOfFrozenTimeouts(() => store?.status !== 'closed').catch(() => {})
   return (store = await start())
 }
 

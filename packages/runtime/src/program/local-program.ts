@@ -81,10 +81,10 @@ export class LocalProgram {
     this.#apply({ type: 'page', base: (this.machine.ledger as Ledger).revision }, lines.join(''))
   }
 
-  /** Only a batch of several pages is applied asynchronously. */
   #apply(header: Header, text?: string): void {
     const index = (this.machine.ledger?.revision ?? 0) + 1
-    void this.machine.apply([{ index, payload: encodeEntry(header, text) }])
+    // oxlint-disable-next-line typescript/no-floating-promises -- only a batch of several pages is applied asynchronously
+    this.machine.apply([{ index, payload: encodeEntry(header, text) }])
   }
 }
 

@@ -29,7 +29,7 @@ export class ManualClock implements Clock {
   }
 
   defer(callback: () => void): void {
-    void Promise.resolve().then(callback)
+    queueMicrotask(callback)
   }
 
   /** Runs the timers that are due by then. The clock never moves back. */

@@ -80,7 +80,7 @@ export interface StoreDeclaration<
   'initial' | 'commands' | 'queries' | 'schemas' | 'migrations'
 > {
   /** The state of a new shard, for a store with one state per shard: a JSON object or array. */
-  readonly initial?: State
+  readonly initial?: State | undefined
   /** The state of a new key, for a store with one record per key: a JSON object or array. */
   readonly perKey?: IfPerKey<PerKey, State & NoInfer<AsJson<PerKey>>>
   /** Synchronous functions that change the state in place. If a command throws, it changes nothing. */
@@ -135,7 +135,7 @@ export type OneForm<PerKey> = { readonly perKey?: PerKey } & IfPerKey<
   PerKey,
   { readonly initial?: Mistake<'pass initial or perKey, not both'> }
 > &
-  IfPerKey<PerKey, unknown, { readonly initial: unknown }>
+  IfPerKey<PerKey, unknown, { readonly initial: object }>
 
 /**
  * The result of `defineStore`.
