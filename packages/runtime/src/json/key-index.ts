@@ -24,7 +24,8 @@ export class KeyIndex {
   keysOf(object: Container): (string | number)[] {
     const known = this.#indexed.get(object)
     if (known !== undefined) {
-      const integers: (string | number)[] = [...known.integers].sort((a, b) => a - b)
+      // A typed array sorts without a comparison function, which takes a second on a million keys.
+      const integers: (string | number)[] = Array.from(new Uint32Array(known.integers).sort())
       return integers.concat([...known.names])
     }
     const keys = Object.keys(object)
