@@ -4,6 +4,7 @@
 // hosts of release 0.3.0 therefore replicate it without running or dropping it. Its real due time is `task.at`.
 import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
 import type { Random } from '@quorate/core'
+import { copyOf } from '../../json/values.ts'
 import type { StoredTimer } from '../timers.ts'
 
 const DEFAULTS = { attempts: 10, timeoutMs: 60_000 }
@@ -86,7 +87,8 @@ export function newTask(
     at: Math.floor(nowMs),
     started: 0,
   }
-  const args = Object.assign({ length: given.length }, given)
+  // The command may go on to change an argument, as when it ships the items of a cart and then empties it.
+  const args = copyOf(Object.assign({ length: given.length }, given), 'the arguments of a task')
   return [id, { at: Number.MAX_SAFE_INTEGER, name, args, task }]
 }
 
