@@ -22,3 +22,11 @@ export function callKeyOf(key: unknown, isPerKey: boolean | undefined): string |
   const got = key instanceof Uint8Array ? 'bytes' : typeof key
   throw new QuorateError('INVALID_ARGUMENT', `a key must be a string or a tuple, got ${got}`)
 }
+
+/** With `initial`, a query has no key, so that equal subscriptions to a shard share one run and its memory. */
+export function queryKeyOf(
+  key: string | undefined,
+  isPerKey: boolean | undefined,
+): string | undefined {
+  return isPerKey === true ? key : undefined
+}

@@ -131,7 +131,7 @@ export class CustomStore extends ShardCalls {
       listKeys: (...given) =>
         listStoreKeys({ cluster, shards: this.shards, exists, send: channel.send }, ...given),
     }
-    super(spec, { ...channel, wantsStack: true })
+    super(spec, { ...channel, isFromHost: true })
     const exists = (): boolean => this.handle.sets().length > 0
     const timers = new StoreTimers({ cluster, channel, shards: this.shards, exists })
     this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), timers)

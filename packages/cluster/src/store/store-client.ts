@@ -13,7 +13,7 @@ import type {
 import type { Calls } from '@quorate/runtime'
 import { SessionClient, invocationOf, requestBatcher } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
-import { callKeyOf } from './call-key.ts'
+import { callKeyOf, queryKeyOf } from './call-key.ts'
 import { checkedRange, noKeysError } from './keys/key-range.ts'
 import type { KeyRange, ListedKeys } from './keys/key-range.ts'
 import { parsedValueOf, watchResults } from './queries/watch-results.ts'
@@ -142,8 +142,8 @@ export interface ShardChannel {
   readonly clock: Clock
   readonly random: Random
   readonly commandBytesMax: number
-  /** Whether calls ask for the stack of an unexpected error. Gateways drop that request. */
-  readonly wantsStack?: boolean
+  /** Marks calls as a host's own, which get stacks and may be internal commands. Gateways drop the mark. */
+  readonly isFromHost?: boolean
   /** Sends a tagged request to the leader of a shard. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
@@ -253,8 +253,9 @@ export class ShardCalls {
     const calls: Record<string, unknown> = { ...this.#methods }
     for (const name of Object.keys(calls)) {
       const method = calls[name] as 'call' | 'query'
+      const sent = method === 'call' ? key : queryKeyOf(key, this.#spec.program.isPerKey)
       calls[name] = async (...args: unknown[]) =>
-        this.#active.run(() => session[method](name, args, options, key))
+        this.#active.run(() => session[method](name, args, options, sent))
     }
     return calls as UntypedCalls
   }
@@ -265,7 +266,8 @@ export class ShardCalls {
     key: string | undefined,
     options?: CallOptions,
   ): WatchedQueries<Calls<UntypedQueries>> {
-    return this.#watchesOf([this.#checked(shard)], false, options, key)
+    const sent = queryKeyOf(key, this.#spec.program.isPerKey)
+    return this.#watchesOf([this.#checked(shard)], false, options, sent)
   }
 
   /** Ends the subscriptions, refuses new calls, and waits for those in flight. */
@@ -319,7 +321,7 @@ export class ShardCalls {
   }
 
   #sessionOf(shard: ShardId): SessionClient {
-    const { clock, random, commandBytesMax, wantsStack, send } = this.#channel
+    const { clock, random, commandBytesMax, isFromHost, send } = this.#channel
     // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
     const { initial, hasContext } = this.#spec.program
     const session =
@@ -328,7 +330,7 @@ export class ShardCalls {
         clock,
         random: random.fork(`${shard}`),
         initial: hasContext ? {} : initial,
-        wantsStack,
+        isFromHost,
         send: requestBatcher(
           (requests, count, options) =>
             send(shard, tagged(count > 1 || hasContext ? TAGS.commands : TAGS.command, requests), {

@@ -63,7 +63,7 @@ test('the stack of a bug reaches the log and callers on every host, but no remot
     for (const error of errors.slice(3)) expect(error.cause?.stack).toContain('at priceOf')
 
     const sessions = JSON.stringify(machineOf(store).sessions.save())
-    const query = encodeUtf8('{"name":"price","args":{"length":0},"wantsStack":true}')
+    const query = encodeUtf8('{"name":"price","args":{"length":0},"isFromHost":true}')
     const asked = decodeUtf8(await gatewayOf(store).query(undefined, 0, query, {}))
     for (const text of [sessions, asked]) expect(text).toMatch(/^(?!.*priceOf).*TypeError/)
 

@@ -6,8 +6,10 @@ import {
   defineStore,
   hostStore,
   serveStores,
+  withTasks,
 } from '../../src/index.ts'
 import type { Cluster, StandaloneCluster } from '../../src/index.ts'
+import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import { RECORDS } from '../../src/store/section-import.ts'
 import { listenerOf, machineOf, simulated } from '../support/world.ts'
 
@@ -27,6 +29,10 @@ const roomsOf = (shards: number, version = 1) =>
       post: (room, text: string) => room.posts.push(text),
       remind(_, delayMs: number) {
         this.schedule('reminder', delayMs, 'post', `reminder of ${this.key}`)
+      },
+      leave() {
+        this.task('greet', [], { done: 'post' })
+        this.delete()
       },
       remove() {
         this.delete()
@@ -114,6 +120,37 @@ test('only changed keys run again, and no change is missed in a restore, failove
   )
 })
 
+test('with initial, the subscriptions of different keys share one run', () => {
+  const counter = defineStore({
+    name: 'counter',
+    initial: { count: 0 },
+    commands: { add: (state) => ++state.count },
+    queries: {
+      count(state) {
+        runs.push(this.user ?? 'host')
+        return state.count
+      },
+    },
+  })
+  return simulated(
+    (cluster) => hostStore(cluster, counter),
+    async ({ on, pass }) => {
+      const { part } = on('a')
+      await part.key('x', SLOW).add()
+      for (const key of 'xy') {
+        await part.watch.key(key).count().next()
+        const events = gatewayOf(part).watchJson('http', [0], { name: 'count', key, args: [] }, {})
+        await events[Symbol.asyncIterator]().next()
+      }
+      await pass(1_000)
+      runs.length = 0
+      await part.key('x').add()
+      await pass(1_000)
+      expect(runs.toSorted()).toEqual(['host', 'http'])
+    },
+  )
+})
+
 test('pages of any size list each key once and in order, on a host and remotely', () =>
   simulated(hosting(2), async ({ on, sim, status }) => {
     const { clock, random, dialer } = sim.client('client')
@@ -143,15 +180,29 @@ test('pages of any size list each key once and in order, on a host and remotely'
     await expect(remote.keys({ limit: 1_001 })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
     expect(() => remote.key('ä'.repeat(513))).toThrow('at most 1024 bytes')
     expect(() => remote.key(new Uint8Array(1) as never)).toThrow('got bytes')
+    expect(() => remote.key('\ud800')).toThrow('lone surrogate')
     await remote.close()
   }))
 
-test('a backup restores into other shards with its timers, unless it exceeds the quota or has the other form', async () => {
-  const keys = ['__proto__', '7', ...Array.from({ length: 20 }, (_, at) => `room/${at}`)]
+test('a backup restores into other shards with its timers and tasks, unless it exceeds the quota or has the other form', async () => {
+  const keys = ['__proto__', '7', '', ...Array.from({ length: 20 }, (_, at) => `room/${at}`)]
   const large = 'ā'.repeat(400_000)
   let backup: Uint8Array[] = []
-  await simulated(hosting(2), async ({ on }) => {
+  const idempotencyKeys: string[] = []
+  /** The first attempt is still running during the backup. */
+  const greeting = (shards: number) => (cluster: Cluster) =>
+    hostStore(
+      cluster,
+      withTasks(roomsOf(shards), {
+        greet() {
+          idempotencyKeys.push(this.idempotencyKey)
+          return this.attempt === 1 ? new Promise(() => {}) : `bye, ${this.key}`
+        },
+      }),
+    )
+  await simulated(greeting(2), async ({ on }) => {
     const { part: rooms, cluster } = on('a')
+    await rooms.key('gone', SLOW).leave()
     await Promise.all(keys.map((key) => rooms.key(key, SLOW).post(key)))
     for (let n = 0; n < 2; n++) await rooms.key('large').post(large)
     await rooms.key('later').remind(8_000)
@@ -159,7 +210,7 @@ test('a backup restores into other shards with its timers, unless it exceeds the
   })
   const restore = (cluster: StandaloneCluster, overwrite = false) =>
     cluster.restore(() => streamOf(backup), { overwrite, ...SLOW })
-  await simulated(hosting(3), async ({ on, eventually }) => {
+  await simulated(greeting(3), async ({ on, eventually }) => {
     const { part: rooms, cluster } = on('a')
     await rooms.key('newer', SLOW).post('discarded')
     await restore(cluster, true)
@@ -168,6 +219,8 @@ test('a backup restores into other shards with its timers, unless it exceeds the
     expect(await rooms.key('large').posts()).toBe(`${large},${large}`)
     expect(await rooms.key('newer').post('in a new session')).toBe(1)
     await eventually(async () => expect(await rooms.key('later').posts()).toBe('reminder of later'))
+    await eventually(async () => expect(await rooms.key('gone').posts()).toBe('bye, gone'))
+    expect(idempotencyKeys).toEqual([idempotencyKeys[0], idempotencyKeys[0]])
   })
   await simulated(
     hosting(1),

@@ -76,8 +76,19 @@ test('unused records migrate once through a failover and after a restore, and a 
     await Promise.all(
       Array.from({ length: 1_500 }, (_, at) => key(`k${at}`).add(at === 7 ? -1 : 1)),
     )
-    const chunks: Uint8Array[] = []
-    for await (const chunk of on('a').cluster.backup({ compress: false })) chunks.push(chunk)
+    /** Resolves with a function that restores the backup. */
+    async function backUp(): Promise<() => Promise<unknown>> {
+      const chunks: Uint8Array[] = []
+      for await (const chunk of on('a').cluster.backup({ compress: false })) chunks.push(chunk)
+      return () =>
+        on('a').cluster.restore(
+          async function* () {
+            yield* chunks
+          },
+          { overwrite: true },
+        )
+    }
+    const restoreOldVersion = await backUp()
     let runs = 0
     const strict = migrating((state) => {
       runs++
@@ -97,6 +108,7 @@ test('unused records migrate once through a failover and after a restore, and a 
     const before = runs
     await pass(5_000)
     expect(runs).toBe(before)
+    const restoreFailedRecord = await backUp()
 
     await deploy(
       'abc',
@@ -107,23 +119,54 @@ test('unused records migrate once through a failover and after a restore, and a 
         [...machine().records.keys()].map((each) => machine().records.get(each)?.state?.['count']),
       )
     await counts(1_500, 0, 0)
-    await key('k0').add()
-    await eventually(() => expect(values()).toEqual(new Set([10, 11])))
-    await on('a').cluster.restore(
-      async function* () {
-        yield* chunks
-      },
-      { overwrite: true },
-    )
-    await eventually(() => expect(values()).toEqual(new Set([10])))
+    for (const restore of [restoreFailedRecord, restoreOldVersion]) {
+      await key('k0').add()
+      await eventually(() => expect(values()).toEqual(new Set([10, 11])))
+      await restore()
+      await eventually(() => expect(values()).toEqual(new Set([10])))
+    }
     expect(await on('a').cluster.admin.verify()).toMatchObject([{ problems: [] }])
+  }))
+
+test('a migration that fails for all records keeps the old version serving, and can be rolled back', () =>
+  scene(async ({ on, key, deploy, status, counts, eventually }) => {
+    for (const each of 'wxyz') await key(each).add()
+    const passingOnly = (count: number): object =>
+      migrating(function (this: CommandContext, state) {
+        if (state.count !== count) throw new Error('typo')
+        this.schedule('id', ENDLESS, 'add')
+      })
+    await deploy('ab', passingOnly(0))
+    await eventually(async () =>
+      expect((await status('a'))?.store?.problems.join()).toContain('typo'),
+    )
+    expect(await key('z').add()).toBe(2)
+    await deploy('ab', {})
+    expect([await key('z').add(), machineOf(on('a').part).version]).toEqual([3, 1])
+    await deploy('abc', passingOnly(3))
+    await counts(4, 0, 3)
+  }))
+
+test('a query migrates its copy of a record before the hosts agree on the time', () =>
+  scene(async ({ on, key, deploy, eventually }) => {
+    await key('x').add()
+    function remind(this: CommandContext, state: State): void {
+      state.count *= 10
+      this.schedule('id', ENDLESS, 'add')
+    }
+    for (const id of 'abc') {
+      await deploy(id, migrating(remind))
+      on(id).cluster.timeMs = () => undefined
+    }
+    await eventually(() => expect(machineOf(on('a').part).isOld('x')).toBe(true))
+    expect(await key('x').count()).toBe(10)
   }))
 
 test('an endless timer or migration fails only its key, and starts once', () =>
   scene(async ({ on, key, deploy, counts, blocking, eventually, pass }) => {
     await Promise.all([key('x').plan('hang'), key('y').plan('add')])
     await eventually(() =>
-      expect([...machineOf(on('a').part).records.withFailedTimers]).toEqual(['x']),
+      expect([...machineOf(on('a').part).records.failureCounts.timer]).toEqual([['hang', 1]]),
     )
     await eventually(async () => expect(await key('y').count()).toBe(1))
     const endless = migrating(({ count }) => count === 0 && blocking.spend('migration', ENDLESS))

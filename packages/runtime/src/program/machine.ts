@@ -23,7 +23,6 @@ import { copyOf, emptyLike } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { inTurns } from '../snapshot/in-turns.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
-import { unknownTimeError } from './command-context.ts'
 import { APPLIED, STALE, decodeEntry } from './entries.ts'
 import type { Claim, Declaration, Page, Step } from './entries.ts'
 import { EXPIRED, errorResponse, parse, replayedErrorResponse, valueResponse } from './messages.ts'
@@ -97,8 +96,8 @@ export class ProgramMachine implements StateMachine {
   onFailure: (failure: Failure) => void = ignore
   /** Whether a large batch is applied in one step, for readers that cannot wait for `applying`. */
   appliesAtOnce: boolean = false
-  /** The time for a migration that a query runs; `undefined` while it is unknown. */
-  timeMs: () => number | undefined = () => undefined
+  /** The time for a migration whose result is not stored, as in a query. It may be an estimate. */
+  timeMs: () => number = () => 0
   /** For the idempotency keys and the backoff of tasks, in the batches that this host runs. */
   random: Random = createRandom(0)
   readonly #placement: Placement
@@ -273,8 +272,7 @@ export class ProgramMachine implements StateMachine {
   #runQuery(query: Invocation): string {
     const { program, shard } = this
     const { user, key } = query
-    if (!program.isPerKey)
-      return invoke(program, 'query', query, this.#view(), { user, key, shard })
+    if (!program.isPerKey) return invoke(program, 'query', query, this.#view(), { user, shard })
     const state = this.#currentStateOf(key as string, query)
     const context = { user, key, shard, exists: state !== undefined }
     return invoke(program, 'query', query, this.#view(state ?? program.initial), context)
@@ -286,16 +284,10 @@ export class ProgramMachine implements StateMachine {
     const record = this.records.get(key)
     if (record?.state === undefined) return undefined
     if (!this.isOld(key) && fieldsToAdd(record, program.initial).length === 0) return record.state
-    let timeError: Error | undefined
-    const now = (): number => {
-      const nowMs = this.timeMs()
-      if (nowMs === undefined) throw (timeError = unknownTimeError())
-      return nowMs
-    }
     try {
-      return migratedCopy(program, record, { key, shard, now }).state
+      return migratedCopy(program, record, { key, shard, now: this.timeMs }).state
     } catch (cause) {
-      throw timeError ?? notMigratedError(query, program.version, cause)
+      throw notMigratedError(query, program.version, cause)
     }
   }
 
@@ -385,13 +377,13 @@ export class ProgramMachine implements StateMachine {
   }
 
   #applyChange(change: Change): void {
-    if (this.program.isPerKey) this.#reportRecord(this.records.apply(change))
-    else if (change[1][0] === 'timers') {
+    if (change[1][0] === 'timers') {
       const id = change[1][1] ?? (change[2] as string)
       this.timers.remove(this.timersOf()[id])
       this.tree.apply(change)
       this.timers.add(this.timersOf()[id], id)
-    } else this.tree.apply(change)
+    } else if (this.program.isPerKey) this.#reportRecord(this.records.apply(change))
+    else this.tree.apply(change)
   }
 
   #declare(declaration: Declaration, revision: LogIndex): Uint8Array {

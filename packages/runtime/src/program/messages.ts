@@ -18,8 +18,12 @@ export interface Invocation {
   readonly key?: string | undefined
   /** The caller. A server of remote clients must set it, whatever the client has sent. */
   readonly user?: string | undefined
-  /** Marks a host's own call, which gets stacks and may be an internal command. A server of remote clients must drop it. */
-  readonly wantsStack?: true
+  /**
+   * Marks a host's own call, which gets stacks and may be an internal command. A server of remote clients must drop it.
+   *
+   * Marking the remote calls instead would fail open, because a gateway of release 0.3.0 would not set the mark.
+   */
+  readonly isFromHost?: true
 }
 
 /** A call of a command in a session. */

@@ -15,6 +15,7 @@ import { MigrationError, migrationSteps } from './migration.ts'
 import { majorityVersion, surveyMembers } from './peers.ts'
 import { keyOf } from './permits.ts'
 import { Upload, catchUp, propose } from './proposer.ts'
+import { tryMigrations } from './records/trial-migration.ts'
 import { stackOf } from './stacks.ts'
 import { runWithin, stoppedError } from './time-limits.ts'
 
@@ -142,6 +143,10 @@ export class Migrator {
     const limitMs = limits.migrationTimeoutMs
     await catchUp(this.#context)
     if (!(await this.#isDue())) return
+    if (machine.program.isPerKey) {
+      while (machine.applying !== undefined) await machine.applying
+      tryMigrations(this.#context)
+    }
     if (this.#exceeded === undefined) {
       await this.#claimAndUpload((work) => {
         if (!permits.runBriefly(limitMs, work)) this.#exceeded = 'short'

@@ -80,7 +80,7 @@ export class ProgramReplica {
         () => upgradeStep(context),
       ),
     ]
-    machine.timeMs = () => environment.timeMs?.()
+    machine.timeMs = () => environment.timeMs?.() ?? host.clock.wallNow()
     // A query runs under a time limit, which must not stop the logger halfway.
     machine.onFailure = (failure) => queueMicrotask(() => logFailure(context, failure))
     machine.random = random.fork('tasks')

@@ -3,7 +3,7 @@ import { QuorateError } from '@quorate/core'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
-import { isFromHost, refuseInternal } from './internal-commands.ts'
+import { refuseInternal } from './internal-commands.ts'
 import { resultResponse } from './messages.ts'
 import type { Invocation } from './messages.ts'
 import { timeLimitsOf } from './time-limits.ts'
@@ -75,7 +75,7 @@ export function invoke(
   context: object,
 ): string {
   const { name, args } = call
-  if (kind === 'command' && !isFromHost(call)) refuseInternal(program, name)
+  if (kind === 'command' && call.isFromHost !== true) refuseInternal(program, name)
   const list = kind === 'query' ? 'queries' : 'commands'
   const functions = program[list]
   if (!Object.hasOwn(functions, name)) {

@@ -161,7 +161,7 @@ export class Queries {
   /** The same in all shards of a store. A release with a higher limit gets a new chance. */
   #keyOf(query: string): string {
     const { machine, name, store = name } = this.#context
-    const call = query.replace(/,"wantsStack":true\}$/, '}')
+    const call = query.replace(/,"isFromHost":true\}$/, '}')
     return keyOf(`${store}/${machine.program.limits.functionTimeoutMs}/${call}`)
   }
 }

@@ -16,8 +16,8 @@ export interface SessionChannel {
   readonly random: Random
   /** The initial state, for a group that replays commands. */
   readonly initial: object
-  /** Whether the caller is in a host's process, and gets the stack of an unexpected error as its `cause`. */
-  readonly wantsStack?: boolean | undefined
+  /** Whether the caller is in a host's process. It then gets stacks, and may call internal commands. */
+  readonly isFromHost?: boolean | undefined
   /** Sends a request once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
   send(request: string, options: CallOptions): Promise<string>
   query?: ((query: Uint8Array, options: CallOptions) => Promise<Uint8Array>) | undefined
@@ -101,7 +101,7 @@ export class SessionClient {
 
   #invocationOf(name: string, args: readonly unknown[], key?: string): string {
     return (
-      invocationOf(name, args, key) + (this.#group.wantsStack === true ? ',"wantsStack":true' : '')
+      invocationOf(name, args, key) + (this.#group.isFromHost === true ? ',"isFromHost":true' : '')
     )
   }
 

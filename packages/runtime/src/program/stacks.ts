@@ -1,7 +1,7 @@
 // Where the stack of a function's error goes: to the host's log, and to callers inside a host's process.
 //
-// A stack reveals paths and code, so a response has one only if its request asks with `wantsStack`. Every gateway since
-// release 0.3.0 rebuilds a remote request from the fields that it knows, so a remote caller cannot ask. Sessions record
+// A stack reveals paths and code, so a response has one only if its request has `isFromHost`. Every gateway since
+// release 0.3.0 rebuilds a remote request from the fields that it knows, so a remote caller cannot set it. Sessions record
 // the response without the stack, which keeps stacks out of retries, the replicated log and backups.
 import type { ProgramContext } from './context.ts'
 import type { Invocation, Response } from './messages.ts'
@@ -42,9 +42,9 @@ export function stackOf(thrown: unknown): string | undefined {
   }
 }
 
-/** Adds the stack of an unexpected error to its response, if the caller has asked for it. */
+/** Adds the stack of an unexpected error to its response, if the caller is a host. */
 export function withStack(response: string, call: Invocation, thrown: unknown): string {
-  if (call.wantsStack !== true || !UNEXPECTED.test(response)) return response
+  if (call.isFromHost !== true || !UNEXPECTED.test(response)) return response
   return JSON.stringify({ ...(JSON.parse(response) as Response), stack: stackOf(thrown) })
 }
 

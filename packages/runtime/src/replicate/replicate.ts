@@ -283,7 +283,7 @@ export async function replicate<State extends object, Commands extends StateFunc
     clock,
     random: random.fork(`replicate/${group}`),
     initial: stateMachine.program.initial,
-    wantsStack: true,
+    isFromHost: true,
     send: requestBatcher(
       (requests, _, how) => program.submitToLeader(requests, how),
       limits.commandBytesMax,

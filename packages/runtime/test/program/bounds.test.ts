@@ -115,7 +115,7 @@ test('a shard remembers its last 32 interruptions, and recognizes the retry of a
 test('a stack is a bounded string, and a refusal has none', () => {
   expect(stackOf(new Error('x'.repeat(9_000)))).toHaveLength(4_096)
   expect([stackOf(null), stackOf({ stack: [] })]).toEqual([undefined, undefined])
-  expect(withStack(REFUSAL, { name: '', args: [], wantsStack: true }, new Error('taken'))).toBe(
+  expect(withStack(REFUSAL, { name: '', args: [], isFromHost: true }, new Error('taken'))).toBe(
     REFUSAL,
   )
 })

@@ -6,6 +6,7 @@ import { Batch } from '../../src/program/batch.ts'
 import { declarationOf, encodeEntry } from '../../src/program/entries.ts'
 import type { Header } from '../../src/program/entries.ts'
 import { failedTimers } from '../../src/program/failed-timers.ts'
+import { interruptionChange, wasInterrupted } from '../../src/program/interruptions.ts'
 import { ProgramMachine } from '../../src/program/machine.ts'
 import { MIGRATED, NOT_MIGRATED } from '../../src/program/messages.ts'
 import type { CallRequest, Response } from '../../src/program/messages.ts'
@@ -22,6 +23,7 @@ interface Context {
   readonly exists: boolean
   schedule(id: string, delayMs: number, name: string): void
   cancel(id: string): boolean
+  task(name: string, args: unknown[]): string
   delete(): void
 }
 
@@ -58,7 +60,13 @@ const commands = {
     }
   },
 }
-const queries = { get: (state: State) => state, place: where }
+const queries = {
+  get: (state: State) => state,
+  place: where,
+  hasKey(this: Context) {
+    return 'key' in this
+  },
+}
 const parsed = (response: string): unknown => valueOf(JSON.parse(response) as Response)
 const textOf = (machine: ProgramMachine): string =>
   [...machine.snapshot()].map((chunk) => decodeUtf8(chunk)).join('')
@@ -73,7 +81,6 @@ function machineOf(changes: Partial<Program>): ProgramMachine {
     { defer: (next) => void setImmediate(next) },
     { shard: 3, shardOf: (key) => (key === 'foreign' ? 4 : 3) },
   )
-  machine.timeMs = () => 0
   return machine
 }
 
@@ -183,13 +190,39 @@ test.each([
   expect(() => shard.query(key)).toThrow(message)
 })
 
-test('with initial, the key is checked and passed on to timers, and nothing can be deleted', () => {
+test('with initial, the key is checked and passed on to timers but not to queries, and nothing can be deleted', () => {
   const shard = new Shard({ isPerKey: false })
   expect(() => shard.call('foreign', 'add')).toThrow('belongs to shard 4')
   expect(() => shard.call('a', 'remove')).toThrow('needs perKey')
   shard.call('a', 'plan', 'sign')
   shard.advance(10)
   expect(shard.query(undefined)).toEqual({ count: 0, by: 'a' })
+  expect(shard.query('a', 'hasKey')).toBe(false)
+})
+
+test('a task gets its arguments as they were when the command started it', () => {
+  function checkOut(this: Context, cart: { items: string[] }): string {
+    const id = this.task('ship', [undefined, cart.items])
+    cart.items.length = 0
+    return id
+  }
+  const shard = new Shard({ initial: { items: ['tea'] }, commands: { checkOut } })
+  const { args } = shard.machine.tasks.copyOf(shard.call('a', 'checkOut') as string)
+  expect(Array.from(args)).toEqual([undefined, ['tea']])
+})
+
+test('an interruption is stored for one key, and is not taken for a record', async () => {
+  const [shard, changed] = [new Shard(), new Set<unknown>()]
+  shard.machine.onRecord((key) => changed.add(key))
+  const timerOf = (key: string) => ({ type: 'timer', name: 'add', at: 1, idHash: '', key }) as const
+  const change = interruptionChange(shard.machine.timersOf(), timerOf('a'))
+  shard.apply(
+    { type: 'page', base: shard.machine.ledger!.revision },
+    `${JSON.stringify([change])}\n`,
+  )
+  await shard.deploy({})
+  const found = ['a', 'b'].map((key) => wasInterrupted(shard.machine.timersOf(), timerOf(key)))
+  expect([found, changed.size]).toEqual([[true, false], 0])
 })
 
 test('timers and their failures belong to their key, also after a snapshot', async () => {

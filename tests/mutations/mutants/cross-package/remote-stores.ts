@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'remote-stores-caller-gets-stack',
     file: 'packages/runtime/src/program/stacks.ts',
-    find: 'call.wantsStack !== true || ',
+    find: 'call.isFromHost !== true || ',
     replace: '',
     breaks: 'A remote caller never gets a stack.',
     killedBy: [{ file: 'packages/cluster/test/store/errors.test.ts', name: 'the stack of a bug' }],
@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'remote-stores-internal-command',
     file: 'packages/runtime/src/program/program.ts',
-    find: '!isFromHost(call)',
+    find: 'call.isFromHost !== true',
     replace: 'false',
     breaks: 'An older gateway does not expose an internal command.',
     killedBy: [{ file: 'packages/cluster/test/store/end-users.test.ts', name: 'internal command' }],

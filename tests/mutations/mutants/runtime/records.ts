@@ -105,6 +105,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: hosts, name: 'endless' }],
   },
   {
+    id: 'records-no-trial',
+    file: `${source}/migrator.ts`,
+    find: 'tryMigrations(this.#context)',
+    replace: '',
+    breaks: 'A migration that fails for all records leaves the old version serving.',
+    killedBy: [{ file: hosts, name: 'fails for all records' }],
+  },
+  {
     id: 'records-old-leader',
     file: 'packages/cluster/src/store/tags.ts',
     find: 'isPerKey ? tagged(TAGS.records, request) : request',

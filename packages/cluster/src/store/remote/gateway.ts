@@ -10,6 +10,7 @@ import {
 } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { fingerprint } from '../../routing/fingerprint.ts'
+import { queryKeyOf } from '../call-key.ts'
 import { QueryQueue } from '../queries/query-queue.ts'
 import { ShardSubscriptions } from '../queries/shard-subscriptions.ts'
 import type { SubscriptionMemory } from '../queries/subscription-memory.ts'
@@ -149,7 +150,7 @@ export class StoreGateway {
 
   /** Subscribes for a caller in this process. Its responses can have a stack, so it shares no run with remote callers. */
   subscribeEmbedded(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
-    const checked = `${this.#checkedQuery(undefined, shard, query).slice(0, -1)},"wantsStack":true}`
+    const checked = `${this.#checkedQuery(undefined, shard, query).slice(0, -1)},"isFromHost":true}`
     return this.#readersOf(shard).subscriptions.subscribe(checked, undefined, subscriber)
   }
 
@@ -168,7 +169,7 @@ export class StoreGateway {
     },
     { onOutdated, ...options }: CallOptions & Pick<Watched<unknown>, 'onOutdated'>,
   ): AsyncIterable<readonly (string | undefined)[]> {
-    const query = `{${invocationOf(name, args, key)}}`
+    const query = `{${invocationOf(name, args, queryKeyOf(key, this.spec.program.isPerKey))}}`
     return watchResults(
       {
         clock: this.#channel.clock,

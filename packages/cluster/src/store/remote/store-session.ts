@@ -37,7 +37,7 @@ export interface StoreAction {
    * A request is first authorized without a name, and then once for each call in it.
    */
   readonly name?: string | undefined
-  /** The key of the call, which the function gets as `this.key`. A call through `shard()` or `all()` has none. */
+  /** The key of the call, which the function gets as `this.key`. With `initial`, only commands through `key()` have one. */
   readonly key?: string | undefined
 }
 

@@ -40,7 +40,7 @@ export class LocalStore {
         clock,
         random: random.fork(`client/${random.uint32()}`),
         commandBytesMax: defaultLimits.commandBytesMax,
-        wantsStack: user === undefined,
+        isFromHost: user === undefined,
         send: async (shard, request) => encodeUtf8(this.#respond(user, shard, request)),
         subscribe: (shard, query, subscriber) =>
           this.#subscribe(() => this.#query(user, shard, query), subscriber),

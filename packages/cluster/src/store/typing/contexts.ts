@@ -86,8 +86,6 @@ export interface TaskStarter<Commands = Unchecked, Tasks = Unchecked> {
 
 /** `this` in a query of a store with `initial`. */
 export interface ShardQueryContext extends QueryContext {
-  /** The string that the caller passed to `key()`, if any. The host has checked that it belongs to this shard. */
-  readonly key: string | undefined
   /** The number of the shard that runs the function. */
   readonly shard: ShardId
 }
@@ -98,7 +96,10 @@ export interface ShardQueryContext extends QueryContext {
  * @typeParam Tasks - the signatures that `taskTypes` declares
  */
 export interface ShardCommandContext<Tasks = Unchecked>
-  extends CommandContext, ShardQueryContext, TaskStarter<UncheckedFunctions, Tasks> {}
+  extends CommandContext, ShardQueryContext, TaskStarter<UncheckedFunctions, Tasks> {
+  /** The string that the caller passed to `key()`, if any. The host has checked that it belongs to this shard. */
+  readonly key: string | undefined
+}
 
 /** `this` in a query of a store with `perKey`. */
 export interface KeyQueryContext extends ShardQueryContext {
@@ -131,6 +132,8 @@ export interface KeyMigrationContext<Commands = Unchecked> {
   ): void
   /** Deletes a timer or task of this key, and returns whether it existed. */
   cancel(id: string): boolean
+  /** Deletes the record and its timers when the function ends. Its tasks still run. */
+  delete(): void
 }
 
 /**
@@ -142,7 +145,4 @@ export interface KeyMigrationContext<Commands = Unchecked> {
  * @typeParam Tasks - the signatures that `taskTypes` declares
  */
 export interface KeyCommandContext<Commands = Unchecked, Tasks = Unchecked>
-  extends KeyQueryContext, KeyMigrationContext<Commands>, TaskStarter<Commands, Tasks> {
-  /** Deletes the record and its timers when the command ends. Its tasks still run. */
-  delete(): void
-}
+  extends KeyQueryContext, KeyMigrationContext<Commands>, TaskStarter<Commands, Tasks> {}
