@@ -137,6 +137,8 @@ function versionedProgram(options: AnyOptions): Program {
   const { initial, isPerKey, commands, queries, limits } =
     perKey === undefined ? programOf(options) : programOf({ ...options, initial: perKey }, 'perKey')
   checkInternal(internal, commands)
+  if (Object.keys(options.tasks ?? {}).length > 0)
+    throw invalid('tasks must be the result of taskTypes(); pass the functions to withTasks')
   checkInteger('version of defineStore', version, 1)
   checkMigrations(version, migrations)
   const functions = { ...commands, ...queries }

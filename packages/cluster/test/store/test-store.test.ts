@@ -147,6 +147,28 @@ test('advance rejects for a missing stub, and for a failure that no command rece
   await expect(store.advance(0)).rejects.toThrow('"charge" of store "orders" has no function')
 })
 
+test('advance rejects at the first attempt that uses a missing store or fails an assertion', async () => {
+  const other = defineStore({ name: 'other', perKey: {}, commands: {} })
+  const store = testStore(orders, {
+    tasks: {
+      charge(cents) {
+        expect(cents).toBe(1)
+        this.use(other)
+        return 'paid'
+      },
+    },
+  })
+  await store.key('a').place(1)
+  await expect(store.advance(0)).rejects.toThrow('does not run the store "other"')
+  await store.key('b').place(2)
+  await expect(store.advance(0)).rejects.toThrow('expected 2 to be 1')
+})
+
+test('defineStore refuses task functions, which it would never run', () => {
+  const tasks = { charge: () => 'paid' } as never
+  expect(() => defineStore({ name: 'a', perKey: {}, commands: {}, tasks })).toThrow('withTasks')
+})
+
 test('as(user) sets this.user, watches queries, and cannot call internal commands', async () => {
   const store = testStore(orders)
   const kim = store.as('kim')

@@ -171,7 +171,7 @@ function prepare(
 function withSignInRemedy(cause: unknown): never {
   if (!isQuorateError(cause, 'UNAUTHORIZED') || cause.details['reason'] === 'credential-expired')
     throw cause
-  const message = `${cause.message}; pass a valid token, user and password, or client certificate`
+  const message = `${cause.message}; pass a valid token, or on the client port a user and password or a client certificate`
   throw new QuorateError('UNAUTHORIZED', message, { cause })
 }
 

@@ -54,6 +54,7 @@ it('the port serves only the listed stores and origins, and no cluster user', as
   expect(await ring(address, { token: 'ada' }, 'x'.repeat(65_000))).toBe('ada')
   expect(await outcome(ring(address, {}))).toBe('UNAUTHORIZED')
   expect(await outcome(connectStore(ledger, address, { token: 'ada' }))).toBe('NOT_SUPPORTED')
+  await expect(connectStore(ledger, address, { token: 'ada' })).rejects.toThrow('endUsers.stores')
   await expect(connect(address, { timeoutMs: 500 })).rejects.toThrow('no host answered')
   const from = (origin: string) =>
     ring(address, {
@@ -77,7 +78,7 @@ it('HTTP refuses an internal command, and a client by name needs a custom partit
   const response = await fetch(`${httpAddress}/v1/stores/doors/unlock?key=front`, request)
   expect([response.status, await response.text()]).toEqual([
     400,
-    expect.stringContaining('only ring'),
+    expect.stringContaining('only ring; internal commands'),
   ])
   await expect(connectStore('ledger', clientAddress)).rejects.toThrow('option partitioner')
   const client = await connectStore<typeof ledger>('ledger', clientAddress, { partitioner })

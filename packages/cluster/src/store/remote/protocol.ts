@@ -115,6 +115,6 @@ export function unknownStore(where: string, name: string, known: readonly string
     known.length === 0
       ? 'no custom stores'
       : `no store ${JSON.stringify(name.slice(0, 64))}, only ${known.join(', ')}`
-  const message = `${where} runs ${what}: add the store to the hosts with --stores, or with the option stores of openStore`
+  const message = `${where} runs ${what}: add the store to the hosts with --stores, or with the option stores of openStore; for an end-user port, also list it in --end-users-stores or endUsers.stores`
   return new QuorateError('NOT_SUPPORTED', message)
 }

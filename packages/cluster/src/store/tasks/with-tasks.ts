@@ -9,7 +9,11 @@ const CONCURRENCY = { default: 64, max: 4_096 }
 
 /** `this` in the function of a task. */
 export interface TaskContext {
-  /** A UUID that all attempts of the task share, also after a restore. Pass it to the service that the task calls. */
+  /**
+   * A UUID that all attempts of the task share. Pass it to the service that the task calls.
+   *
+   * A restore keeps the UUIDs of the backup's tasks. A task that a restored timer or outcome starts again gets a new UUID.
+   */
   readonly idempotencyKey: string
   /**
    * Aborts when the task is cancelled or times out, or when its host closes or loses the lease.

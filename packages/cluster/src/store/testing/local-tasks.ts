@@ -82,7 +82,9 @@ export class LocalTasks {
     unwatch()
     if (!isStored()) return
     this.#send(shard, stored, outcome)
-    if (outcome.step === 'fail' && failed === undefined && !isStored())
+    // A retry would hide a failed assertion in a stub, and the test would pass.
+    if ((thrown as Error | undefined)?.name === 'AssertionError') onFailure(thrown)
+    else if (outcome.step === 'fail' && failed === undefined && !isStored())
       onFailure(thrown ?? new TypeError(outcome.error.message))
   }
 

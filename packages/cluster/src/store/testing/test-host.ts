@@ -43,7 +43,7 @@ export class TestHost {
       const store = new LocalStore(spec, context)
       this.#stores.set(spec.name, store)
       this.#tasks.push(
-        new LocalTasks(store, context, (other) => this.storeOf(other).clientOf() as never),
+        new LocalTasks(store, context, (other) => this.#storeForTask(other).clientOf() as never),
       )
     }
   }
@@ -65,6 +65,16 @@ export class TestHost {
       await this.storeOf(definition).upgrade(specOf(definition))
       this.#throwFailure()
     })
+  }
+
+  /** A missing store is a mistake of the test, which retries and the `failed` command would hide. */
+  #storeForTask(definition: StoreDefinition): LocalStore {
+    try {
+      return this.storeOf(definition)
+    } catch (error) {
+      this.#failures.push(error)
+      throw error
+    }
   }
 
   #inTurn(work: () => Promise<void>): Promise<void> {

@@ -48,6 +48,8 @@ export interface TestControls<Definition extends StoreDefinition> {
    * @throws The error of a timer's command, or of a task that has failed without a `failed` command.
    *   The clock stops at that time.
    * @throws `INVALID_OPTIONS` if a due task has no function.
+   * @throws `INVALID_ARGUMENT` if a task uses a store that the option `stores` lacks.
+   * @throws The `AssertionError` of any attempt of a task.
    */
   advance(durationMs: number): Promise<void>
   /**
