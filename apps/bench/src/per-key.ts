@@ -88,6 +88,7 @@ async function migration(hosts: Hosts<Orders>): Promise<object> {
   const restarts = { longestCallMs: await ask('longestCallMs') }
   const began = performance.now()
   await start('c', 2)
+  const untilReadyMs = await ask('longestCallMs')
   // A migration can run twice, so reaching the number of records is not enough.
   for (let [before, count] = [-1, 0]; count < records || count > before;) {
     await sleep(1_000)
@@ -95,7 +96,8 @@ async function migration(hosts: Hosts<Orders>): Promise<object> {
     count = await total(hosts, 'migrations')
   }
   const seconds = round((performance.now() - began) / 1_000)
-  return { records, seconds, longestCallMs: await ask('longestCallMs'), restarts, listing }
+  const longestCallMs = { untilReadyMs, afterwardsMs: await ask('longestCallMs') }
+  return { records, seconds, longestCallMs, restarts, listing }
 }
 
 async function measure(hosts: Hosts<Orders>): Promise<void> {

@@ -25,6 +25,11 @@ export interface Declaration {
   readonly initial: object
 }
 
+/** Raises the version of a shard with records. No record changes, so it needs no claim, and commands never pause. */
+export interface Raise extends Omit<Declaration, 'type'> {
+  readonly type: 'raise'
+}
+
 /** Asks the other hosts to run no commands while one host migrates. It replaces only the claim that was made at `base`. */
 export interface Claim {
   readonly type: 'claim'
@@ -45,7 +50,7 @@ export interface Page {
   readonly more?: true | undefined
 }
 
-export type Header = Declaration | Claim | Page
+export type Header = Declaration | Raise | Claim | Page
 
 /** The result of an entry that took effect. */
 export const APPLIED: Uint8Array = Uint8Array.of(1)

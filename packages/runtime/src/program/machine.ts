@@ -24,7 +24,7 @@ import type { Container } from '../json/values.ts'
 import { inTurns } from '../snapshot/in-turns.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
 import { APPLIED, STALE, decodeEntry } from './entries.ts'
-import type { Claim, Declaration, Page, Step } from './entries.ts'
+import type { Claim, Declaration, Page, Raise, Step } from './entries.ts'
 import { EXPIRED, errorResponse, parse, replayedErrorResponse, valueResponse } from './messages.ts'
 import type { CallRequest, Invocation, Request, Response } from './messages.ts'
 import { invoke } from './program.ts'
@@ -41,6 +41,9 @@ import type { Failure } from './stacks.ts'
 import { TimersAndTasks } from './tasks/task-index.ts'
 import type { TaskIndex } from './tasks/task-index.ts'
 import type { StoredTimers } from './timers.ts'
+
+/** A restarted replica applies megabytes of log. After this much, it lets the other groups of its host run. */
+const TURN_BYTES = 65_536
 
 /** The result of a request that was proposed for replay after the group had switched to effects. */
 export const NOT_REPLAYED: string = errorResponse(
@@ -177,8 +180,13 @@ export class ProgramMachine implements StateMachine {
 
   apply(entries: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
     const results: Uint8Array[] = []
+    let bytes = 0
     for (const entry of entries) {
-      const result = this.#applyEntry(entry)
+      const mustYield = bytes > TURN_BYTES && this.ledger !== undefined && !this.appliesAtOnce
+      const result = mustYield
+        ? this.#nextTurn().then(() => this.#applyEntry(entry))
+        : this.#applyEntry(entry)
+      bytes += entry.payload.length
       if (isPromise(result)) {
         const rest = entries.slice(results.length + 1)
         return result.then(async (last) => [...results, last, ...(await this.apply(rest))])
@@ -305,6 +313,8 @@ export class ProgramMachine implements StateMachine {
       case 'declareRecords':
         this.#checkForm(header.type === 'declareRecords')
         return this.#declare(header, index)
+      case 'raise':
+        return this.#raise(header, index)
       case 'claim':
         return this.#claim(header, index)
       case 'open':
@@ -338,10 +348,14 @@ export class ProgramMachine implements StateMachine {
   async #applyInTurns(pages: readonly string[]): Promise<void> {
     let rest = ''
     for (const page of pages) {
-      await new Promise<void>((resolve) => this.#clock.defer(resolve))
+      await this.#nextTurn()
       rest = page.includes('\n') ? this.#applyLines(rest + page) : rest + page
     }
     this.applying = undefined
+  }
+
+  #nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.#clock.defer(resolve))
   }
 
   /** Returns the text after the last whole line. */
@@ -398,6 +412,14 @@ export class ProgramMachine implements StateMachine {
     for (const [path, key, value] of missingFields(this.state, fields))
       this.tree.apply(['set', ['state', ...path], key, value])
     this.ledger = { version, revision, initial }
+    return APPLIED
+  }
+
+  /** A new revision would discard the work of a slow command, so its claim comes first. */
+  #raise({ version, initial }: Raise, revision: LogIndex): Uint8Array {
+    if (version <= this.version || this.ledger?.migrator !== undefined) return STALE
+    this.revise(revision)
+    this.#applyStep(['version', version, initial])
     return APPLIED
   }
 

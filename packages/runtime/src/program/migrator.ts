@@ -143,10 +143,7 @@ export class Migrator {
     const limitMs = limits.migrationTimeoutMs
     await catchUp(this.#context)
     if (!(await this.#isDue())) return
-    if (machine.program.isPerKey) {
-      while (machine.applying !== undefined) await machine.applying
-      tryMigrations(this.#context)
-    }
+    if (machine.program.isPerKey) return this.#raiseVersion()
     if (this.#exceeded === undefined) {
       await this.#claimAndUpload((work) => {
         if (!permits.runBriefly(limitMs, work)) this.#exceeded = 'short'
@@ -166,6 +163,20 @@ export class Migrator {
     const what = `the migration from version ${machine.version} to ${version}`
     const cause = stoppedError(what, limits, 'migrationTimeoutMs')
     throw new MigrationError(cause.message, { cause })
+  }
+
+  /** The records migrate one by one afterwards. */
+  async #raiseVersion(): Promise<void> {
+    const { machine, host, logFields } = this.#context
+    const { version, initial } = machine.program
+    while (machine.applying !== undefined) await machine.applying
+    if (machine.ledger === undefined) return
+    tryMigrations(this.#context)
+    const fields = { ...logFields, from: machine.version, to: version }
+    if (await propose(this.#context, { type: 'raise', version, initial }, undefined, {}))
+      host.logger.info(fields, 'a shard of a store has a new version, and migrates its records')
+    this.failure = undefined
+    await catchUp(this.#context)
   }
 
   async #claimAndUpload(limit: (work: () => void) => boolean): Promise<void> {

@@ -364,3 +364,31 @@ test(`random commands on records do the same in one batch as one by one (SOAK_SE
     expect(JSON.stringify(together.machine.state)).toBe(JSON.stringify(alone.machine.state))
   }
 })
+
+test('one entry raises the version, but never lowers it or ends a claim', async () => {
+  const machine = machineOf({})
+  const raise = (version: number): Header => ({ type: 'raise', version, initial: {} })
+  const claim: Header = { type: 'claim', host: '{}', version: 3, base: 0 }
+  const headers = [declarationOf(machine.program), raise(3), raise(2), claim, raise(4)]
+  const results = await machine.apply(
+    headers.map((header, at) => ({ index: at + 1, payload: encodeEntry(header) })),
+  )
+  expect(results.map(([isApplied]) => isApplied)).toEqual([1, 1, 0, 1, 0])
+  expect(machine.ledger).toMatchObject({ version: 3, migrator: '{}' })
+})
+
+test('a long log is applied over several turns', async () => {
+  const machine = machineOf({})
+  const record = { version: 1, state: { text: 'x'.repeat(40_000) } }
+  const pages = [1, 2, 3, 4, 5].map((base) =>
+    encodeEntry(
+      { type: 'page', base },
+      `${JSON.stringify([['set', ['state'], `k${base}`, record]])}\n`,
+    ),
+  )
+  const payloads = [encodeEntry(declarationOf(machine.program)), ...pages]
+  const applying = machine.apply(payloads.map((payload, at) => ({ index: at + 1, payload })))
+  expect(machine.records.size).toBe(2)
+  expect(await applying).toHaveLength(6)
+  expect(machine.records.size).toBe(5)
+})
