@@ -9,6 +9,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import type { Journal } from '../log/journal.ts'
 import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
+import type { ReadBuffer } from './read-buffer.ts'
 import type { Segment } from '../format/segment.ts'
 import { positionAt } from '../format/segment.ts'
 import { decodeSegmentHeader } from '../format/segment-header.ts'
@@ -29,6 +30,7 @@ export interface Scrub {
 
 export interface SegmentScrubContext {
   readonly pipe: LogPipe
+  readonly buffer: ReadBuffer
   readonly clock: Clock
   readonly journal: Journal
   /** Whether all of it is to end. */
@@ -44,7 +46,7 @@ export class SegmentScrub implements Scrub {
   readonly #file: FsFile
   readonly #seed: number
   readonly #end: number
-  #buffer: Uint8Array | undefined
+  #readBytes = READ_BYTES
   #offset = 0
 
   constructor(context: SegmentScrubContext, segment: Segment, end: number, file: FsFile) {
@@ -56,9 +58,8 @@ export class SegmentScrub implements Scrub {
   }
 
   async step(): Promise<{ readonly bytes: number; readonly done: boolean }> {
-    this.#buffer ??= new Uint8Array(new SharedArrayBuffer(READ_BYTES))
-    const bytes = Math.min(this.#buffer.length, this.#end - this.#offset)
-    const into = this.#buffer.subarray(0, bytes)
+    const bytes = Math.min(this.#readBytes, this.#end - this.#offset)
+    const into = this.#context.buffer.view(bytes)
     const position = this.#offset
     try {
       await this.#context.pipe.background([{ op: 'read', file: this.#file, into, position }])
@@ -78,7 +79,7 @@ export class SegmentScrub implements Scrub {
     if (good > 0) return false
     const frame = this.#frameBytes(bytes)
     if (frame !== undefined && frame > bytes.length && frame <= this.#end - this.#offset) {
-      this.#buffer = new Uint8Array(new SharedArrayBuffer(frame))
+      this.#readBytes = frame
       return false
     }
     for (const image of this.#context.journal.groups.byNumber.values()) await this.#examine(image)

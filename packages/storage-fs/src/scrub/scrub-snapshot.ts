@@ -3,12 +3,14 @@
 import type { SnapshotMeta } from '@quorate/core'
 import { crc32c } from '@quorate/core'
 import type { LogPipe } from '../pipe/log-pipe.ts'
+import type { ReadBuffer } from './read-buffer.ts'
 import type { Scrub } from './scrub-segment.ts'
 import type { OpenSnapshot, SnapshotFileOwner } from '../format/snapshot-file.ts'
 import { chunkExtent, chunkIn, isDamage } from '../format/snapshot-file.ts'
 
 export interface SnapshotScrubContext {
   readonly pipe: LogPipe
+  readonly buffer: ReadBuffer
   readonly owner: SnapshotFileOwner
   /** The description in the log. */
   readonly expected: SnapshotMeta
@@ -20,7 +22,6 @@ export interface SnapshotScrubContext {
 export class SnapshotScrub implements Scrub {
   readonly #context: SnapshotScrubContext
   readonly #open: OpenSnapshot
-  #buffer: Uint8Array | undefined
   #chunk = 0
   #crc = 0
 
@@ -33,9 +34,7 @@ export class SnapshotScrub implements Scrub {
     const { meta, file } = this.#open
     const { pipe, owner, expected, found } = this.#context
     const { position, bytes } = chunkExtent(meta, this.#chunk)
-    // No chunk is larger than the first.
-    this.#buffer ??= new Uint8Array(new SharedArrayBuffer(bytes))
-    const into = this.#buffer.subarray(0, bytes)
+    const into = this.#context.buffer.view(bytes)
     const unread =
       bytes === 0
         ? undefined

@@ -7,6 +7,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import type { Journal } from '../log/journal.ts'
 import { SEGMENT_HEADER_BYTES } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
+import { ReadBuffer } from './read-buffer.ts'
 import type { Scrub } from './scrub-segment.ts'
 import { READ_BYTES, SegmentScrub } from './scrub-segment.ts'
 import { SnapshotScrub } from './scrub-snapshot.ts'
@@ -54,6 +55,7 @@ interface KeptSnapshot {
 /** Goes through the log and the snapshots again and again. */
 export class Scrubber {
   readonly #context: ScrubberContext
+  readonly #buffer = new ReadBuffer()
   readonly #told = new Set<number>()
   /** What is being read. */
   #scrub: Scrub | undefined
@@ -126,7 +128,7 @@ export class Scrubber {
       const file = fs.open(segment.path, 'r')
       const found = (where: Segment, offset: number): void => this.#report(where, offset)
       const stopped = (): boolean => this.#closed
-      const context = { pipe, clock, journal, stopped, found }
+      const context = { pipe, buffer: this.#buffer, clock, journal, stopped, found }
       return new SegmentScrub(context, segment, segment.end ?? 0, file)
     } catch (error) {
       if (isDamage(error)) this.#report(segment, 0)
@@ -152,7 +154,7 @@ export class Scrubber {
     try {
       const owner = { store, group: number }
       const open = openSnapshot(fs, snapshotPath(directory, number, meta.id), owner)
-      return new SnapshotScrub({ pipe, owner, expected: meta, found }, open)
+      return new SnapshotScrub({ pipe, buffer: this.#buffer, owner, expected: meta, found }, open)
     } catch (error) {
       if (isDamage(error)) found(error instanceof Error ? error.message : String(error))
       return undefined

@@ -172,6 +172,21 @@ describe('a buffer that cannot be allocated', () => {
     expect(one.fs.openFiles).toBe(0)
   })
 
+  it('does not affect the scrubber after its first round, because it reuses its buffer', async () => {
+    const one = await store({ scrubBytesPerSecond: 262_144 })
+    await one.write({ append: [entry(1, LARGE)] })
+    await one.append(2, 20)
+    await one.write({ snapshot: await snapshotAt(one.log, 1) })
+    await one.clock.pass(20_000)
+    const allocate = vi.fn<() => boolean>(() => true)
+    withoutBuffers('SharedArrayBuffer', allocate)
+    damage(one.fs, 'entry', 1)
+    await one.clock.pass(20_000)
+    expect(allocate).not.toHaveBeenCalled()
+    expect(one.storage.faults).toEqual([{ group: 'g', first: 1, last: 1 }])
+    await one.storage.close()
+  })
+
   it('fails a read with a code, and delays the move of that entry', async () => {
     const one = await store()
     const { fs, log, storage } = one

@@ -92,6 +92,8 @@ test(
     expect.soft(failed, 'failed calls').toBeLessThan(CALLS / 100)
 
     // Snapshots empty the log caches, so sizes rise and fall. Compare the peaks of the two halves of the run.
+    // Caches are full in both halves, so the margins cover only the timing of snapshots and, for resident memory, the
+    // allocator. A tenth of the buffers is about 8 bytes per call and host: a wider margin would hide a leak.
     const [early, late] = [samples.slice(0, SAMPLES / 2), samples.slice(SAMPLES / 2)]
     const growth = (size: Size): number => peakMiB(late, size) / peakMiB(early, size)
     expect.soft(growth('heap'), 'growth of the heap').toBeLessThan(1.15)
