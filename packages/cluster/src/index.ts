@@ -78,6 +78,7 @@ export type {
 } from './store/typing/functions.ts'
 export type {
   AsJson,
+  Mistake,
   QueryArray,
   QueryResult,
   QueryState,

@@ -1,6 +1,10 @@
 // Compile-time rules for the values of a store: they must be JSON, and queries must not change them.
 
-/** No value has this type, so the compiler reports a mismatch and prints `Message`. */
+/**
+ * No value has this type, so the compiler reports a mismatch and prints `Message`.
+ *
+ * @internal
+ */
 export interface Mistake<Message> {
   /** What is wrong, and the remedy. */
   readonly mistake: Message
