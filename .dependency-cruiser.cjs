@@ -201,12 +201,18 @@ module.exports = {
       name: 'apps-through-the-front-door',
       comment: 'Applications and integration tests use packages as anyone else would.',
       severity: 'error',
-      from: { path: '^(apps|tests)/' },
+      from: {
+        path: '^(apps|tests)/',
+        // One table holds the three client protocols to the same guards, and writes their frames by hand.
+        pathNot: '/(?:support/served-protocols|capacity/connection-guards\\.long\\.test)\\.ts$',
+      },
       // The store's own suite is run again over every composition, and some tests move time and frames by hand or wait alike.
       to: {
         path: '^packages/',
         pathNot: [
           ...entryPoints,
+          '^packages/cluster/test/support/blocking\\.ts$',
+          '^packages/log/src/client/connect-log\\.ts$',
           '^packages/kv/test/contract/',
           '^packages/kv-etcd/test/support/etcd\\.ts$',
           '^packages/kv/test/support/(?:cluster|coordinator-steps|eventually|fleet|still-hosts|turns)\\.ts$',

@@ -3,9 +3,17 @@
 // A stack reveals paths and code, so a response has one only if its request has `isFromHost`. Every gateway since
 // release 0.3.0 rebuilds a remote request from the fields that it knows, so a remote caller cannot set it. Sessions record
 // the response without the stack, which keeps stacks out of retries, the replicated log and backups.
-import type { ProgramContext } from './context.ts'
+import type { LogFields } from '@quorate/core'
+import type { Host } from '../api/host.ts'
 import type { Invocation, Response } from './messages.ts'
 import type { Program } from './program.ts'
+
+/** The replica on which a function has thrown. */
+interface Reporter {
+  readonly host: Host
+  readonly logFields: LogFields
+  readonly machine: { readonly program: Program }
+}
 
 const STACK_LENGTH_MAX = 4_096
 const NAME_FIELDS = { command: 'command', timer: 'command', query: 'query', migration: 'key' }
@@ -49,10 +57,7 @@ export function withStack(response: string, call: Invocation, thrown: unknown): 
 }
 
 /** Logs a failure with its stack, rate-limited. A refusal is logged at debug level, unless it has no caller to go to. */
-export function logFailure(
-  context: ProgramContext,
-  { kind, name, failure, thrown }: Failure,
-): void {
+export function logFailure(context: Reporter, { kind, name, failure, thrown }: Failure): void {
   const { host, logFields, machine } = context
   const level =
     kind === 'timer' || kind === 'migration' || UNEXPECTED.test(failure) ? 'error' : 'debug'
@@ -75,7 +80,7 @@ export function logFailure(
   )
 }
 
-function pausesOf({ host, machine: { program } }: ProgramContext): Pauses {
+function pausesOf({ host, machine: { program } }: Reporter): Pauses {
   const byProgram = pausesByHost.get(host) ?? new WeakMap<Program, Pauses>()
   const pauses: Pauses = byProgram.get(program) ?? new Map()
   pausesByHost.set(host, byProgram.set(program, pauses))

@@ -6,21 +6,13 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import {
-  documentOf,
-  requestBlobs,
-} from '../../../../packages/quorate/src/cli/blobs/blob-request.ts'
-import { withConnection } from '../../../../packages/quorate/src/cli/options/options.ts'
-import type { ClientOptions } from '../../../../packages/quorate/src/cli/options/options.ts'
-import { withTopics } from '../../../../packages/quorate/src/cli/topics/connect-topics.ts'
-import {
-  connect,
-  connectStore,
-  defineStore,
-  openStore,
-} from '../../../../packages/quorate/src/index.ts'
-import type { Store } from '../../../../packages/quorate/src/index.ts'
-import { askHost } from '../../../../packages/quorate/src/membership/ask-host.ts'
+import { documentOf, requestBlobs } from '../../src/cli/blobs/blob-request.ts'
+import { withConnection } from '../../src/cli/options/options.ts'
+import type { ClientOptions } from '../../src/cli/options/options.ts'
+import { withTopics } from '../../src/cli/topics/connect-topics.ts'
+import { connect, connectStore, defineStore, openStore } from '../../src/index.ts'
+import type { Store } from '../../src/index.ts'
+import { askHost } from '../../src/membership/ask-host.ts'
 
 const tally = defineStore({
   name: 'tally',
