@@ -33,6 +33,7 @@ export const samples: readonly Sample[] = [
   sample('named-contract', contract, "export { a } from './a.ts'", 0),
   sample('named-contract', portable, "export * from './a.ts'", 0),
   sample('banned-globals', portable, 'export const now = Date.now()', 1),
+  sample('banned-globals', portable, 'export type Time = number | Date', 0),
   sample('banned-globals', portable, 'export const r = Math.random()', 1),
   sample('banned-globals', portable, 'setTimeout(() => {}, 1)', 1),
   sample('banned-globals', portable, 'globalThis.setInterval(f, 1)', 1),

@@ -126,6 +126,8 @@ function memberName(node: ts.Node): string | undefined {
 /** No ambient time, randomness, timers or process in a package that runs anywhere. */
 export const noBannedGlobals: FileRule = syntaxRule('banned-globals', isPure, (node, { path }) => {
   if (!ts.isIdentifier(node)) return undefined
+  // The type of a date reads no clock.
+  if (node.text === 'Date' && ts.isTypeReferenceNode(node.parent)) return undefined
   const name = bannedUse(node)
   if (name === undefined || wrappers[path]?.includes(name) === true || !isGlobal(node))
     return undefined

@@ -1,4 +1,4 @@
-// The option `endUsers` of `openStore`.
+// The type of the option with which a host opens its port for end users.
 import type { AuthenticateEndUser, EndUserLimits, StoreDefinition } from '@quorate/cluster'
 
 /** The certificate of the end-user port: two files, which are reloaded every ten seconds, or PEM data. */
