@@ -42,9 +42,6 @@ import { TimersAndTasks } from './tasks/task-index.ts'
 import type { TaskIndex } from './tasks/task-index.ts'
 import type { StoredTimers } from './timers.ts'
 
-/** A restarted replica applies megabytes of log. After this much, it lets the other groups of its host run. */
-const TURN_BYTES = 65_536
-
 /** The result of a request that was proposed for replay after the group had switched to effects. */
 export const NOT_REPLAYED: string = errorResponse(
   new QuorateError(
@@ -180,13 +177,8 @@ export class ProgramMachine implements StateMachine {
 
   apply(entries: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
     const results: Uint8Array[] = []
-    let bytes = 0
     for (const entry of entries) {
-      const mustYield = bytes > TURN_BYTES && this.ledger !== undefined && !this.appliesAtOnce
-      const result = mustYield
-        ? this.#nextTurn().then(() => this.#applyEntry(entry))
-        : this.#applyEntry(entry)
-      bytes += entry.payload.length
+      const result = this.#applyEntry(entry)
       if (isPromise(result)) {
         const rest = entries.slice(results.length + 1)
         return result.then(async (last) => [...results, last, ...(await this.apply(rest))])
@@ -348,14 +340,10 @@ export class ProgramMachine implements StateMachine {
   async #applyInTurns(pages: readonly string[]): Promise<void> {
     let rest = ''
     for (const page of pages) {
-      await this.#nextTurn()
+      await new Promise<void>((resolve) => this.#clock.defer(resolve))
       rest = page.includes('\n') ? this.#applyLines(rest + page) : rest + page
     }
     this.applying = undefined
-  }
-
-  #nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.#clock.defer(resolve))
   }
 
   /** Returns the text after the last whole line. */

@@ -51,29 +51,16 @@ export async function askPeer(
   }
 }
 
-/**
- * Asks all members, this host included.
- *
- * @param isEnough - ends the survey at a report, so that a slow member does not delay it
- */
-export async function surveyMembers(
-  context: ProgramContext,
-  isEnough?: (report: Report) => boolean,
-): Promise<Survey> {
+/** Asks all members, this host included. */
+export async function surveyMembers(context: ProgramContext): Promise<Survey> {
   const members = membersOf(context.replica.consensus().membership)
-  return new Promise((resolve, reject) => {
-    const reports = members.map((id) =>
-      askPeer(context, id, 'report', new Uint8Array(0), SURVEY).then(
-        (bytes) => {
-          const entry = [id, parse<Report>(bytes)] as const
-          if (isEnough?.(entry[1]) === true) resolve(new Map([entry]))
-          return [entry]
-        },
-        () => [],
-      ),
-    )
-    Promise.all(reports).then((all) => resolve(new Map(all.flat())), reject)
-  })
+  const reports = members.map((id) =>
+    askPeer(context, id, 'report', new Uint8Array(0), SURVEY).then(
+      (bytes) => [[id, parse<Report>(bytes)] as const],
+      () => [],
+    ),
+  )
+  return new Map((await Promise.all(reports)).flat())
 }
 
 /** The highest version that a majority of the voters has reached, if those that have not responded run `assumed`. */

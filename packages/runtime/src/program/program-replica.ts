@@ -275,10 +275,7 @@ export class ProgramReplica {
 
   /** An unused group starts with the version of the majority, so that a minority can still be rolled back. */
   async #findDelegate(): Promise<NodeId> {
-    const survey = await surveyMembers(
-      this.#context,
-      ({ version }) => version === this.machine.version,
-    )
+    const survey = await surveyMembers(this.#context)
     await catchUp(this.#context, BACKGROUND)
     const version = this.machine.version || majorityVersion(this.#context, survey)
     const hosts = [this.#context.host.id, ...survey.keys()]

@@ -376,19 +376,3 @@ test('one entry raises the version, but never lowers it or ends a claim', async 
   expect(results.map(([isApplied]) => isApplied)).toEqual([1, 1, 0, 1, 0])
   expect(machine.ledger).toMatchObject({ version: 3, migrator: '{}' })
 })
-
-test('a long log is applied over several turns', async () => {
-  const machine = machineOf({})
-  const record = { version: 1, state: { text: 'x'.repeat(40_000) } }
-  const pages = [1, 2, 3, 4, 5].map((base) =>
-    encodeEntry(
-      { type: 'page', base },
-      `${JSON.stringify([['set', ['state'], `k${base}`, record]])}\n`,
-    ),
-  )
-  const payloads = [encodeEntry(declarationOf(machine.program)), ...pages]
-  const applying = machine.apply(payloads.map((payload, at) => ({ index: at + 1, payload })))
-  expect(machine.records.size).toBe(2)
-  expect(await applying).toHaveLength(6)
-  expect(machine.records.size).toBe(5)
-})
