@@ -8,8 +8,9 @@ import type { Container } from './values.ts'
 
 // A repair must not call anything that may have been overwritten, such as a method of arrays or of `Object`.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, ownKeys } = Reflect
-const { getPrototypeOf, setPrototypeOf } = Reflect
+const { get, getPrototypeOf, setPrototypeOf } = Reflect
 const { is, keys } = Object
+const FUNCTION = Function
 
 /** A built-in object as the application has left it, with its polyfills. */
 interface Saved {
@@ -22,11 +23,18 @@ interface Saved {
   readonly writable: readonly { readonly key: string; readonly value: unknown }[]
 }
 
-let saved: readonly Saved[] | undefined
+interface SavedObjects {
+  readonly all: readonly Saved[]
+  /** Nine in ten objects are methods without members, which have a cheaper comparison than the others. */
+  readonly bare: readonly object[]
+  readonly others: readonly Saved[]
+}
+
+let saved: SavedObjects | undefined
 
 /** Accepts the built-in objects as they are. Call it before functions run, and {@link repairBuiltIns} without an `await`. */
 export function saveBuiltIns(): void {
-  if (saved?.every(isUnchanged) === true) return
+  if (saved !== undefined && areUnchanged(saved)) return
   // Everything that string keys lead to from a JSON value. The loop also visits the entries that it adds.
   const names = new Map<unknown, string>(
     [Object, Array, Function, String, Number, Boolean].map((type) => [type, type.name]),
@@ -42,13 +50,17 @@ export function saveBuiltIns(): void {
         names.set(value, `${name}.${key}`)
     }
   }
-  saved = found
+  const isBare = ({ object, writable, properties }: Saved): boolean =>
+    writable.length === 0 && !properties.has('prototype') && isBareMethod(object)
+  const bare = found.filter(isBare).map(({ object }) => object)
+  saved = { all: found, bare, others: found.filter((one) => !isBare(one)) }
 }
 
 /** Undoes the changes since {@link saveBuiltIns}. If there were any, it returns the error for the function that made them. */
 export function repairBuiltIns(): TypeError | undefined {
+  if (saved === undefined || areUnchanged(saved)) return undefined
   let changed: string | undefined
-  for (const one of saved ?? []) {
+  for (const one of saved.all) {
     if (isUnchanged(one)) continue
     const { name, object, prototype, properties } = one
     changed ??= name
@@ -95,10 +107,27 @@ function savedOf(object: Container, name: string): Saved {
   return { name, object, prototype, properties, enumerableCount, writable }
 }
 
+function areUnchanged({ bare, others }: SavedObjects): boolean {
+  for (const method of bare) if (!isBareMethod(method)) return false
+  for (const one of others) if (!isUnchanged(one)) return false
+  return true
+}
+
+/** Reading `constructor` tells V8 the shape of the method, from which it knows the prototype without a slow call. */
+function isBareMethod(method: object): boolean {
+  return (
+    method.constructor === FUNCTION &&
+    getPrototypeOf(method) === FUNCTION.prototype &&
+    keys(method).length === 0
+  )
+}
+
+/** `get` bypasses the engine's shared cache of properties, which so many rarely used keys would keep missing. */
 function isUnchanged({ object, prototype, enumerableCount, writable }: Saved): boolean {
   let isSame = keys(object).length === enumerableCount && getPrototypeOf(object) === prototype
   for (const { key, value } of writable)
     isSame &&=
-      is(object[key], value) || (key === 'getPrototypeOf' && object[key] === visiblePrototypeOf)
+      is(get(object, key), value) ||
+      (key === 'getPrototypeOf' && object[key] === visiblePrototypeOf)
   return isSame
 }

@@ -27,11 +27,14 @@ export class Draft {
   readonly root: Container
   /** By container, and by proxy. */
   readonly #visited = new Map<unknown, Visited>()
+  /** The proxies that are not yet keys of `#visited`. A new key is costly, and only assigned objects are looked up. */
+  readonly #unlisted: Visited[] = []
   readonly #written = new Map<Container, Undoable>()
   readonly #added: AddedKeys | undefined
-  readonly #assigned: AssignedObjects | undefined
+  readonly #guardsAssigned: boolean
   readonly #index: KeyIndex | undefined
   readonly #traps: ProxyHandler<Container>
+  #assigned: AssignedObjects | undefined
   #isWritable: boolean
   /** Whether the written properties may hold the function's own objects. */
   #holdsAssigned = true
@@ -49,7 +52,7 @@ export class Draft {
     index?: KeyIndex,
     position: Position = ROOT,
   ) {
-    if (guardsAssigned) this.#assigned = new AssignedObjects((value) => this.#visited.has(value))
+    this.#guardsAssigned = guardsAssigned
     this.#added = added
     this.#isWritable = added !== undefined
     this.#index = index
@@ -65,7 +68,7 @@ export class Draft {
   finish(): Effects {
     this.#isWritable = false
     const effects = effectsOf([...this.#written.values()], (value) =>
-      isContainer(value) ? (this.#visited.get(value)?.target ?? value) : value,
+      isContainer(value) ? (this.#find(value)?.target ?? value) : value,
     )
     this.#holdsAssigned = false
     this.#assigned?.restore()
@@ -112,9 +115,16 @@ export class Draft {
         ? new Proxy({ __proto__: null, members: target }, this.#trapsOf(target))
         : new Proxy(target, this.#traps)
     const visited = { target, parent, key, depth, proxy }
-    if (this.#isWritable) this.#visited.set(proxy, visited)
+    if (this.#isWritable) this.#unlisted.push(visited)
     this.#visited.set(target, visited)
     return visited
+  }
+
+  /** Looks up a container of the state, or its proxy. */
+  #find(value: Container): Visited | undefined {
+    for (let last; (last = this.#unlisted.at(-1)) !== undefined; this.#unlisted.pop())
+      this.#visited.set(last.proxy, last)
+    return this.#visited.get(value)
   }
 
   #get(target: Container, key: string): unknown {
@@ -143,7 +153,7 @@ export class Draft {
   #set(target: Container, key: string | symbol, value: unknown): true {
     if (!this.#isWritable) throw new TypeError('only a running command can change the state')
     checkKey(target, key)
-    this.#assigned?.add(value)
+    if (isContainer(value)) this.#adopt(value)
     const { previous, created, added } = this.#written.get(target) ?? this.#beginWrites(target)
     if (!Array.isArray(target)) {
       if (!(key in target)) created.push(key)
@@ -157,6 +167,12 @@ export class Draft {
     if (!previous.has(key)) previous.set(key, target[key])
     target[key] = value
     return true
+  }
+
+  #adopt(value: Container): void {
+    if (!this.#guardsAssigned) return
+    this.#assigned ??= new AssignedObjects((each) => this.#find(each) !== undefined)
+    this.#assigned.add(value)
   }
 
   #beginWrites(target: Container): Undoable {

@@ -5,6 +5,8 @@ import type { Move } from './changes.ts'
 import { STATE_DEPTH_MAX, TOO_DEEP, checkDense, footprint, withoutPrototypes } from './values.ts'
 import type { Container } from './values.ts'
 
+const NO_KEYS: ReadonlySet<string> = new Set()
+
 /** The place of a container in its tree. */
 export interface Position {
   readonly parent: Position | undefined
@@ -46,7 +48,8 @@ type Unwrap = (value: unknown) => unknown
 export function effectsOf(written: Written[], unwrap: Unwrap): Effects {
   const effects = new EffectList(unwrap)
   // Paths are those before the command. They stay valid if the deepest container is changed first.
-  for (const one of written.sort((a, b) => b.visited.depth - a.visited.depth)) {
+  if (written.length > 1) written.sort((a, b) => b.visited.depth - a.visited.depth)
+  for (const one of written) {
     const path = JSON.stringify(pathOf(one.visited))
     if (Array.isArray(one.visited.target)) effects.addArray(one, path)
     else effects.addObject(one, path)
@@ -64,6 +67,16 @@ function pathOf(position: Position): string[] {
   return path.reverse()
 }
 
+/** The added keys that are still present, in the order of their last addition. */
+function appendedKeys(target: Container, added: readonly string[]): ReadonlySet<string> {
+  const appended = new Set<string>()
+  for (const key of added) {
+    appended.delete(key)
+    if (target[key] !== undefined) appended.add(key)
+  }
+  return appended
+}
+
 class EffectList implements Effects {
   readonly changes: string[] = []
   growth = 0
@@ -78,11 +91,8 @@ class EffectList implements Effects {
 
   addObject({ visited, previous, added, addedBefore }: Written, path: string): void {
     const { target } = visited
-    const appended = new Set<string>()
-    for (const key of added.slice(addedBefore)) {
-      appended.delete(key)
-      if (target[key] !== undefined) appended.add(key)
-    }
+    const appended =
+      added.length > addedBefore ? appendedKeys(target, added.slice(addedBefore)) : NO_KEYS
     for (const [key, before] of previous) {
       if (before === undefined) continue
       const isDeleted = target[key] === undefined || appended.has(key)

@@ -14,8 +14,8 @@ import { cancelByOperator, fireTimer } from './timer-firing.ts'
 export class Batch {
   readonly #context: BatchContext
   readonly #runner: CommandRunner
-  /** For a retry that arrives in the same batch. */
-  readonly #responses = new Map<string, string>()
+  /** By session and number, for a retry that arrives in the same batch. */
+  readonly #responses = new Map<string, Map<number, string>>()
   #repeatedLength = 0
   /** The sessions that this batch ends, by end user. */
   readonly #ended = new Map<string, readonly string[]>()
@@ -80,13 +80,13 @@ export class Batch {
     const { seq, floor } = call
     const session = ownedBy(call.user, call.session)
     if (!sessions.accepts(session, seq)) return EXPIRED
-    const id = `${seq}/${session}`
-    const earlier = sessions.responseTo(session, seq) ?? this.#responses.get(id)
+    const responses = this.#responses.get(session) ?? new Map<number, string>()
+    const earlier = sessions.responseTo(session, seq) ?? responses.get(seq)
     this.#repeatedLength += earlier?.length ?? 0
     if (earlier !== undefined) return earlier
     if (call.isEndUser && this.#endExcess(call.user ?? '').includes(session)) return EXPIRED
     const response = this.#runner.invoke('command', call)
-    this.#responses.set(id, response)
+    this.#responses.set(session, responses.set(seq, response))
     this.#add(JSON.stringify(['respond', session, seq, floor, response] satisfies Step))
     return withStack(response, call, this.outcomes.at(-1)?.thrown)
   }

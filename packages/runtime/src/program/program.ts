@@ -85,7 +85,9 @@ export function invoke(
   if (args.length > ARGUMENTS_MAX)
     throw new QuorateError('LIMIT_EXCEEDED', `a call must have at most ${ARGUMENTS_MAX} arguments`)
   const self = program.hasContext ? context : functions
-  const given = Array.from(args)
+  // `Array.from` is many times slower on an object that is not an array.
+  const given: unknown[] = []
+  while (given.length < args.length) given.push(args[given.length])
   // The arguments of a timer come from a command, and may be the outputs of a schema.
   const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))

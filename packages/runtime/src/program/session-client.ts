@@ -62,10 +62,13 @@ export class SessionClient {
           ? left
           : { ...left, timeoutMs: Math.max(1, Math.ceil(deadline - clock.now())) }
       const request = `{"type":"call","session":${JSON.stringify(session)},"seq":${seq},"floor":${floor},${invocation}}`
-      const response = await this.#send(request, rest).catch((error: unknown) => {
+      let response: Response
+      try {
+        response = JSON.parse(await this.#group.send(request, rest)) as Response
+      } catch (error) {
         if (isQuorateError(error, 'OUTCOME_UNKNOWN')) uncertainIn = session
         throw error
-      })
+      }
       if (response.expired !== true) return response
       if (this.#session === session) this.#session = undefined
       throw new QuorateError('SESSION_EXPIRED', 'the session was evicted', {
@@ -73,14 +76,16 @@ export class SessionClient {
       })
     }
     this.#pending.add(seq)
-    const response = await retry(this.#group.clock, name, options, attempt)
-      .catch((cause: Error) => {
-        if (uncertainIn === undefined) throw cause
-        throw new QuorateError('OUTCOME_UNKNOWN', `${name} may have run: ${cause.message}`, {
-          cause,
-        })
-      })
-      .finally(() => this.#pending.delete(seq))
+    let response: Response
+    try {
+      response = await retry(this.#group.clock, name, options, attempt)
+    } catch (cause) {
+      if (uncertainIn === undefined) throw cause
+      const message = `${name} may have run: ${(cause as Error).message}`
+      throw new QuorateError('OUTCOME_UNKNOWN', message, { cause })
+    } finally {
+      this.#pending.delete(seq)
+    }
     return valueOf(response)
   }
 

@@ -35,6 +35,8 @@ export class Sessions {
   opened: number
   /** Least recently used first. */
   readonly #sessions = new Map<string, Session>()
+  /** The last of `#sessions`, if known. Most calls follow one of the same session, which then need not move. */
+  #newest: Session | undefined
   #length = 0
   #count = 0
 
@@ -52,6 +54,7 @@ export class Sessions {
   open(nonce: number | string): string {
     const id = `${++this.opened}-${nonce}`
     this.#sessions.set(id, { floor: 0, responses: new Map() })
+    this.#newest = undefined
     this.#evict()
     return id
   }
@@ -70,8 +73,11 @@ export class Sessions {
   once(id: string, seq: number, floor: number, run: () => string): string | undefined {
     const session = this.#sessions.get(id)
     if (session === undefined || seq < session.floor) return undefined
-    this.#sessions.delete(id)
-    this.#sessions.set(id, session)
+    if (session !== this.#newest) {
+      this.#sessions.delete(id)
+      this.#sessions.set(id, session)
+      this.#newest = session
+    }
     session.floor = Math.max(session.floor, floor)
     this.#forget(session, session.floor)
     let response = textOf(session.responses.get(seq))

@@ -1,6 +1,7 @@
 // No key from a caller makes a command, timer, query or migration change a built-in object.
 import { createRandom } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { guardingBuiltIns } from '../../src/json/built-ins.ts'
 import { Batch } from '../../src/program/batch.ts'
 import type { ProgramContext } from '../../src/program/context.ts'
 import { encodeEntry } from '../../src/program/entries.ts'
@@ -109,6 +110,12 @@ test('a query that throws after changing a built-in object changes nothing', () 
   })
   expect(machine.answer({ name: 'fail', args: [] })).toContain('built-in Number')
   expect('mark' in Number).toBe(false)
+})
+
+test('a method does not get another function as its prototype', () => {
+  const method: unknown = Reflect.get(String.prototype, 'link')
+  expect(() => guardingBuiltIns(() => Object.setPrototypeOf(method, Number))).toThrow('built-in')
+  expect(Object.getPrototypeOf(method)).toBe(Function.prototype)
 })
 
 test('a polyfill that the application installs between calls stays', async ({ onTestFinished }) => {

@@ -135,7 +135,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'objects-built-in-value',
     file: 'packages/runtime/src/json/built-ins.ts',
-    find: 'is(object[key], value)',
+    find: 'is(get(object, key), value)',
     replace: 'true',
     breaks: 'An overwritten built-in method is found.',
     killedBy: [{ file: `${TESTS}/built-ins.test.ts`, name: 'toLocaleString' }],
@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'objects-polyfill-removed',
     file: 'packages/runtime/src/json/built-ins.ts',
-    find: 'saved?.every(isUnchanged) === true',
+    find: 'saved !== undefined && areUnchanged(saved)',
     replace: 'saved !== undefined',
     breaks: 'The application can install polyfills.',
     killedBy: [{ file: `${TESTS}/built-ins.test.ts`, name: 'a polyfill' }],
