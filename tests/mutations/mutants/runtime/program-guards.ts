@@ -10,7 +10,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'program-guards-retry-in-batch',
     file: `${source}/batch.ts`,
-    find: ' ?? this.#responses.get(id)',
+    find: ' ?? responses.get(seq)',
     replace: '',
     breaks: 'A retry in the same batch runs once.',
     killedBy: [{ file: batches, name: 'a retry gets' }],
