@@ -23,7 +23,7 @@ it.each([
   })
   const host = { replicas: () => [], clock: { wallNow: () => 0 } } as unknown as Host
   const lines = hostMetrics()
-    .text(host, { cluster: { readiness: { evaluate: () => ({}) } } } as unknown as Kv)
+    .text(host, { access: {}, cluster: { readiness: { evaluate: () => ({}) } } } as unknown as Kv)
     .split('\n')
   expect(lines).toContain(`quorate_memory_used_bytes ${used}`)
   expect(lines).toContain('process_resident_memory_bytes 409600')
