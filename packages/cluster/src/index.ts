@@ -38,7 +38,7 @@ export type {
   ShardMove,
   ShardPlacement,
 } from './protocol/shard-map.ts'
-export type { RebalanceOptions } from './rebalance/rebalancer.ts'
+export type { RebalanceOptions } from './rebalance/context.ts'
 export { ApplicationError } from '@quorate/runtime'
 export { defineStore } from './store/define-store.ts'
 export { withTasks } from './store/tasks/with-tasks.ts'

@@ -25,7 +25,7 @@ import { HostMark } from '../compat/host-mark.ts'
 import { Loss } from '../reconcile/loss.ts'
 import { isResizing, unlistedMapHosts } from '../map/map-group.ts'
 import { Rebalancer } from '../rebalance/rebalancer.ts'
-import type { RebalanceOptions, RebalancerContext } from '../rebalance/rebalancer.ts'
+import type { RebalanceOptions, RebalancerContext } from '../rebalance/context.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { ReconcilerTools } from '../reconcile/reconciler.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
@@ -188,7 +188,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
   warnOfFullGroups(store, Math.max(partitioner.replicas, mapHosts.length))
   try {
     await reconciler.start()
-    look()
+    startRebalancer()
   } catch (error) {
     await reconciler.close()
     await reconciler.setReplicas.close()
@@ -243,7 +243,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
   }
 
   /** Manages the placement from now on, whenever this host leads. */
-  function look(): void {
+  function startRebalancer(): void {
     const { replicas } = partitioner
     if (held === undefined || held.rebalancer !== undefined) return
     held.rebalancer = new Rebalancer({
@@ -263,7 +263,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
     if (hold) {
       held = await startMap(undefined)
       reconciler.followMap()
-      look()
+      startRebalancer()
     } else {
       const { rebalancer, replica } = held as HeldMap
       held = undefined

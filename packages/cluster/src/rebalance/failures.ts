@@ -99,7 +99,7 @@ export class Failures {
    * @param onLeader - called for each shard of a set that the host leads
    * @param asksAll - whether to ask all of the hosts instead
    */
-  async look(
+  async poll(
     hosts: readonly NodeId[],
     all: readonly ShardId[] = [],
     onLeader?: (shard: ShardId, host: NodeId) => void,
@@ -172,7 +172,7 @@ export class Failures {
     const { code } = reply.error
     // A refusal with a version of the map is from a running store, such as one that has to confirm this host first.
     if (code === 'UNAVAILABLE' && reply.mapVersion === 0) return 'closed'
-    // One of the first release refuses the request.
+    // A host from before release 0.1.0 refuses the request.
     return code === 'MALFORMED' ? NONE : undefined
   }
 

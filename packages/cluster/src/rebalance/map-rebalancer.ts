@@ -1,5 +1,6 @@
 // Changes the hosts of the map's group, on its leader: new hosts catch up as learners, the voters
-// change, and the map records it.
+// change, and the map records it. `shard-mover.ts` explains the steps. Here the membership and the map share one log,
+// which orders a cancellation and a change of the voters.
 import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { THE_MAP } from '../protocol/admin.ts'
 import type { PlacementChange } from '../protocol/map-changes.ts'
@@ -8,13 +9,12 @@ import { hostsForResizing } from '../map/map-group.ts'
 import { planMap, planMapShrink } from '../plan/map-planner.ts'
 import type { MapPlanOptions } from '../plan/map-planner.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
+import { STEP_TIMEOUT_MS } from './context.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
 import { UNCOMMITTED, catchingUp } from './stuck-moves.ts'
 import type { Obstacle } from './stuck-moves.ts'
 import type { Successors } from './successors.ts'
 import { checkVoters, shouldAbandon } from './working-voters.ts'
-
-const STEP_TIMEOUT_MS = 5_000
 
 /** What replacements are made with. */
 export interface MapRebalancerContext {

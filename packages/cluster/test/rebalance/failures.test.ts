@@ -14,7 +14,7 @@ test('a failure is timed from its first report until a report omits it', async (
   const failures = new Failures(clock, { ask })
   const lasting: number[][] = []
   for (shards of [[3], [3, 4], [3, 4], [4], [3, 4]]) {
-    await failures.look(['a'])
+    await failures.poll(['a'])
     lasting.push([...failures.lasting(2_000).keys()])
     clock.advance(1_000)
   }
@@ -34,7 +34,7 @@ test.each([
   }
   const failures = new Failures(clock, { ask })
   for (let checks = 0; checks < 3; checks++) {
-    await failures.look(['a'])
+    await failures.poll(['a'])
     clock.advance(1_000)
   }
   expect([...failures.lasting(3_000).keys()]).toEqual(lasting)
@@ -44,16 +44,16 @@ test('replicas of a closed store count as failed only while its host is reachabl
   const clock = new ManualClock()
   const ask = async (): Promise<Reply> => errorReply(0, new QuorateError('UNAVAILABLE', 'no store'))
   const failures = new Failures(clock, { ask })
-  await failures.look(['a'], [0, 1])
+  await failures.poll(['a'], [0, 1])
   expect([...failures.lasting(0).keys()]).toEqual([THE_MAP, 0, 1])
-  await failures.look([], [0, 1])
+  await failures.poll([], [0, 1])
   expect([failures.lasting(0).size, failures.unsound.size]).toEqual([0, 0])
 })
 
 test('a running store that has yet to verify the caller does not count as failed', async () => {
   const refusal = new QuorateError('UNAVAILABLE', 'host a has only now begun to check its clients')
   const failures = new Failures(new ManualClock(), { ask: async () => errorReply(2, refusal) })
-  await failures.look(['b'], [0, 1])
+  await failures.poll(['b'], [0, 1])
   expect([failures.lasting(0).size, failures.unsound.size]).toEqual([0, 0])
 })
 
@@ -65,10 +65,10 @@ test('hosts are polled round-robin for failed replicas, and a restarted host is 
   }
   const failures = new Failures(new ManualClock(), { ask })
   const hosts = ['a', 'old', 'b']
-  for (const _ of hosts) await failures.look(hosts)
+  for (const _ of hosts) await failures.poll(hosts)
   expect(failures.lasting(0)).toEqual(new Map([[0, new Set(['a', 'b'])]]))
   unsound.delete('a')
-  await failures.look(hosts)
+  await failures.poll(hosts)
   expect([...failures.unsound]).toEqual(['b'])
   failures.reset()
   expect([failures.unsound.size, failures.lasting(0).size]).toEqual([0, 0])

@@ -12,7 +12,7 @@ import type {
   RebalanceOptions,
   RebalancerContext,
   RebalancerHooks,
-} from '../../src/rebalance/rebalancer.ts'
+} from '../../src/rebalance/context.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { pass, settled } from '../support/outcome.ts'
 

@@ -46,10 +46,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-cancelled-by-deposed-leader',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: "await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })",
+    file: 'packages/cluster/src/rebalance/shard-mover.ts',
+    find: 'await groups.changeMembers(shard, voters, kept, version)',
     replace:
-      "if (kept.length < learners.length) await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })",
+      'if (kept.length < learners.length) await groups.changeMembers(shard, voters, kept, version)',
     breaks: 'The map names the voters that the group of a shard has.',
     killedBy: ['packages/kv/test/placement/moves/deposed-leader.test.ts'],
   },
@@ -307,7 +307,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-recovered-shard-stays-alone',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
+    file: 'packages/cluster/src/rebalance/shard-mover.ts',
     find: 'to: targetOf(moving, isLost)',
     replace: 'to: planned.to',
     breaks: 'A shard that was made of its last replica gets its replicas back.',
@@ -369,8 +369,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unreached-host-awaited',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: 'this.#unreached.lasts(group.leader, id) ||',
+    file: 'packages/cluster/src/rebalance/shard-mover.ts',
+    find: 'detector.unreached.lasts(group.leader, id) ||',
     replace: '',
     breaks: 'A move ends although the leader of the shard does not reach its new host.',
     killedBy: [

@@ -548,9 +548,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-move-outruns-cancel',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: 'this.#cancelled.set(shard, move.id)',
-    replace: 'this.#cancelled.delete(shard)',
+    file: 'packages/cluster/src/rebalance/shard-mover.ts',
+    find: 'this.cancelled.set(shard, move.id)',
+    replace: 'this.cancelled.delete(shard)',
     breaks: 'A move gets no learner while its cancellation waits.',
     killedBy: [
       {
@@ -571,12 +571,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-lost-cancel-repeated',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: 'isOpen && this.#cancelled',
-    replace: '(isOpen || !isBlocked) && this.#cancelled',
+    file: 'packages/cluster/src/rebalance/shard-mover.ts',
+    find: 'hasOldVoters && this.cancelled',
+    replace: 'this.cancelled',
     also: [
       {
-        file: 'packages/cluster/src/rebalance/rebalancer.ts',
+        file: 'packages/cluster/src/rebalance/shard-mover.ts',
         find: '!hasPromoted(moving) && ',
         replace: '',
       },
@@ -588,7 +588,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-cancel-of-earlier-epoch',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
+    file: 'packages/cluster/src/rebalance/group-client.ts',
     find: "role === 'leader' && epoch === since",
     replace: "role === 'leader' && epoch >= since",
     breaks:
@@ -602,7 +602,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-follower-continues-move',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
+    file: 'packages/cluster/src/rebalance/group-client.ts',
     find: "if (role === 'leader' && epoch",
     replace: "if (role !== 'leader' || epoch",
     breaks: 'A former leader of the map changes no members while its successor cancels the move.',
@@ -625,9 +625,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-cancel-revived',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: 'await replica.propose(encodeChange(NO_CHANGE), this.#options())',
-    replace: "await replica.readBarrier('quorum', this.#options())",
+    file: 'packages/cluster/src/rebalance/shard-mover.ts',
+    find: 'await this.#context.groups.commitMapNoOp()',
+    replace: 'await this.#context.groups.mapReadBarrier()',
     breaks: 'A move changes the voters only when no cancellation of it can be decided any more.',
     killedBy: [
       {
@@ -638,9 +638,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-cancelled-move-fences',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: 'const held = await this.#uncancelled(shard, move)',
-    replace: 'const held = map.machine.placement.shards[shard]',
+    file: 'packages/cluster/src/rebalance/shard-mover.ts',
+    find: 'const held = await this.#confirmNotCancelled(shard, move)',
+    replace: 'const held = this.#context.map.machine.placement.shards[shard]',
     breaks: 'A shard gets its next epoch only from a move that the map will complete.',
     killedBy: [
       {

@@ -285,7 +285,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-stray-learner-stays',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
+    file: 'packages/cluster/src/rebalance/shard-mover.ts',
     find: 'if (!settled || learners.length === 0) return',
     replace: 'if (!settled || learners.length >= 0) return',
     breaks: 'A learner that came after its move had been given up is taken away.',
