@@ -7,11 +7,9 @@ import { stock } from './stock.ts'
 /** @param services - the URL of the payment and email provider */
 export function openShop(services: string, options: StoreOptions): Promise<Store> {
   async function post(task: TaskContext, path: string, fields: object): Promise<boolean> {
-    // Unlike task.idempotencyKey, this also stays the same if a restore starts the task anew.
-    const effect = encodeURIComponent(`${task.key}${path}`)
     const response = await fetch(services + path, {
       method: 'POST',
-      headers: { 'content-type': 'application/json', 'idempotency-key': effect },
+      headers: { 'content-type': 'application/json', 'idempotency-key': task.idempotencyKey },
       body: JSON.stringify({ order: task.key, ...fields }),
       signal: task.signal,
     })

@@ -109,6 +109,20 @@ test('a task is retried after a backoff with its idempotency key, and calls a se
   expect(await store.use(revenue).shard(0).add(0)).toBe(7)
 })
 
+test('tasks that start at the same time in different shards get different idempotency keys', async () => {
+  const keys = new Set<string>()
+  const store = testStore(orders, {
+    tasks: {
+      mail() {
+        keys.add(this.idempotencyKey)
+      },
+    },
+  })
+  for (const key of 'abcdef') await store.key(key).leave()
+  await store.advance(0)
+  expect(keys.size).toBe(6)
+})
+
 test('a task that is held back can finish later, be cancelled, or time out', async () => {
   const held: { signal: AbortSignal; resolve(result: string): void }[] = []
   const hosted = withTasks(

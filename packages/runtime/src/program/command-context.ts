@@ -1,10 +1,10 @@
 // What a command, or the migration of a record, gets as `this`.
 import { QuorateError } from '@quorate/core'
-import type { Random } from '@quorate/core'
 import { emptyLike } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { cancelTimer, forgetFailure } from './failed-timers.ts'
 import type { Program } from './program.ts'
+import type { Identities } from './tasks/identities.ts'
 import { newTask } from './tasks/stored-task.ts'
 import { FAILURES_ID } from './timers.ts'
 import type { StoredTimer, StoredTimers } from './timers.ts'
@@ -25,15 +25,15 @@ export interface Run {
   /** `undefined` in a store with `initial`. */
   readonly exists: boolean | undefined
   readonly now: () => number
-  /** Absent in a migration, which cannot start tasks. */
-  readonly random?: Random
+  /** Absent in a migration whose result is not stored. */
+  readonly identities?: Identities
   /** Set by `this.delete()`. */
   isDeleted: boolean
 }
 
 /** The members are closures, so that a function can destructure `this`. */
 export function commandContext({ commands, isPerKey }: Program, run: Run): object {
-  const { scope, user, key, shard, exists, now, random } = run
+  const { scope, user, key, shard, exists, now, identities } = run
   const store = (id: string, timer: StoredTimer): void => {
     if (id === FAILURES_ID)
       throw new QuorateError('INVALID_ARGUMENT', 'this timer id is reserved; use another id')
@@ -52,12 +52,13 @@ export function commandContext({ commands, isPerKey }: Program, run: Run): objec
         throw new QuorateError('INVALID_ARGUMENT', message)
       }
       const args = Object.assign({ length: given.length }, given)
-      store(id, { at: Math.ceil(now() + delayMs), name, args })
+      store(id, { at: Math.ceil(now() + delayMs), name, args, identity: identities?.ofTimer(id) })
     },
     task(name: string, args?: readonly unknown[], options?: object): string {
-      if (random === undefined)
+      const keyOf = identities?.ofTask
+      if (keyOf === undefined)
         throw new TypeError('a migration cannot start a task; schedule a command that starts it')
-      const [id, task] = newTask({ commands, nowMs: now(), random }, name, args, options)
+      const [id, task] = newTask({ commands, nowMs: now(), keyOf }, name, args, options)
       store(id, task)
       return id
     },

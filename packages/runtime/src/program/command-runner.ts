@@ -25,7 +25,10 @@ import {
 import { RecordWrites } from './records/record-writes.ts'
 import { needsMigration } from './records/record.ts'
 import type { StoredRecord } from './records/record.ts'
-import type { StoredTimers } from './timers.ts'
+import { derivedIdentities, identityOf, randomIdentities } from './tasks/identities.ts'
+import type { Identities } from './tasks/identities.ts'
+import { isTask } from './tasks/stored-task.ts'
+import type { StoredTimer, StoredTimers, TimerId } from './timers.ts'
 
 type Kind = 'command' | 'timer'
 
@@ -40,7 +43,7 @@ export interface Outcome {
 }
 
 /** What a batch needs of its replica. */
-export type BatchContext = Pick<ProgramContext, 'machine' | 'checkGrowth'>
+export type BatchContext = Pick<ProgramContext, 'machine' | 'checkGrowth' | 'store'>
 
 interface Result {
   response: string
@@ -62,6 +65,7 @@ export class CommandRunner {
   readonly #records: RecordWrites
   readonly #nowMs: number | undefined
   readonly #builtIns: BuiltInGuard
+  readonly #randomIdentities: Identities
   readonly #erased: Field[] = []
   /** Set if the current function has asked for the time while it is unknown. */
   #timeError: QuorateError | undefined
@@ -73,6 +77,7 @@ export class CommandRunner {
     this.#context = context
     this.#records = new RecordWrites(this.machine, this.writes)
     this.#nowMs = nowMs
+    this.#randomIdentities = randomIdentities(this.now, this.machine.random)
     this.#builtIns = new BuiltInGuard(this.machine.program)
   }
 
@@ -83,6 +88,10 @@ export class CommandRunner {
   readonly now = (): number => {
     if (this.#nowMs !== undefined) return this.#nowMs
     throw (this.#timeError = unknownTimeError())
+  }
+
+  identityOf({ id, key }: TimerId, timer: StoredTimer): string {
+    return identityOf(timer, id, this.#context.store, key ?? this.machine.shard)
   }
 
   /**
@@ -207,11 +216,23 @@ export class CommandRunner {
 
   /** @param standIn - what the command gets instead of its state */
   #run(kind: Kind, call: Invocation, exists: boolean | undefined, standIn?: object): Result {
-    const { program, shard, random } = this.machine
+    const { program, shard } = this.machine
+    // A client must not choose an identity by adding it to its request.
+    const parent = kind === 'timer' ? (call as StoredTimer).identity : undefined
+    const identities = parent === undefined ? this.#randomIdentities : derivedIdentities(parent)
     const { user, key } = call
     const result = { response: '', hasChanged: false, isDeleted: false }
     const write = (scope: Scope): void => {
-      const run: Run = { scope, user, key, shard, exists, now: this.now, random, isDeleted: false }
+      const run: Run = {
+        scope,
+        user,
+        key,
+        shard,
+        exists,
+        now: this.now,
+        identities,
+        isDeleted: false,
+      }
       const self = program.hasContext ? commandContext(program, run) : program.commands
       result.response = this.#builtIns.run(kind, () =>
         invoke(program, kind, call, standIn ?? scope.state, self),
@@ -225,7 +246,14 @@ export class CommandRunner {
 
   #storeMigrated(kind: Kind, key: string, record: StoredRecord): void {
     const { program, shard } = this.machine
-    const where = { key, shard, now: this.now }
+    // A migration that schedules a stored timer again only converts it. The timer may have fired before a restore.
+    const ofTimer = (id: string): string => {
+      const stored = record.timers?.[id]
+      return stored === undefined || isTask(stored)
+        ? this.#randomIdentities.ofTimer(id)
+        : this.identityOf({ id, key }, stored)
+    }
+    const where = { key, shard, now: this.now, identities: { ofTimer } }
     const migrated = this.#builtIns.run(kind, () => migratedCopy(program, record, where))
     this.#checkTime()
     this.writes.putRecord(key, migrated)

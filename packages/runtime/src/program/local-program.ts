@@ -1,5 +1,5 @@
 // Runs a program without a replica, for tests of applications. Each batch is applied at once, as if it had been committed.
-import type { Clock } from '@quorate/core'
+import type { Clock, Random } from '@quorate/core'
 import { Batch } from './batch.ts'
 import { declarationOf, encodeEntry, lineOf } from './entries.ts'
 import type { Header, Step } from './entries.ts'
@@ -12,6 +12,8 @@ import type { Placement } from './records/record.ts'
 
 interface LocalContext {
   readonly clock: Clock
+  /** Shared by all shards, whose tasks would otherwise get equal idempotency keys. */
+  readonly random: Random
   readonly placement: Placement
   onChange(): void
   /** A timer's command or a record's migration has thrown, and has no caller to tell. */
@@ -25,6 +27,7 @@ export class LocalProgram {
   constructor(program: Program, context: LocalContext) {
     this.#context = context
     this.machine = new ProgramMachine(program, context.clock, context.placement)
+    this.machine.random = context.random
     this.machine.timeMs = () => context.clock.wallNow()
     this.#apply(declarationOf(program))
   }

@@ -98,7 +98,7 @@ export class ProgramMachine implements StateMachine {
   appliesAtOnce: boolean = false
   /** The time for a migration whose result is not stored, as in a query. It may be an estimate. */
   timeMs: () => number = () => 0
-  /** For the idempotency keys and the backoff of tasks, in the batches that this host runs. */
+  /** For the identities of timers and tasks, and for backoff, in the batches that this host runs. */
   random: Random = createRandom(0)
   readonly #placement: Placement
   readonly #recordListeners = new Set<(key: string | undefined) => void>()

@@ -1,4 +1,5 @@
 // What a batch does with a timer that is due, or that an operator cancels.
+import { footprint } from '../json/values.ts'
 import type { CommandRunner } from './command-runner.ts'
 import { cancelTimer, forgetFailure, recordFailure } from './failed-timers.ts'
 import { isErrorResponse } from './messages.ts'
@@ -39,9 +40,12 @@ export function cancelByOperator(runner: CommandRunner, { id, key }: TimerId): b
 function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): void {
   const { id, key = timer.key } = due
   const { refusals, failure, machine } = runner
-  const freed = -runner.changeTimers(key, (timers) => delete timers[id])
+  const identity = runner.identityOf(due, timer)
+  // A repeating timer of release 0.3.0 grows by its identity, which must not stop it on a full host.
+  const allowance = timer.identity === undefined ? footprint({}, 'identity', identity) : 0
+  const freed = allowance - runner.changeTimers(key, (timers) => delete timers[id])
   // The command may change its arguments, which are part of the applied state.
-  const call = JSON.parse(JSON.stringify(timer)) as StoredTimer
+  const call = JSON.parse(JSON.stringify({ ...timer, identity })) as StoredTimer
   const response = runner.invoke('timer', { ...call, key }, freed)
   const isUnknown = failure === undefined && !Object.hasOwn(machine.program.commands, timer.name)
   if (runner.refusals > refusals || isUnknown) postpone(runner, due, timer)
@@ -52,5 +56,10 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
 }
 
 function postpone(runner: CommandRunner, { id, key }: TimerId, timer: StoredTimer): void {
-  runner.changeTimers(key, (timers) => (timers[id] = { ...timer, at: runner.now() + POSTPONE_MS }))
+  // An identity that is not yet stored depends on the due time.
+  const identity = runner.identityOf({ id, key }, timer)
+  runner.changeTimers(
+    key,
+    (timers) => (timers[id] = { ...timer, identity, at: runner.now() + POSTPONE_MS }),
+  )
 }

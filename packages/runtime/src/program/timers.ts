@@ -4,6 +4,8 @@ import type { Invocation } from './messages.ts'
 /** A command that runs at a time, in milliseconds since 1970. */
 export interface StoredTimer extends Invocation {
   readonly at: number
+  /** What the command starts derives its identity from this UUID; see `tasks/identities.ts`. */
+  readonly identity?: string | undefined
   /** Marks the `done` or `failed` command of a task. */
   readonly isOutcome?: true
 }

@@ -20,6 +20,8 @@ export interface Job {
   readonly plan: Plan
   readonly idempotencyKey: string
   readonly outcomes: string[]
+  /** The key of a second task, which the outcome starts through two timers. */
+  followUpKey?: string
 }
 
 type State = Record<string, Record<string, Job>>
@@ -51,10 +53,18 @@ export function taskRelease(
         })
         state[field]![id] = { plan, idempotencyKey, outcomes: [] }
       },
-      done: (state: State, result: string, id: string) =>
-        state[field]![id]!.outcomes.push(`done ${result}`),
-      failed: (state: State, error: Error, id: string) =>
-        state[field]![id]!.outcomes.push(`failed ${error.message}`),
+      done(state: State, result: string, id: string) {
+        state[field]![id]!.outcomes.push(`done ${result}`)
+        this.schedule(id, 200, 'followUp', id, false)
+      },
+      failed(state: State, error: Error, id: string) {
+        state[field]![id]!.outcomes.push(`failed ${error.message}`)
+        this.schedule(id, 200, 'followUp', id, false)
+      },
+      followUp(state: State, id: string, isDue: boolean) {
+        if (isDue) state[field]![id]!.followUpKey = this.task('work1', ['', 'plain', 0])
+        else this.schedule(id, 200, 'followUp', id, true)
+      },
     },
     queries: { jobs: (state: State) => state[field] },
   })

@@ -23,7 +23,16 @@ export function checkJobs(jobs: Jobs, acknowledged: readonly string[]): void {
     const expected = `${plan === 'declined' ? 'failed' : 'done'} ${idempotencyKey}`
     assert.deepEqual(outcomes, [expected], `the outcomes of ${id}`)
   }
-  const keys = Object.values(jobs).map(({ idempotencyKey }) => idempotencyKey)
+}
+
+/** A job has the same idempotency keys before and after a restore, and no two tasks share a key. */
+function checkKeys(before: Jobs, after: Jobs): void {
+  for (const [id, job] of Object.entries(after))
+    if (id in before) assert.deepEqual(job, before[id], `the restore has changed a key of ${id}`)
+  const keys = Object.values({ ...before, ...after }).flatMap((job) => [
+    job.idempotencyKey,
+    job.followUpKey,
+  ])
   assert.equal(new Set(keys).size, keys.length, 'idempotency keys repeat')
 }
 
@@ -58,7 +67,7 @@ export class TaskSchedule {
       () => this.#ask('drain', drained),
       takeBackup,
     ])
-    await this.#check()
+    const before = await this.#check()
     await this.#underLoad([
       () => this.#restart(this.#pick(TASK_HOSTS), 2),
       async () => {
@@ -66,7 +75,7 @@ export class TaskSchedule {
         this.#acknowledged = backup[1]
       },
     ])
-    await this.#check()
+    checkKeys(before, await this.#check())
     const isSettled = ({ hosts, store }: SetStatus): boolean =>
       !hosts[drained] && store!.shards.every(({ version = 2 }) => version === 2)
     await this.#until('the move and the migration', async () =>
@@ -111,7 +120,7 @@ export class TaskSchedule {
   }
 
   /** Waits until no task is stored, because one that remained could still deliver a second outcome. */
-  async #check(): Promise<void> {
+  async #check(): Promise<Jobs> {
     let jobs: Jobs = {}
     await this.#until('the tasks', async () => {
       const counts = (await this.#sets()).flatMap(({ store }) => Object.values(store!.tasks ?? {}))
@@ -120,10 +129,11 @@ export class TaskSchedule {
         this.#keys.map((key) => this.#driver.call('a', key, 'jobs', [])),
       )
       jobs = Object.assign({}, ...parts) as Jobs
-      return Object.values(jobs).every(({ outcomes }) => outcomes.length > 0)
+      return Object.values(jobs).every(({ followUpKey }) => followUpKey !== undefined)
     })
     assert.isAbove(this.#acknowledged.length, this.#keys.length)
     checkJobs(jobs, this.#acknowledged)
+    return jobs
   }
 
   async #until(what: string, isOver: () => Promise<boolean>): Promise<void> {

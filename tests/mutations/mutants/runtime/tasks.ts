@@ -46,6 +46,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file, name: 'deleted' }],
   },
   {
+    id: 'tasks-key-after-restore',
+    file: `${source}/command-runner.ts`,
+    find: 'derivedIdentities(parent)',
+    replace: 'this.#randomIdentities',
+    breaks: 'A task that starts again after a restore keeps its idempotency key.',
+    killedBy: [{ file: 'packages/runtime/test/program/task-keys.test.ts', name: 'chain' }],
+  },
+  {
     id: 'tasks-two-outcomes',
     file: `${source}/tasks/task-request.ts`,
     find: 'else timers[id] = timer',

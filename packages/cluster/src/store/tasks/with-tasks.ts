@@ -12,7 +12,7 @@ export interface TaskContext {
   /**
    * A UUID that all attempts of the task share. Pass it to the service that the task calls.
    *
-   * A restore keeps the UUIDs of the backup's tasks. A task that a restored timer or outcome starts again gets a new UUID.
+   * It survives a restore, also if a timer or outcome starts the task again with the same arguments.
    */
   readonly idempotencyKey: string
   /**

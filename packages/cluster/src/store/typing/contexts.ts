@@ -37,7 +37,7 @@ export interface TaskOptions<Done = string, Failed = string> {
   /**
    * The id for `this.cancel`. The task replaces a timer or task with the same id.
    *
-   * @defaultValue A random id.
+   * @defaultValue The task's idempotency key.
    */
   readonly id?: string | undefined
   /**

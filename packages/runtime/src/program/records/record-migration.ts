@@ -20,7 +20,7 @@ import type { StoredRecord } from './record.ts'
 export function migratedCopy(
   program: Program,
   stored: StoredRecord,
-  where: Pick<Run, 'key' | 'shard' | 'now'>,
+  where: Pick<Run, 'key' | 'shard' | 'now' | 'identities'>,
 ): StoredRecord {
   const { version, initial, migrations } = program
   const { state, timers, removed, failure } = stored

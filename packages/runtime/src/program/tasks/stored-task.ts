@@ -3,7 +3,6 @@
 // A task is stored among the timers, so that it is moved, backed up and cancelled like a timer. As a timer it is never due:
 // hosts of release 0.3.0 therefore replicate it without running or dropping it. Its real due time is `task.at`.
 import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
-import type { Random } from '@quorate/core'
 import { copyOf } from '../../json/values.ts'
 import type { StoredTimer } from '../timers.ts'
 
@@ -49,7 +48,7 @@ export interface StoredTask extends StoredTimer {
 interface Origin {
   readonly commands: object
   readonly nowMs: number
-  readonly random: Random
+  readonly keyOf: (name: string, args: object) => string
 }
 
 export function isTask(timer: StoredTimer | undefined): timer is StoredTask {
@@ -58,7 +57,7 @@ export function isTask(timer: StoredTimer | undefined): timer is StoredTask {
 
 /** Validates the arguments of `this.task`, and returns the task with its id. */
 export function newTask(
-  { commands, nowMs, random }: Origin,
+  { commands, nowMs, keyOf }: Origin,
   name: string,
   given: readonly unknown[] = [],
   options: TaskOptions = {},
@@ -68,7 +67,9 @@ export function newTask(
   if (!Array.isArray(given))
     throw invalid(`the arguments must be an array, as in this.task("${name}", [first, second])`)
   rejectUnknownOptions(options, ['id', 'done', 'failed', 'attempts', 'timeoutMs'], 'this.task')
-  const idempotencyKey = uuidV7(nowMs, random)
+  // The command may go on to change an argument, as when it ships the items of a cart and then empties it.
+  const args = copyOf(Object.assign({ length: given.length }, given), 'the arguments of a task')
+  const idempotencyKey = keyOf(name, args)
   const { id = idempotencyKey, done, failed } = options
   const { attempts = DEFAULTS.attempts, timeoutMs = DEFAULTS.timeoutMs } = options
   if (typeof id !== 'string') throw invalid(`id must be a string, got ${typeof id}`)
@@ -87,8 +88,6 @@ export function newTask(
     at: Math.floor(nowMs),
     started: 0,
   }
-  // The command may go on to change an argument, as when it ships the items of a cart and then empties it.
-  const args = copyOf(Object.assign({ length: given.length }, given), 'the arguments of a task')
   return [id, { at: Number.MAX_SAFE_INTEGER, name, args, task }]
 }
 
@@ -96,15 +95,6 @@ export function newTask(
 function limitOf(option: string, value: number, max: number): number {
   if (value === Infinity) return max
   return checkInteger(`this.task: ${option}`, value, 1, max, 'INVALID_ARGUMENT')
-}
-
-/** RFC 9562. The time keeps keys apart when a reopened replica repeats its random sequence. */
-function uuidV7(nowMs: number, random: Random): string {
-  const hex = (value: number, digits: number): string => value.toString(16).padStart(digits, '0')
-  const drawn = (digits: number): string => hex(random.below(16 ** digits), digits)
-  const time = hex(Math.floor(nowMs), 12)
-  const variant = hex(8 + random.below(4), 1)
-  return `${time.slice(0, 8)}-${time.slice(8)}-7${drawn(3)}-${variant}${drawn(3)}-${drawn(6)}${drawn(6)}`
 }
 
 function invalid(rule: string): QuorateError {

@@ -88,5 +88,13 @@ export function runTaskStep(
 function outcomeTimer(stored: StoredTask, name: string, value: unknown, at: number): StoredTimer {
   const { args, user, key } = JSON.parse(JSON.stringify(stored)) as StoredTask
   const all = [value, ...Array.from(args)]
-  return { at, name, args: Object.assign({ length: all.length }, all), user, key, isOutcome: true }
+  return {
+    at,
+    name,
+    args: Object.assign({ length: all.length }, all),
+    user,
+    key,
+    isOutcome: true,
+    identity: stored.task.idempotencyKey,
+  }
 }
