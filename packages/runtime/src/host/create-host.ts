@@ -620,7 +620,7 @@ class RunningHost implements Host {
 
   #canLead(group: GroupId): Readiness {
     if (this.#status !== 'open' || this.#draining !== undefined) return 'avoids'
-    return this.#replicas.get(group)?.canLead() ?? 'no'
+    return this.#replicas.get(group)?.canLead() ?? (this.#busy.has(group) ? 'behind' : 'no')
   }
 
   #lacksLeader(group: GroupId): boolean {

@@ -12,6 +12,7 @@ import type {
 } from '@quorate/core'
 import { assert, entryBytes, QuorateError } from '@quorate/core'
 import { flushRestored } from '../snapshot/checkpoint.ts'
+import { applyBacklogOf } from './apply-backlog.ts'
 import type { Origin } from './envelope.ts'
 import { unwrapCommand } from './envelope.ts'
 import type { Meters } from '../metrics/metrics.ts'
@@ -21,6 +22,8 @@ import { isPromise } from '../time/waiting.ts'
 const TURN_ENTRIES = 1_024
 /** The most bytes of entries, above which the turn ends. */
 const TURN_BYTES = 1_048_576
+/** The least that a slow state machine applies in a turn. */
+const TURN_BYTES_MIN = 65_536
 
 /** The callbacks of the lane. */
 export interface ApplyLaneHandlers {
@@ -52,6 +55,11 @@ type Item =
     }
   | { readonly type: 'job'; job(): void }
 
+function exceedsTurn(entries: readonly Entry[]): boolean {
+  if (entries.length > TURN_ENTRIES) return true
+  return entries.reduce((bytes, entry) => bytes + entryBytes(entry), 0) > TURN_BYTES
+}
+
 /** One replica's lane. */
 export class ApplyLane {
   /** The last index that the state machine contains. */
@@ -76,6 +84,7 @@ export class ApplyLane {
   #resting = false
   #turnEntries = 0
   #turnBytes = 0
+  #turnBytesMax = TURN_BYTES
 
   /** The lane of a replica whose state machine contains everything up to `appliedIndex`. */
   constructor(
@@ -104,6 +113,8 @@ export class ApplyLane {
   apply(entries: readonly Entry[]): void {
     if (entries.length === 0 || this.#stopped) return
     this.#queue.push({ type: 'entries', entries, since: this.#context.clock.now() })
+    // After a restart, the logs of all groups can arrive in the same turn.
+    if (!applyBacklogOf(this.#context.clock).isEmpty && exceedsTurn(entries)) this.#rest()
     this.#pump()
   }
 
@@ -157,7 +168,7 @@ export class ApplyLane {
         const item = this.#queue[0]
         if (item === undefined) break
         if (item.type === 'install' && item.seq > this.#durableSeq) break
-        if (this.#turnEntries >= TURN_ENTRIES || this.#turnBytes >= TURN_BYTES) {
+        if (this.#turnEntries >= TURN_ENTRIES || this.#turnBytes >= this.#turnBytesMax) {
           this.#rest()
           break
         }
@@ -183,11 +194,22 @@ export class ApplyLane {
   }
 
   #rest(): void {
+    if (this.#resting) return
     this.#resting = true
-    this.#context.clock.defer(() => {
+    applyBacklogOf(this.#context.clock).add(() => {
       this.#resting = false
-      this.#pump()
+      this.#resume()
     })
+  }
+
+  /** A megabyte takes one state machine a millisecond and another a third of a second, so each turn sizes the next. */
+  #resume(): void {
+    const { clock } = this.#context
+    const beganMs = clock.now()
+    this.#pump()
+    const share = applyBacklogOf(clock).turnMs / Math.max(1, clock.now() - beganMs)
+    const bytes = this.#resting ? this.#turnBytesMax * share : TURN_BYTES
+    this.#turnBytesMax = Math.min(TURN_BYTES, Math.max(TURN_BYTES_MIN, bytes))
   }
 
   #perform(item: Item): Promise<void> | undefined {
@@ -203,7 +225,7 @@ export class ApplyLane {
   #fitting(entries: readonly Entry[], since: number): readonly Entry[] {
     let count = 0
     while (count < entries.length) {
-      if (this.#turnEntries >= TURN_ENTRIES || this.#turnBytes >= TURN_BYTES) break
+      if (this.#turnEntries >= TURN_ENTRIES || this.#turnBytes >= this.#turnBytesMax) break
       this.#turnEntries++
       this.#turnBytes += entryBytes(entries[count] as Entry)
       count++

@@ -23,6 +23,8 @@ export interface Report {
   readonly version: number
   /** The tasks that it implements. */
   readonly tasks?: readonly string[] | undefined
+  /** Whether its host is still replaying logs. */
+  readonly isBehind?: boolean | undefined
   /** Why its migration has failed. */
   readonly failure?: string | undefined
 }
@@ -51,16 +53,29 @@ export async function askPeer(
   }
 }
 
-/** Asks all members, this host included. */
-export async function surveyMembers(context: ProgramContext): Promise<Survey> {
+/**
+ * Asks all members, this host included.
+ *
+ * @param isEnough - ends the survey with the first report that it accepts, so that a slow member does not delay it
+ */
+export async function surveyMembers(
+  context: ProgramContext,
+  isEnough?: (report: Report) => boolean,
+): Promise<Survey> {
   const members = membersOf(context.replica.consensus().membership)
-  const reports = members.map((id) =>
-    askPeer(context, id, 'report', new Uint8Array(0), SURVEY).then(
-      (bytes) => [[id, parse<Report>(bytes)] as const],
-      () => [],
-    ),
-  )
-  return new Map((await Promise.all(reports)).flat())
+  return new Promise((resolve, reject) => {
+    const reports = members.map((id) =>
+      askPeer(context, id, 'report', new Uint8Array(0), SURVEY).then(
+        (bytes) => {
+          const entry = [id, parse<Report>(bytes)] as const
+          if (isEnough?.(entry[1]) === true) resolve(new Map([entry]))
+          return [entry]
+        },
+        () => [],
+      ),
+    )
+    Promise.all(reports).then((all) => resolve(new Map(all.flat())), reject)
+  })
 }
 
 /** The highest version that a majority of the voters has reached, if those that have not responded run `assumed`. */

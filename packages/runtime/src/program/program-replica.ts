@@ -3,6 +3,7 @@
 import { ByteReader, QuorateError, decodeUtf8, encodeUtf8, isMember } from '@quorate/core'
 import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
 import { releaseOf } from '../compat/releases.ts'
+import { applyBacklogOf } from '../lanes/apply-backlog.ts'
 import { lacksService } from '../rpc/calls.ts'
 import { ignore, timeoutOf } from '../time/waiting.ts'
 import { BackgroundJob } from './background.ts'
@@ -100,7 +101,9 @@ export class ProgramReplica {
   /** This host's version of the program, and why its migration has failed. */
   get report(): Report {
     const failure = this.#migrator.hasWork ? this.#migrator.failure : undefined
-    return { version: this.machine.program.version, failure, tasks: this.#context.tasks }
+    const { host, tasks } = this.#context
+    const { isBehind } = applyBacklogOf(host.clock)
+    return { version: this.machine.program.version, failure, tasks, isBehind }
   }
 
   /** Whether the migration that this host's start has made possible is still to come. */
@@ -273,9 +276,17 @@ export class ProgramReplica {
     }
   }
 
-  /** An unused group starts with the version of the majority, so that a minority can still be rolled back. */
+  /**
+   * Finds a member that runs the version of the state. A version rises when the host that completes the majority starts, so
+   * that host is usually still replaying its logs, and commands wait neither for its report nor for its replica.
+   *
+   * An unused group starts with the version of the majority, so that a minority can still be rolled back.
+   */
   async #findDelegate(): Promise<NodeId> {
-    const survey = await surveyMembers(this.#context)
+    const survey = await surveyMembers(
+      this.#context,
+      ({ version, isBehind }) => version === this.machine.version && isBehind !== true,
+    )
     await catchUp(this.#context, BACKGROUND)
     const version = this.machine.version || majorityVersion(this.#context, survey)
     const hosts = [this.#context.host.id, ...survey.keys()]

@@ -30,6 +30,7 @@ import {
   membersOf,
   membershipOf,
   sameMembers,
+  sleep,
 } from '@quorate/core'
 import { Barriers } from './barriers.ts'
 import type { Companion } from './companion.ts'
@@ -40,6 +41,7 @@ import { proposeAnywhere } from './forwarding.ts'
 import { BATCH_SIZE_MAX } from '../lanes/envelope.ts'
 import { algorithmTag } from '../rpc/frame.ts'
 import type { Readiness } from './successor.ts'
+import { applyBacklogOf } from '../lanes/apply-backlog.ts'
 import { readinessOf } from './successor.ts'
 import type { Stage } from '../health/slow-requests.ts'
 import type { HostProgress, ReplicaOptions } from '../api/host.ts'
@@ -55,6 +57,8 @@ import { ResultPacer } from './result-pacer.ts'
 
 /** How long a host may take to answer whether it can lead. */
 const ASK_MS = 1_000
+/** How often a transfer asks whether its target has caught up. */
+const CATCH_UP_POLL_MS = 100
 /** A write of this age explains a slow request. */
 const LATE_WRITE_MS = 100
 
@@ -387,7 +391,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { signal } = options
     const timeoutMs = timeoutOf(options)
     const begunAt = clock.now()
-    await this.#checkWilling(to, { signal, timeoutMs: Math.min(timeoutMs, ASK_MS) })
+    await this.#checkWilling(to, { signal, timeoutMs })
     // A driver that has stopped would never answer.
     this.#checkOpen()
     const passedMs = clock.now() - begunAt
@@ -395,11 +399,28 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     await this.transfer(to, { signal, timeoutMs: leftMs })
   }
 
-  /** A host that should not lead would transfer leadership at once, perhaps back to the sender. */
+  /**
+   * A host that should not lead would transfer leadership at once, perhaps back to the sender. A host that is still
+   * replaying its log would accept, and all calls would wait for it; so this replica keeps leading until it has caught up.
+   */
   async #checkWilling(to: NodeId, options: CallOptions): Promise<void> {
-    const { calls, reachable } = this.#context
+    const { calls, clock, reachable } = this.#context
     if (!reachable(to)) return
-    const readiness = await readinessOf(to, this.group, calls.call.bind(calls), options)
+    const { signal } = options
+    const untilMs = clock.now() + timeoutOf(options)
+    const ask = (): Promise<Readiness> => {
+      const timeoutMs = Math.max(1, Math.min(untilMs - clock.now(), ASK_MS))
+      return readinessOf(to, this.group, calls.call.bind(calls), { signal, timeoutMs })
+    }
+    let readiness = await ask()
+    // A host that is behind may also respond too late, which counts as `no`.
+    const waitsOn: readonly Readiness[] = readiness === 'behind' ? ['behind', 'no'] : []
+    for (; waitsOn.includes(readiness); readiness = await ask()) {
+      if (untilMs - clock.now() <= CATCH_UP_POLL_MS)
+        throw new Failure('TIMEOUT', `host ${to} is still replaying its log; try again later`)
+      await sleep(clock, CATCH_UP_POLL_MS, signal)
+      this.#checkOpen()
+    }
     if (readiness !== 'avoids' && (readiness !== 'cramped' || this.cramped || this.isSlow)) return
     throw new Failure(
       'CONFLICT',
@@ -483,7 +504,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (this.#driver.stalls.isStalled || this.#pendingRefills > 0) return 'avoids'
     if (!this.#membership.voters.includes(this.id)) return 'no'
     if (this.#context.monitor.ofDisk?.verdict === 'stalled') return 'avoids'
-    return this.cramped || this.isSlow ? 'cramped' : 'yes'
+    if (this.cramped || this.isSlow) return 'cramped'
+    return applyBacklogOf(this.#context.clock).isBehind ? 'behind' : 'yes'
   }
 
   pending(): Promise<void> | undefined {

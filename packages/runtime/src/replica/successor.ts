@@ -16,14 +16,18 @@ export type AskHost = (
 ) => Promise<Uint8Array>
 
 /**
- * Whether a replica could lead its group from now on; `cramped`: it could, but is slow or its disk is nearly
- * full; `avoids`: it should not, since its host is closing, its disk is full or it has stalled;
- * `no`: it is not a voter as far as it knows. Hosts of the first release answer `no` in both cases, and treat
- * `avoids` as `no`.
+ * Whether a replica can lead its group.
+ *
+ * - `cramped`: it can, but its host is slow or low on disk space.
+ * - `behind`: it soon can, but its host is still loading a snapshot or replaying logs.
+ * - `avoids`: it should not, because its host is closing, its disk is full or it has stalled.
+ * - `no`: it is not a voter as far as it knows.
+ *
+ * A host treats a value that its release does not know as `no`.
  */
-export type Readiness = 'no' | 'cramped' | 'yes' | 'avoids'
+export type Readiness = 'no' | 'cramped' | 'yes' | 'avoids' | 'behind'
 
-const READINESS: readonly Readiness[] = ['no', 'yes', 'cramped', 'avoids']
+const READINESS: readonly Readiness[] = ['no', 'yes', 'cramped', 'avoids', 'behind']
 
 /** Answers the question of another host; `canLead` returns whether this one can lead a group. */
 export function answerReadiness(
@@ -68,7 +72,7 @@ export async function findSuccessor(
   const best = (readiness: Readiness): NodeId | undefined => candidates[answers.indexOf(readiness)]
   await within(clock, all, options.timeoutMs / 2)
   if (best('yes') === undefined) await all
-  return best('yes') ?? (needsRoom ? undefined : best('cramped'))
+  return best('yes') ?? (needsRoom ? undefined : best('cramped')) ?? best('behind')
 }
 
 /** The readiness of a host's replica of a group; `no` without an answer. */

@@ -14,7 +14,7 @@ import type { ScriptedCore } from '../support/scripted-core.ts'
 import { entry, scriptedConsensus } from '../support/scripted-core.ts'
 import { scriptedStorage } from '../support/scripted-storage.ts'
 import { createWires } from '../support/wires.ts'
-import { world } from '../support/world.ts'
+import { watch, world } from '../support/world.ts'
 
 async function setUp(groups: readonly string[], limits = {}) {
   const clock = manualClock()
@@ -138,6 +138,67 @@ describe('a group that is flooded', () => {
     await clock.advance(100)
     expect(order.indexOf('calm tick')).toBeLessThan(3)
     expect(order.filter((what) => what === 'busy tick').length).toBeLessThanOrEqual(12)
+  })
+})
+
+describe('a host that replays logs', () => {
+  /** Four groups of host b each get four turns of entries, and each turn of a group takes 100 ms. */
+  async function replaying() {
+    const { clock, start, member } = world()
+    const turns: (() => void)[] = []
+    let spentMs = 0
+    let isStepping = false
+    const b = await start('b', {
+      clock: {
+        ...clock,
+        now: () => clock.now() + spentMs,
+        defer: (turn) => (isStepping ? void turns.push(turn) : clock.defer(turn)),
+      },
+    })
+    const groups = await Promise.all(['g', 'h', 'i', 'j'].map((group) => b.open({ group })))
+    const leader = await member('a')
+    await clock.settle()
+    const step = (work = () => turns.splice(0).forEach((turn) => turn())): number[] => {
+      isStepping = true
+      work()
+      isStepping = false
+      return groups.map(({ machine }) => machine.list.length / 1_024)
+    }
+    const first = step(() => {
+      for (const { machine, commit } of groups) {
+        const apply = machine.apply.bind(machine)
+        machine.apply = (commands) => ((spentMs += 100), apply(commands))
+        commit(...Array.from({ length: 4_096 }, () => 'x'))
+      }
+    })
+    return { clock, leader, first, step }
+  }
+
+  it('applies the entries of one slow group in each turn, in rotation', async () => {
+    const { first, step } = await replaying()
+    expect([first, step(), step(), step(), step(), step()].map((turn) => turn.join(''))).toEqual([
+      '1000',
+      '2000',
+      '2100',
+      '2110',
+      '2111',
+      '3111',
+    ])
+  })
+
+  it('is given leadership only once it has caught up', async () => {
+    const { clock, leader, step } = await replaying()
+    step()
+    const short = watch(leader.replica.transferLeadership('b', { timeoutMs: 400 }))
+    watch(leader.replica.transferLeadership('b'))
+    for (let turn = 0; turn < 14; turn++) {
+      await clock.advance(100)
+      step()
+    }
+    expect(short.error?.message).toMatch('still replaying')
+    expect(leader.inputs('transferLeadership')).toEqual([])
+    await clock.advance(1_000)
+    expect(leader.inputs('transferLeadership')).toMatchObject([{ to: 'b' }])
   })
 })
 
