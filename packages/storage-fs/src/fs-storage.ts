@@ -24,6 +24,7 @@ import {
   silentLogger,
 } from '@quorate/core'
 import { Ballast, sparingly } from './allocation/ballast.ts'
+import { SegmentSizes } from './allocation/segment-sizes.ts'
 import { makeDirectories } from './files/directories.ts'
 import type { FsLogHome } from './log/fs-log.ts'
 import { FsLog } from './log/fs-log.ts'
@@ -93,7 +94,7 @@ export function createFsStorage(
   options: FsStorageOptions,
   platform: FsPlatform,
 ): FsStorage {
-  return new DirectoryStorage(directory, resolveOptions(options), platform)
+  return new DirectoryStorage(directory, options, platform)
 }
 
 class DirectoryStorage implements FsStorage {
@@ -101,6 +102,7 @@ class DirectoryStorage implements FsStorage {
   readonly supports: StorageSupports
   readonly space: StorageSpace
   readonly #options: ResolvedOptions
+  readonly #sizes: SegmentSizes
   readonly #platform: FsPlatform
   readonly #logs = new Map<GroupId, FsLog>()
   readonly #images = new Map<GroupId, GroupImage>()
@@ -123,7 +125,10 @@ class DirectoryStorage implements FsStorage {
   #clock: Clock | undefined
   #partsCheckedAt = 0
 
-  constructor(directory: string, options: ResolvedOptions, platform: FsPlatform) {
+  constructor(directory: string, given: FsStorageOptions, platform: FsPlatform) {
+    const options = resolveOptions(given)
+    const grows = given.segmentBytes === undefined && given.ballastBytes === undefined
+    this.#sizes = new SegmentSizes(options.segmentBytes, grows)
     this.directory = directory
     this.#options = options
     this.#platform = platform
@@ -224,8 +229,9 @@ class DirectoryStorage implements FsStorage {
     const { fs, newStore } = this.#platform
     const { segmentBytes, lowWaterBytes, onDamage, strictTail } = this.#options
     const { directory } = this
-    const recovery = { fs, directory, cluster, host, segmentBytes, onDamage, strictTail, newStore }
-    // First, since the recovery may need a segment.
+    const sizes = this.#sizes
+    const recovery = { fs, directory, cluster, host, sizes, onDamage, strictTail, newStore }
+    // On a nearly full disk, partial snapshots go first, because recovery may need their space for a new segment.
     this.#tidy(() => removeParts(fs, directory, lowWaterBytes + segmentBytes))
     const log = recoverWithRoom(recovery)
     try {
@@ -233,7 +239,7 @@ class DirectoryStorage implements FsStorage {
       this.#recovery = log.report
       this.#isRepaired = isRepaired(fs, directory)
       this.#fallbacks = checkSnapshots(fs, this.directory, log.store, log.groups.byNumber.values())
-      // An older snapshot needs earlier entries.
+      // A group that has fallen back to its older snapshot needs earlier entries, which recovery has not checked.
       if (onDamage === 'halt') refuseFaults(log.groups)
     } catch (error) {
       closeLog(log)
@@ -266,7 +272,7 @@ class DirectoryStorage implements FsStorage {
       lowWaterBytes: this.#options.lowWaterBytes,
       measured: (freeBytes) => {
         this.#removeAbandoned(freeBytes, context.clock.now())
-        this.#ballast?.keep(freeBytes)
+        this.#ballast?.keep(this.#ballastBytes(freeBytes), freeBytes)
         if (freeBytes < this.#options.lowWaterBytes) this.#journal?.reclaim(freeBytes)
         this.#meters?.setFaulty(this.#faultyCount())
       },
@@ -276,7 +282,6 @@ class DirectoryStorage implements FsStorage {
       fs,
       pipe,
       directory: this.directory,
-      bytes: this.#options.ballastBytes,
       keepFreeBytes: this.#options.lowWaterBytes + this.#options.segmentBytes,
       changed: (bytes) => meters.setBallast(bytes),
     })
@@ -287,7 +292,7 @@ class DirectoryStorage implements FsStorage {
         pipe,
         directory: this.directory,
         clock: context.clock,
-        segmentBytes: this.#options.segmentBytes,
+        sizes: this.#sizes,
         markerIdleMs: this.#options.markerIdleMs,
         ballast,
         keepsReserve: this.#options.ballastBytes > 0,
@@ -349,6 +354,14 @@ class DirectoryStorage implements FsStorage {
     this.#scrubber.start()
   }
 
+  /** The size that the ballast should have. Snapshots count as use, since a new replica gets its data without a log. */
+  #ballastBytes(freeBytes: number): number {
+    if (!this.#sizes.grows) return this.#options.ballastBytes
+    let usedBytes = this.#journal?.durable ?? 0
+    for (const { snapshot } of this.#images.values()) usedBytes += snapshot?.sizeBytes ?? 0
+    return this.#sizes.wanted(usedBytes, freeBytes)
+  }
+
   /** On a nearly full disk, removes the parts of transfers that are not continued: a group may catch up from a log instead. */
   #removeAbandoned(freeBytes: number, now: number): void {
     const { lowWaterBytes, segmentBytes } = this.#options
@@ -383,7 +396,7 @@ class DirectoryStorage implements FsStorage {
   }
 
   #onMended({ identity }: GroupImage): void {
-    // They have kept their segment, and all later ones.
+    // The damaged entries have blocked the collection of their segment, and so of all later segments.
     this.#journal?.expectGarbage()
     this.#meters?.setFaulty(this.#faultyCount())
     this.#logger.warn({ group: identity?.id }, 'entries that were damaged have been replaced')

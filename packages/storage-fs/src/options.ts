@@ -8,7 +8,8 @@ export interface FsStorageOptions {
    * Size of a log segment in bytes, from 16,384 to 1,073,741,824.
    *
    * Segments are preallocated with zeros, so that a write neither changes the file size nor runs
-   * out of disk space.
+   * out of disk space. Unless this option or `ballastBytes` is set, segments and the ballast start
+   * at 1 MiB and grow to the default size with use.
    *
    * @defaultValue `33_554_432` (32 MiB)
    */

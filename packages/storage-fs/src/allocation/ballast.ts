@@ -1,5 +1,5 @@
-// Space that is kept in reserve: a file of zeros that is given up when the disk is full, so that
-// the log can still be changed, compacted and read back into less.
+// The ballast: a file of zeros that is deleted when the disk is full. Freeing space takes space first, because
+// a snapshot, its record in the log and the copies of live entries are written before anything can be removed.
 import { systemCode } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import { closeQuietly, isNoSpace, namesIn } from '../files/fs.ts'
@@ -11,15 +11,13 @@ export interface BallastContext {
   readonly fs: Fs
   readonly pipe: LogPipe
   readonly directory: string
-  /** Its size; 0 for none. */
-  readonly bytes: number
   /** Free bytes that must remain besides it. */
   readonly keepFreeBytes: number
   /** Called with its size when that changes. */
   readonly changed: (bytes: number) => void
 }
 
-/** Does something for a start; once more without the reserve, where the disk is full. */
+/** Runs a step of the start. If the disk is full, deletes the ballast and runs the step again. */
 export function sparingly<T>(fs: Fs, directory: string, attempt: () => T): T {
   try {
     return attempt()
@@ -32,11 +30,24 @@ export function sparingly<T>(fs: Fs, directory: string, attempt: () => T): T {
   }
 }
 
-/** The reserve of one directory. */
+/** An unreadable file counts as one byte: it can be released, and is replaced as soon as there is space. */
+function sizeOf(fs: Fs, path: string): number {
+  let file: FsFile | undefined
+  try {
+    file = fs.open(path, 'r')
+    return file.size()
+  } catch {
+    return 1
+  } finally {
+    closeQuietly(file)
+  }
+}
+
+/** The ballast of one directory. */
 export class Ballast {
   readonly #context: BallastContext
   readonly #path: string
-  #held: boolean
+  #bytes: number
   /** Whether its removal has failed, so that the file may still take space. */
   #isLeft = false
   #work: Promise<unknown> = Promise.resolve()
@@ -46,26 +57,36 @@ export class Ballast {
   constructor(context: BallastContext) {
     this.#context = context
     this.#path = `${context.directory}/${BALLAST_FILE}`
-    this.#held = (namesIn(context.fs, context.directory) ?? []).includes(BALLAST_FILE)
-    context.changed(this.#held ? context.bytes : 0)
+    const exists = (namesIn(context.fs, context.directory) ?? []).includes(BALLAST_FILE)
+    this.#bytes = exists ? sizeOf(context.fs, this.#path) : 0
+    context.changed(this.#bytes)
+  }
+
+  /** The size of the file; 0 if there is none. */
+  get bytes(): number {
+    return this.#bytes
   }
 
   /** Whether it is there to be given up. */
   get isHeld(): boolean {
-    return this.#held
+    return this.#bytes > 0
   }
 
-  /** Makes it, in the background, where it is missing and so much is free that there is room for it. */
-  keep(freeBytes: number): void {
-    const { bytes, keepFreeBytes } = this.#context
-    if (this.#held || this.#busy || this.#closed || bytes === 0) return
+  /**
+   * Creates or enlarges the file in the background, if that leaves `keepFreeBytes` free. Without this margin, a released
+   * ballast would take its space back before the write that needed it.
+   */
+  keep(bytes: number, freeBytes: number): void {
+    const { keepFreeBytes } = this.#context
+    if (this.#bytes >= bytes || this.#busy || this.#closed) return
     if (freeBytes < bytes + keepFreeBytes) return
     this.#busy = true
-    this.#work = this.#build().finally(() => (this.#busy = false))
+    this.#work = this.#build(bytes).finally(() => (this.#busy = false))
   }
 
-  async #build(): Promise<void> {
-    const { fs, pipe, directory, bytes } = this.#context
+  /** A smaller file stays until the rename replaces it, so neither a crash nor a full disk loses the reserve. */
+  async #build(bytes: number): Promise<void> {
+    const { fs, pipe, directory } = this.#context
     const unfinished = `${this.#path}.tmp`
     let file: FsFile | undefined
     try {
@@ -76,23 +97,25 @@ export class Ballast {
         { op: 'rename', from: unfinished, to: this.#path },
         { op: 'syncDir', path: directory },
       ])
-      this.#held = true
+      this.#bytes = bytes
       this.#context.changed(bytes)
     } catch {
-      // A reserve is worth nothing that fails a start: the next measurement tries again.
-      for (const path of [unfinished, this.#path])
+      // The log works without a ballast, so this is no failure: the next measurement tries again. The rename may
+      // have succeeded, and a file that does not count as held must go, because `release` would never delete it.
+      for (const path of this.isHeld ? [unfinished] : [unfinished, this.#path])
         await pipe.background([{ op: 'unlink', path }]).catch(() => undefined)
     } finally {
       closeQuietly(file)
     }
   }
 
-  /** Gives it up. Returns whether there was any, so that it is worth another try. */
+  /** Deletes the file. Returns whether that has freed space, so that a failed write is worth retrying. */
   async release(): Promise<boolean> {
     const { pipe, directory } = this.#context
     await this.#work
-    if (!this.#held && !this.#isLeft) return false
-    this.#held = this.#isLeft = false
+    if (!this.isHeld && !this.#isLeft) return false
+    this.#bytes = 0
+    this.#isLeft = false
     this.#context.changed(0)
     try {
       // The system gives blocks away again only once their release is durable.
@@ -107,7 +130,7 @@ export class Ballast {
     return true
   }
 
-  /** Ends what it does. */
+  /** Waits for a build in progress, and starts no more. */
   async close(): Promise<void> {
     this.#closed = true
     await this.#work

@@ -2,6 +2,7 @@
 // of groups whose newest record is in it, and their live entries. Always the oldest first, so that
 // a group's records never remain after the record that drops it.
 import { entryKindByte } from '@quorate/core'
+import type { SegmentSizes } from '../allocation/segment-sizes.ts'
 import { tryEntry } from './entry-reader.ts'
 import type { Locate } from './entry-reader.ts'
 import type { RecordDraft } from '../format/frame.ts'
@@ -43,7 +44,7 @@ export function planCollection(
   groups: Groups,
   segments: readonly Segment[],
   end: number,
-  segmentBytes: number,
+  sizes: SegmentSizes,
   reach = 0,
 ): { readonly moves: readonly Move[] } | undefined {
   const [oldest, next] = segments
@@ -63,10 +64,12 @@ export function planCollection(
   }
   const used = limit - oldest.header.start
   const all = end - oldest.header.start
-  // One that was left early, by a crash or a full disk, costs little to empty and a file to keep.
+  // A segment that was left early, after a crash or on a full disk, is cheap to copy, and repeated crashes would pile
+  // up such files. The small first segments of a log are not meant: they are full, and few.
+  const segmentBytes = sizes.usualAt(oldest.header.start)
   const isShort = used <= segmentBytes * LIVE_SHARE_MAX
   const pays = isShort || live <= used * LIVE_SHARE_MAX || total < all * (1 - DEAD_SHARE_MAX)
-  if (reach > 0 && !pays && deadBytesAtStart(groups, segments, reach) >= segmentBytes)
+  if (reach > 0 && !pays && deadBytesAtStart(groups, segments, reach) >= sizes.bytes)
     return { moves }
   return pays ? { moves } : undefined
 }
@@ -158,7 +161,8 @@ function entryRecord(image: GroupImage, index: number, locate: Locate): RecordDr
     const { epoch, kind, payload } = entry
     return { type: TYPE_COPY, kind: entryKindByte(kind), flags: 0, group, index, epoch, payload }
   }
-  // What only an older snapshot needs is nothing that peers replace: it would hold its segment for good.
+  // A damaged entry stays until a peer replaces it. Peers do not replace entries that only the fallback snapshot
+  // needs, so those are recorded as lost, or they would keep their segment permanently.
   if (index >= first) return 'unreadable'
   const epoch = epochs.at(index)
   return { type: TYPE_LOST, kind: 0, flags: 0, group, index, epoch, payload: encodeLost(index) }

@@ -1,5 +1,6 @@
 // Gives old segments back: moves what is still needed of the oldest one, a part with each new segment,
 // and removes it once nothing is left.
+import type { SegmentSizes } from '../allocation/segment-sizes.ts'
 import type { DraftedMoves } from './collection.ts'
 import { applyMove, draftMoves, planCollection } from './collection.ts'
 import type { Locate } from './entry-reader.ts'
@@ -27,7 +28,7 @@ export type Collected = 'done' | 'more' | 'paused' | 'cramped' | 'full' | 'later
 export interface QuietLog {
   readonly groups: Groups
   readonly segments: readonly Segment[]
-  readonly segmentBytes: number
+  readonly sizes: SegmentSizes
   readonly locate: Locate
   /** Whether entries wait for the space, so that a move may use the room that is kept for votes. */
   readonly isUrgent?: boolean
@@ -61,7 +62,7 @@ export async function collect(
   waiting: number,
   stepBytes: number = Infinity,
 ): Promise<Collected> {
-  const { groups, segments, segmentBytes, locate } = log
+  const { groups, segments, sizes, locate } = log
   const isFresh = log.offset() === SEGMENT_HEADER_BYTES
   let room = (log.size() - log.offset() - waiting) / 2
   let stepLeft = stepBytes
@@ -69,10 +70,11 @@ export async function collect(
     const current = segments.at(-1)
     if (current === undefined) return 'done'
     const end = positionAt(current.header, log.offset())
-    const plan = planCollection(groups, segments, end, segmentBytes, log.reach)
+    const plan = planCollection(groups, segments, end, sizes, log.reach)
     if (plan === undefined) return 'done'
     const isLast = await log.isLast()
-    // A move of all frees a segment, so it may use the kept room: a segment that is all alive needs it. See ADR 58.
+    // Copying all live records frees a segment, so the copy may use the space kept for votes. Otherwise a segment
+    // without any garbage would never fit, and would block the collection of all later ones. See ADR 58.
     const left = isLast && log.isUrgent === true ? 0 : waiting
     const bytesMax = isLast ? log.size() - log.offset() - left - 2 * FRAME_HEADER_BYTES : room
     const step = isLast ? Infinity : stepLeft
@@ -85,7 +87,7 @@ export async function collect(
     if (drafted.rest === 'more') return round === 0 && drafted.bytes === 0 ? 'cramped' : 'more'
     room -= drafted.bytes
     if (!(await log.removeOldest())) return 'done'
-    stepLeft -= drafted.bytes + segmentBytes * REMOVAL_COST
+    stepLeft -= drafted.bytes + sizes.bytes * REMOVAL_COST
     if (stepLeft <= 0 && !isLast) return 'paused'
   }
   return 'more'

@@ -41,7 +41,7 @@ export class Reclaimer {
     if (collected === 'paused') collected = 'more'
     if (collected === 'done') this.#until = 0
     else if (collected === 'more' || collected === 'later') this.#freeBytesMin = 0
-    else this.#freeBytesMin = freeBytes + log.segmentBytes
+    else this.#freeBytesMin = freeBytes + log.sizes.bytes
     return collected
   }
 }

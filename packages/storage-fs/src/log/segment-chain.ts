@@ -106,10 +106,10 @@ export class SegmentChain {
 
   /** Gives room for votes and compactions back to a segment that an interrupted `clearRest` has left too short. */
   restoreRoom(): void {
-    const { segmentBytes } = this.#context
+    const segmentBytes = this.#context.sizes.bytes
     const least = this.#end.offset + 2 * FRAME_HEADER_BYTES
     const wanted = Math.min(least + 2 * keptBytes(segmentBytes), SEGMENT_BYTES_MAX)
-    // One of the full size is only used up, and does not grow with each start.
+    // A segment of the full size was not truncated, only filled. Extending it would make it grow with each start.
     const enough = Math.max(least, Math.min(wanted, segmentBytes))
     if (this.#size >= enough) return
     extend(this.current, wanted)
@@ -166,14 +166,15 @@ export class SegmentChain {
         : noSpace(error)
     }
     try {
-      // Only now, so that a sealed segment without a successor means that one was lost.
+      // The old segment is sealed only after its successor is durable. Recovery can then report a sealed segment
+      // without a successor as data loss, because no crash leaves that state.
       if (seal) await this.finish(FLAG_SEAL).catch(exceptFull)
       await this.#context.pipe.run([
         { op: 'target', file: spare.file, position: SEGMENT_HEADER_BYTES },
       ])
       if (this.#writer.failure !== undefined) throw this.#writer.failure
     } catch (error) {
-      // It stays on the disk, but a close does not release it, and an aborted one may be over.
+      // The file is part of the log on disk, but not yet of `#segments`, so closing the journal would not close it.
       spare.file.close()
       throw error
     }

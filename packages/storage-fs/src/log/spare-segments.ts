@@ -10,6 +10,7 @@ import { isNoSpace, lacksResources } from '../files/fs.ts'
 import { LOG_DIRECTORY } from '../format/layout.ts'
 import type { FsOp, LogPipe } from '../pipe/log-pipe.ts'
 import { discard } from '../allocation/segment-files.ts'
+import type { SegmentSizes } from '../allocation/segment-sizes.ts'
 
 /** How long a quota counts as full: only an attempt shows that it was raised. */
 const QUOTA_RETRY_MS = 30_000
@@ -29,7 +30,7 @@ export class SpareSegments {
   readonly #clock: Clock
   readonly #pipe: LogPipe
   readonly #directory: string
-  readonly #bytes: number
+  readonly #sizes: SegmentSizes
   readonly #ballast: Ballast
   readonly #descriptors: DescriptorWait
   #count = 0
@@ -40,7 +41,10 @@ export class SpareSegments {
   /** Whether the file system reported no room for the one that is being built. */
   #isDoubtful = false
   #isUntried = false
-  /** Until when the room that the file system reports is no sign of any, because the last one had none. */
+  /**
+   * Until when the reported free space is ignored. `statfs` does not show a quota, so a build that fails for lack of
+   * space although enough is reported has probably met one.
+   */
   #overQuotaUntil = Number.NEGATIVE_INFINITY
 
   constructor(context: JournalContext, descriptors: DescriptorWait) {
@@ -49,7 +53,7 @@ export class SpareSegments {
     this.#clock = context.clock
     this.#pipe = context.pipe
     this.#directory = `${context.directory}/${LOG_DIRECTORY}`
-    this.#bytes = context.segmentBytes
+    this.#sizes = context.sizes
     this.#ballast = context.ballast
   }
 
@@ -69,8 +73,8 @@ export class SpareSegments {
   }
 
   /**
-   * Waits for the next one, and builds it again if there is a sign of room: an attempt in vain fills the disk for a
-   * moment, and may fail a snapshot.
+   * Waits for the spare, and retries a failed build only if it is likely to succeed. A build that fails takes all free
+   * space for a moment, which could fail the very snapshot that is about to free some.
    */
   async retry(hasFailed: () => boolean): Promise<void> {
     await this.#building
@@ -80,7 +84,7 @@ export class SpareSegments {
       await (this.#building = this.#buildNext())
   }
 
-  /** A segment was removed, which a quota does not show. */
+  /** A segment was removed, so a build may succeed even under a quota that was just found full. */
   expectRoom(): void {
     this.#overQuotaUntil = Number.NEGATIVE_INFINITY
   }
@@ -88,7 +92,7 @@ export class SpareSegments {
   /** Whether the disk still has no room for one, and there is no reserve to give up. */
   async isExhausted(): Promise<boolean> {
     if (!this.#isMissing || this.#ballast.isHeld) return false
-    // What had no room may have been a larger one.
+    // The build that failed may have been that of a larger segment, while the ordinary spare exists.
     const ready = await this.#building
     if (ready !== undefined && !(ready instanceof QuorateError)) return false
     if (!this.#mayFit()) return true
@@ -98,22 +102,56 @@ export class SpareSegments {
   }
 
   /** Whether the file system reports room for one. */
-  #mayFit(): boolean {
+  #mayFit(bytes: number = this.#bytes): boolean {
     try {
-      return this.#fs.statfs(this.#directory).freeBytes >= this.#bytes
+      return this.#fs.statfs(this.#directory).freeBytes >= bytes
     } catch {
       return false
     }
   }
 
-  /** Begins to build the next one, unless one is there. */
+  get #bytes(): number {
+    return this.#sizes.bytes
+  }
+
+  /** Begins to build the spare, unless one of the right size exists. */
   prepare(): void {
-    this.#building ??= this.#buildNext()
+    if (this.#building === undefined) this.#building = this.#buildNext()
+    else if (this.#largerBytes() !== undefined) this.#building = this.#enlarge(this.#building)
+  }
+
+  /** The size that segments can grow to now, if any. They follow the ballast; `segment-sizes.ts` says why. */
+  #largerBytes(): number | undefined {
+    const bytes = Math.min(this.#ballast.bytes, this.#sizes.bytesMax)
+    return bytes > this.#bytes && this.#mayFit(bytes) ? bytes : undefined
+  }
+
+  /** Builds a larger spare, whose size applies from then on. Returns `undefined` if that fails. */
+  async #grow(bytes: number): Promise<Spare | undefined> {
+    const spare = await this.#build(bytes)
+    if (spare instanceof QuorateError) return undefined
+    this.#sizes.bytes = bytes
+    return spare
+  }
+
+  /**
+   * Replaces an unused spare with a larger one. A frame that exceeds the spare gets a segment of its own, so a log of
+   * only such frames would otherwise never grow, and each write would wait for a new file.
+   */
+  async #enlarge(building: Promise<Spare | QuorateError>): Promise<Spare | QuorateError> {
+    const unused = await building
+    if (unused instanceof QuorateError) return this.#buildNext()
+    const bytes = this.#largerBytes()
+    const larger = bytes === undefined ? undefined : await this.#grow(bytes)
+    if (larger !== undefined) this.discard(unused)
+    return larger ?? unused
   }
 
   async #buildNext(): Promise<Spare | QuorateError> {
     this.#isDoubtful = !this.#mayFit()
-    const spare = await this.#build(this.#bytes)
+    const bytes = this.#largerBytes()
+    const larger = bytes === undefined ? undefined : await this.#grow(bytes)
+    const spare = larger ?? (await this.#build(this.#bytes))
     this.#isDoubtful = false
     this.#isReady = !(spare instanceof QuorateError)
     this.#isUntried = spare instanceof QuorateError && lacksResources(spare.cause)
@@ -129,7 +167,7 @@ export class SpareSegments {
     const spare = await building
     this.#isReady = false
     this.#isUntried = false
-    // What failed a while ago may be possible now, and the reserve is for this.
+    // Space may have been freed since the build failed. If not, this is the moment to release the ballast.
     return spare instanceof Error ? this.#reclaim(this.#bytes) : spare
   }
 

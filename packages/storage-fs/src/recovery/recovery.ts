@@ -30,6 +30,7 @@ import {
   writtenEnd,
 } from '../format/segment.ts'
 import { createSegment, openSegments, trim } from '../allocation/segment-files.ts'
+import type { SegmentSizes } from '../allocation/segment-sizes.ts'
 import type { SegmentHeader } from '../format/segment-header.ts'
 
 /** What recovery needs. */
@@ -38,7 +39,8 @@ export interface RecoveryContext {
   readonly directory: string
   readonly cluster: ClusterId
   readonly host: NodeId
-  readonly segmentBytes: number
+  /** Recovery sets it to the size that the log has reached. */
+  readonly sizes: SegmentSizes
   /** What becomes of damaged entries: refuse to open, or report them as faulty. */
   readonly onDamage: 'halt' | 'repair'
   /** Whether an unfinished write at the end is refused rather than cut off. */
@@ -123,6 +125,7 @@ export function recoverLog(context: RecoveryContext): RecoveredLog {
       )
     }
     settleSlot(metaFile, meta)
+    context.sizes.resume(segments)
     const log = replayLog(context, segments, meta, metaFile)
     for (const segment of segments) trim(segment)
     return log
@@ -134,8 +137,8 @@ export function recoverLog(context: RecoveryContext): RecoveredLog {
 }
 
 /**
- * Writes the slot in force once more. It may have been written and never synced, or the sync may have
- * failed; the next one goes over the other slot, which would then be the last that is on the disk.
+ * Rewrites the newest slot of `meta`. After a kill or a failed sync, that slot may exist only in the page cache. The next
+ * write overwrites the other slot, and a power failure during that write would then leave no valid slot at all.
  */
 function settleSlot(file: FsFile, meta: MetaSlot): void {
   const { bytes, position } = encodeMetaSlot(meta)
@@ -166,7 +169,7 @@ function sweep(fs: Fs, directory: string): void {
 
 /** The log directory gets its name last, so that a half-made store is simply made again. */
 function createLog(context: RecoveryContext): RecoveredLog {
-  const { fs, directory, cluster, host, segmentBytes } = context
+  const { fs, directory, cluster, host, sizes } = context
   const metaPath = `${directory}/${META_FILE}`
   refuseRemains(context)
   refuseLogBelow(context)
@@ -194,7 +197,8 @@ function createLog(context: RecoveryContext): RecoveredLog {
     lsn: 1,
     nextGroup: 1,
   }
-  const made = createSegment(fs, building, header, new Uint8Array(0), segmentBytes)
+  sizes.begin(fs, directory)
+  const made = createSegment(fs, building, header, new Uint8Array(0), sizes.bytes)
   const log = `${directory}/${LOG_DIRECTORY}`
   fs.rename(building, log)
   fs.syncDir(directory)
@@ -364,7 +368,7 @@ function finish(context: RecoveryContext, log: Unfinished): RecoveredLog {
   }
   if (context.inPlace !== true)
     return settle(context, { ...common, ...forward(context, log, verdict, end), report })
-  // The same bytes at the same place: no sector changes that is on the disk already.
+  // Rewriting in place is safe even if it is torn, because sectors that are already durable get the same bytes again.
   const { file } = defined(segments.at(-1), 'a log has a segment')
   writeAll(file, bytes.bytes.subarray(verdict.proven, verdict.cut), verdict.proven)
   file.datasync()
@@ -405,11 +409,12 @@ function forward(
 
 /** A segment for frames that must be written: on a full disk one with room for votes and compactions. */
 function createSuccessor(
-  { fs, directory, segmentBytes }: RecoveryContext,
+  { fs, directory, sizes }: RecoveryContext,
   header: SegmentHeader,
   frames: Uint8Array,
 ): Segment {
   const folder = `${directory}/${LOG_DIRECTORY}`
+  const segmentBytes = sizes.bytes
   const least = SEGMENT_HEADER_BYTES + frames.length + 2 * FRAME_HEADER_BYTES
   try {
     return createSegment(fs, folder, header, frames, Math.max(segmentBytes, least))
@@ -453,7 +458,7 @@ function applyFrame(groups: Groups, segment: SegmentBytes, frame: FrameView): vo
 /** Checks that what was read is whole, and uses the second copy of a damaged hard state. */
 function settle(context: RecoveryContext, log: RecoveredLog): RecoveredLog {
   const [lost] = lostGroups(log.groups, log.meta, log.segments)
-  // A cut may have removed the last records of a group, and says so by its mark.
+  // A repair that truncates the log can remove all records of a group. It leaves the file `repaired` to say so.
   if (lost !== undefined && !isRepaired(context.fs, context.directory)) {
     const start = log.segments[0]?.header.start ?? 0
     throw damaged(start, `an earlier segment is missing, with all records of group ${lost}`)

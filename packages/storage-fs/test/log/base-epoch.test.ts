@@ -5,6 +5,7 @@ import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { SegmentSizes } from '../../src/allocation/segment-sizes.ts'
 import { applyMove, draftMoves, planCollection } from '../../src/log/collection.ts'
 import { Groups } from '../../src/recovery/replay.ts'
 import type { Segment } from '../../src/format/segment.ts'
@@ -59,20 +60,21 @@ describe('a segment that tells the epoch before the first entry', () => {
     return groups
   }
   const segments = [0, 1_500, 3_000].map((start) => ({ header: { start } }) as Segment)
+  const sizes = new SegmentSizes(0, false)
 
   it('goes only when it is told anew', () => {
     const groups = groupsCutAfter(14)
-    const moves = planCollection(groups, segments, 9_000, 0)?.moves ?? []
+    const moves = planCollection(groups, segments, 9_000, sizes)?.moves ?? []
     const [move] = moves
     expect(move?.image.state()).toMatchObject({ retained: 15, baseEpoch: 14 })
     expect(move?.entries).toEqual([])
     const [records] = draftMoves(moves, unused, 1_000, false).frames
     applyMove(groups, records ?? [], 6_000)
-    expect(planCollection(groups, segments, 9_000, 0)?.moves).toEqual([])
+    expect(planCollection(groups, segments, 9_000, sizes)?.moves).toEqual([])
   })
 
   it('is needed no more where a later one tells it', () => {
-    expect(planCollection(groupsCutAfter(15), segments, 9_000, 0)?.moves).toEqual([])
+    expect(planCollection(groupsCutAfter(15), segments, 9_000, sizes)?.moves).toEqual([])
   })
 })
 

@@ -15,7 +15,7 @@ it('restores no room beyond what a start reads of a segment', () => {
     },
   }
   const log = { segments: [{ header: { store: new Uint8Array(16), seq: 1 }, file }], offset }
-  const parts = [{ segmentBytes: SEGMENT_BYTES_MAX }, log] as unknown
+  const parts = [{ sizes: { bytes: SEGMENT_BYTES_MAX } }, log] as unknown
   const chain = new SegmentChain(...(parts as ConstructorParameters<typeof SegmentChain>))
   chain.restoreRoom()
   expect(chain.size).toBe(SEGMENT_BYTES_MAX)

@@ -12,6 +12,7 @@ import type {
 } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { SegmentSizes } from '../../src/allocation/segment-sizes.ts'
 import { makeDirectories } from '../../src/files/directories.ts'
 import { createFsStorage } from '../../src/fs-storage.ts'
 import type { FsStorage } from '../../src/fs-storage.ts'
@@ -99,7 +100,7 @@ export function recovered<T>(
     fs,
     directory: DIRECTORY,
     ...identity,
-    segmentBytes: SEGMENT_BYTES,
+    sizes: new SegmentSizes(SEGMENT_BYTES, false),
     onDamage: 'halt',
     newStore: () => new Uint8Array(16),
   })

@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-reclaim-without-room',
     file: `${src}/log/reclaimer.ts`,
-    find: 'freeBytes + log.segmentBytes',
+    find: 'freeBytes + log.sizes.bytes',
     replace: 'Math.min(0, freeBytes)',
     breaks: 'A step that found no room is not repeated each second.',
     killedBy: test('space/space', 'once there is room'),
@@ -364,7 +364,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-large-frame-fills-segment',
     file: `${src}/log/journal.ts`,
-    find: 'frame + keptBytes(this.#context.segmentBytes)',
+    find: 'frame + keptBytes(this.#context.sizes.bytes)',
     replace: 'frame',
     breaks: 'A compaction fits behind a large write on a full disk.',
     killedBy: test('space/space', 'compaction behind'),

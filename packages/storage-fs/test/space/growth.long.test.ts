@@ -1,0 +1,142 @@
+// With default options, segments and the ballast start small and grow, and a full disk is survivable at each step.
+import type { CrashFs } from '@quorate/sim'
+import { crashFs } from '@quorate/sim'
+import { expect, it } from 'vitest'
+import { entry, failure, settled, snapshotAt } from '../support/samples.ts'
+import type { Store } from '../support/stores.ts'
+import { codeOf, store, underQuota } from '../support/stores.ts'
+
+const MIB = 2 ** 20
+const DEFAULTS = { segmentBytes: undefined, ballastBytes: undefined, lowWaterBytes: undefined }
+/** Four of these fill the first segment. */
+const ENTRY_BYTES = 240_000
+
+function disk(freeBytes = 1e10): CrashFs {
+  return Object.assign(crashFs(), { freeBytes, tracks: false })
+}
+
+/** The sizes of the files, in MiB. */
+function sizes(fs: CrashFs): Record<'segments' | 'spare' | 'ballast', number[]> {
+  const matching = (folder: string, pattern: RegExp): number[] =>
+    fs
+      .readdir(folder)
+      .filter((name) => pattern.test(name))
+      .toSorted()
+      .map((name) => {
+        const file = fs.open(`${folder}/${name}`, 'r')
+        const bytes = file.size()
+        file.close()
+        return bytes / MIB
+      })
+  return {
+    segments: matching('/data/log', /\.seg$/),
+    spare: matching('/data/log', /^spare/),
+    ballast: matching('/data', /^ballast/),
+  }
+}
+
+async function append(to: Store, first: number, last: number, bytes = ENTRY_BYTES): Promise<void> {
+  for (let index = first; index <= last; index++) {
+    await to.write({ append: [entry(index, bytes)] })
+    await settled()
+  }
+}
+
+it('a new store preallocates 3 MiB, and grows to full segments without copying entries', async () => {
+  const growing = await store(DEFAULTS, disk())
+  expect(sizes(growing.fs)).toEqual({ segments: [1], spare: [1], ballast: [1] })
+  await append(growing, 1, 80)
+  expect(sizes(growing.fs)).toEqual({
+    segments: [1, 1, 1, 2, 4, 8, 16],
+    spare: [32],
+    ballast: [32],
+  })
+  await growing.storage.close()
+  growing.fs.freeBytes = 16 * MIB
+  expect(sizes((await store(DEFAULTS, growing.fs)).fs).spare).toEqual([16])
+})
+
+it('restarts and crashes do not enlarge a small store', async () => {
+  let small = await store(DEFAULTS)
+  for (let index = 1; index <= 4; index++) {
+    await small.append(index, index)
+    small = await store(DEFAULTS, index === 2 ? await small.closed() : small.crashed())
+  }
+  const { segments, spare, ballast } = sizes(small.fs)
+  expect([segments.at(-1), spare, ballast]).toEqual([1, [1], [1]])
+})
+
+it('segments grow although every frame is too large for the first spare', async () => {
+  const growing = await store(DEFAULTS, disk())
+  await append(growing, 1, 4, 1.5 * MIB)
+  expect(sizes(growing.fs).segments.at(-1)).toBe(4)
+  expect(sizes(growing.fs).spare).toEqual([8])
+})
+
+it('sizes that are set apply from the start', async () => {
+  const { fs } = await store({ ...DEFAULTS, segmentBytes: 2 * MIB }, disk())
+  expect(sizes(fs)).toEqual({ segments: [2], spare: [2], ballast: [2] })
+})
+
+it('the ballast grows with snapshots, and to its full size before the volume is low on space', async () => {
+  const small = await store(DEFAULTS, disk())
+  await small.append(1, 1)
+  await small.write({ snapshot: await snapshotAt(small.log, 1, 1.5 * MIB) })
+  const ballastWith = async (freeBytes: number): Promise<number[]> => {
+    small.fs.freeBytes = freeBytes
+    small.storage.space?.measure()
+    await settled()
+    return sizes(small.fs).ballast
+  }
+  expect(await ballastWith(600 * MIB)).toEqual([4])
+  expect(await ballastWith(500 * MIB)).toEqual([32])
+})
+
+it('a ballast that cannot grow stays, and segments do not outgrow it', async () => {
+  const growing = await store(DEFAULTS, disk())
+  growing.fs.hook = ({ name, path }) => {
+    if (name === 'rename' && path.includes('ballast')) throw failure('ENOSPC')
+  }
+  await append(growing, 1, 13)
+  expect(sizes(growing.fs)).toEqual({ segments: [1, 1, 1, 1], spare: [1], ballast: [1] })
+})
+
+it.for([1, 5, 9, 13].flatMap((last) => [false, true].map((isQuota) => ({ last, isQuota }))))(
+  'a log that is compacted keeps working on a disk that fills after $last entries (quota: $isQuota)',
+  async ({ last, isQuota }) => {
+    const full = await store(DEFAULTS, disk())
+    await append(full, 1, last)
+    full.fs.freeBytes = 0
+    if (isQuota) underQuota(full.fs)
+    // Passes through all preallocated space more than once.
+    for (let index = last + 1; index <= 16 + 5 * last; index++) {
+      await append(full, index, index)
+      await full.write({ snapshot: await snapshotAt(full.log, index), compactTo: index })
+    }
+    expect(await codeOf(full.write({ hardState: Uint8Array.of(1) }))).toBe('written')
+  },
+)
+
+it('a power failure during growth leaves a store that starts and votes on a full disk', async () => {
+  const growing = await store(DEFAULTS)
+  const crashes: { fs: CrashFs; acknowledged: number }[] = []
+  let acknowledged = 0
+  growing.fs.hook = ({ name }) => {
+    if (name !== 'rename' && name !== 'syncDir') return
+    for (const effects of [[], growing.fs.effects])
+      crashes.push({ fs: growing.fs.afterCrash(effects), acknowledged })
+  }
+  for (let index = 1; index <= 9; index++) {
+    await growing.write({ append: [entry(index, ENTRY_BYTES)] })
+    acknowledged = index
+    await settled()
+  }
+  expect(sizes(growing.fs)).toMatchObject({ spare: [2], ballast: [4] })
+  for (const crash of crashes) {
+    expect(crash.fs.readdir('/data')).toContain('ballast')
+    crash.fs.freeBytes = 0
+    const restarted = await store(DEFAULTS, crash.fs)
+    expect((await restarted.log.load()).lastIndex).toBeGreaterThanOrEqual(crash.acknowledged)
+    expect(await codeOf(restarted.write({ hardState: Uint8Array.of(1) }))).toBe('written')
+  }
+})
