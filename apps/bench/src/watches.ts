@@ -1,8 +1,9 @@
 // The cost of many prefix watches on three processes, beside etcd: idle CPU, and the put rate with watches of other keys
 // and with one matching watch per put. Slices alternate with a second cluster that has no watches. Needs Linux.
+// The part `clients` measures the idle CPU of one host whose clients each have a watch.
 //
-//   bench watches [--watches 10000] [--seconds 0.8] [--idle 8] [--warm-up 8] [--port 17700] [--dir DIRECTORY]
-import { readFileSync } from 'node:fs'
+//   bench watches [--parts watches,clients] [--watches 10000] [--clients 1000]
+//                 [--seconds 0.8] [--idle 8] [--warm-up 8] [--port 17700] [--dir DIRECTORY]
 import { mkdtemp, rm } from 'node:fs/promises'
 import { loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,10 +16,14 @@ import type { LoopResult, Put } from './durable-puts/load.ts'
 import { startQuorate } from './durable-puts/quorate.ts'
 import { median, record, round } from './record.ts'
 import { alternate, ratio } from './slices.ts'
+import { cpuPercent } from './watches/cpu.ts'
 import { etcdWatches } from './watches/etcd.ts'
+import { idleClients } from './watches/idle-clients.ts'
 
 const { values } = parseArgs({
   options: {
+    parts: { type: 'string', default: 'watches,clients' },
+    clients: { type: 'string', default: '1000' },
     watches: { type: 'string', default: '10000' },
     seconds: { type: 'string', default: '0.8' },
     idle: { type: 'string', default: '8' },
@@ -61,20 +66,6 @@ async function etcd(directory: string, port: number): Promise<WatchedStore> {
   return { ...store, watch: (onEvent) => etcdWatches(store.session, prefixes, onEvent) }
 }
 
-/** The user and system time of a process, in hundredths of a second. */
-function cpuTicks(pid: number): number {
-  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    .replace(/^.*\) /, '')
-    .split(' ')
-  return Number(fields[11]) + Number(fields[12])
-}
-
-async function idlePercent(pids: readonly number[]): Promise<number[]> {
-  const before = pids.map(cpuTicks)
-  await sleep(Number(values.idle) * 1_000)
-  return pids.map((pid, at) => round((cpuTicks(pid) - before[at]!) / Number(values.idle)))
-}
-
 function rate(put: Put, seconds = Number(values.seconds)): Promise<LoopResult> {
   return closedLoop(put, { clients: CALLERS, seconds, valueBytes: 256, label: 'watches' })
 }
@@ -102,7 +93,10 @@ async function measure(
   const notMatchingRatio = ratio(other, base, 'perSecond')
   const matchingRatio = ratio(own, base, 'perSecond')
   await sleep(SETTLE_MS)
-  const [idleClientPercent, ...idleHostPercent] = await idlePercent([process.pid, ...store.pids])
+  const [idleClientPercent, ...idleHostPercent] = await cpuPercent(
+    [process.pid, ...store.pids],
+    Number(values.idle),
+  )
   // Shows that every watch was alive during the idle time.
   const unwritten = [...prefixes]
   const writeRest = async (): Promise<void> => {
@@ -139,12 +133,38 @@ async function run(start: typeof etcd, warmUpSeconds: number): Promise<object> {
   }
 }
 
-const loadBefore = loadavg()[0]
-const rows = [await run(quorate, Number(values['warm-up']))]
-if (hasEtcd()) rows.push(await run(etcd, 1))
-else
-  console.error(
-    'etcd is not installed (Debian packages etcd-server and etcd-client): measured without it',
-  )
-console.table(rows)
-record('watches', { watches: prefixes.length, callers: CALLERS, loadBefore, rows })
+async function manyWatches(): Promise<void> {
+  const loadBefore = loadavg()[0]
+  const rows = [await run(quorate, Number(values['warm-up']))]
+  if (hasEtcd()) rows.push(await run(etcd, 1))
+  else
+    console.error(
+      'etcd is not installed (Debian packages etcd-server and etcd-client): measured without it',
+    )
+  console.table(rows)
+  record('watches', { watches: prefixes.length, callers: CALLERS, loadBefore, rows })
+}
+
+async function manyClients(): Promise<void> {
+  const loadBefore = loadavg()[0]
+  const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
+  const row = await idleClients({
+    directory,
+    port: PORT,
+    clients: Number(values.clients),
+    settleSeconds: Number(values['warm-up']),
+    seconds: 2 * Number(values.idle),
+  }).finally(() => rm(directory, { recursive: true, force: true }))
+  console.table([row])
+  record('watches-clients', { loadBefore, ...row })
+}
+
+const parts = new Map([
+  ['watches', manyWatches],
+  ['clients', manyClients],
+])
+for (const name of values.parts.split(',')) {
+  const part = parts.get(name)
+  if (part === undefined) throw new Error(`--parts must name watches or clients, got "${name}"`)
+  await part()
+}

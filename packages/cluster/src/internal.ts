@@ -51,6 +51,7 @@ export type { ServedClient } from './rpc/server/served-client.ts'
 export type { ServedCall, ServerLimits, Session } from './rpc/server/session.ts'
 
 // Streams: pushed subscriptions with flow control.
+export { SharedTimers } from './streams/shared-timers.ts'
 export { StreamClient } from './streams/stream-client.ts'
 export { StreamServer } from './streams/stream-server.ts'
 export type { ServerStream, StreamHandler, StreamSender } from './streams/stream-server.ts'

@@ -3,6 +3,7 @@ import { QuorateError, createRandom, systemClock } from '@quorate/core'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { errorReply } from '../src/protocol/reply.ts'
 import type { Reply } from '../src/protocol/reply.ts'
+import { SharedTimers } from '../src/streams/shared-timers.ts'
 import { StreamClient } from '../src/streams/stream-client.ts'
 import { StreamServer } from '../src/streams/stream-server.ts'
 
@@ -14,9 +15,15 @@ const take = (queue: number[]): Uint8Array => Uint8Array.from(queue.splice(0, 1)
 /** A host that echoes each byte, and clients for it. */
 function echoHost() {
   const clock = systemClock()
-  const host = { open: 0, pulls: 0, received: [] as number[] }
+  const host = { open: 0, pulls: 0, received: [] as number[], timers: 0 }
   const server = new StreamServer({
-    clock,
+    clock: {
+      ...clock,
+      setTimer(delayMs, run) {
+        host.timers++
+        return clock.setTimer(delayMs, run)
+      },
+    },
     random: createRandom(1),
     mapVersion: () => 1,
     accept(stream) {
@@ -37,8 +44,8 @@ function echoHost() {
       }
     },
   })
-  const connect = async (delayMs = 1) => {
-    const link = { connection: 'c', owner: 'u', delayMs, copies: 1, isBusy: false }
+  const connect = async (delayMs = 1, connection = 'c') => {
+    const link = { connection, owner: 'u', delayMs, copies: 1, isBusy: false }
     const [outbox, seen]: [number[], unknown[]] = [[], []]
     const stream = new StreamClient({
       clock,
@@ -91,6 +98,37 @@ test('a host builds no message without credit, and drops the stream of a vanishe
   link.copies = 0
   await vi.advanceTimersByTimeAsync(40_000)
   expect(host).toMatchObject({ open: 0, pulls: 1 })
+})
+
+test('idle streams share their timers, and each gets a heartbeat every 1.5 s', async () => {
+  const { host, connect } = echoHost()
+  for (let at = 0; at < 60; at++) await connect(1, `c${at}`)
+  Object.assign(host, { timers: 0, pulls: 0 })
+  await vi.advanceTimersByTimeAsync(10 * 1_501)
+  expect(host).toMatchObject({ open: 60, pulls: 600 })
+  expect(host.timers).toBeLessThanOrEqual(4 * 10)
+})
+
+test('shared timers fire at most a quarter early, never late, and not after being cancelled', () => {
+  const timers = new SharedTimers(systemClock())
+  const delays: number[] = []
+  for (let at = 0; at < 300; at++) {
+    const setMs = Date.now()
+    const timer = timers.setTimer(1_000, () => delays.push(Date.now() - setMs))
+    if (at % 3 === 0) timer.cancel()
+    vi.advanceTimersByTime(7)
+  }
+  vi.runAllTimers()
+  expect([delays.length, Math.max(...delays)]).toEqual([200, 1_000])
+  expect(Math.min(...delays)).toBeGreaterThanOrEqual(750)
+})
+
+test('shared timers form batches of 256, which end with their last member', () => {
+  const timers = new SharedTimers(systemClock())
+  const all = Array.from({ length: 1_000 }, () => timers.setTimer(1_000, () => {}))
+  expect(vi.getTimerCount()).toBe(4)
+  for (const timer of all) timer.cancel()
+  expect(vi.getTimerCount()).toBe(0)
 })
 
 test('a duplicated request ends the stream instead of repeating its message', async () => {

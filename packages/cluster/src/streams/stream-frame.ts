@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 
 const TYPES = ['open', 'send', 'receive', 'close'] as const
 
-/** A host without a message responds to `receive` after this time, so that silence means failure. */
+/** A host without a message responds to `receive` within this time, so that silence means failure. */
 export const HEARTBEAT_MS = 1_500
 /** The longest timeout of a stream request, reached on slow links. */
 export const STREAM_TIMEOUT_MAX_MS = 32_000

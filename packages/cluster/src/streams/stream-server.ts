@@ -3,6 +3,7 @@ import { ByteWriter, QuorateError } from '@quorate/core'
 import type { Clock, Random, Timer } from '@quorate/core'
 import { errorReply, okReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
+import { SharedTimers } from './shared-timers.ts'
 import { HEARTBEAT_MS, STREAM_TIMEOUT_MAX_MS, decodeStreamFrame } from './stream-frame.ts'
 
 const NO_BYTES = new Uint8Array(0)
@@ -46,11 +47,13 @@ export class StreamServer<Sender extends StreamSender> {
   readonly #context: StreamServerContext<Sender>
   readonly #byId = new Map<number, Stream<Sender>>()
   readonly #byConnection = new Map<string, Stream<Sender>>()
+  readonly #heartbeats: SharedTimers
   #lastId: number
   #isClosed = false
 
   constructor(context: StreamServerContext<Sender>) {
     this.#context = context
+    this.#heartbeats = new SharedTimers(context.clock)
     // A request for another host, or from before a restart, must not find a stream.
     this.#lastId = context.random.uint32() * 2 ** 20 + Math.floor(Math.abs(context.clock.wallNow()))
   }
@@ -86,7 +89,7 @@ export class StreamServer<Sender extends StreamSender> {
   #open(sender: Sender): Uint8Array {
     this.disconnect(sender.connection)
     const id = ++this.#lastId
-    const stream = new Stream(this.#context, sender, () => {
+    const stream = new Stream(this.#context, this.#heartbeats, sender, () => {
       this.#byId.delete(id)
       this.#byConnection.delete(sender.connection)
     })
@@ -101,23 +104,33 @@ export class StreamServer<Sender extends StreamSender> {
 class Stream<Sender extends StreamSender> implements ServerStream {
   readonly owner: string
   readonly #context: StreamServerContext<Sender>
+  readonly #heartbeats: SharedTimers
   readonly #handler: StreamHandler
   readonly #forget: () => void
   /** The `receive` in flight. */
   #credit: Respond | undefined
-  /** The heartbeat while there is credit, and otherwise the expiry of the stream. */
-  #timer: Timer | undefined
+  /** When the last credit was used. */
+  #respondedAtMs: number
+  #heartbeat: Timer | undefined
+  #expiry: Timer | undefined
   #sends = 0
   #receives = 0
   #hasMessage = false
   #isClosed = false
 
-  constructor(context: StreamServerContext<Sender>, sender: Sender, forget: () => void) {
+  constructor(
+    context: StreamServerContext<Sender>,
+    heartbeats: SharedTimers,
+    sender: Sender,
+    forget: () => void,
+  ) {
     this.owner = sender.owner
     this.#context = context
+    this.#heartbeats = heartbeats
     this.#forget = forget
     this.#handler = context.accept(this, sender)
-    this.#setTimer(STREAM_TIMEOUT_MAX_MS, () => this.close())
+    this.#respondedAtMs = context.clock.now()
+    this.#expiry = context.clock.setTimer(STREAM_TIMEOUT_MAX_MS, () => this.#checkExpiry())
   }
 
   onSend(sequence: number, message: Uint8Array): void {
@@ -128,7 +141,7 @@ class Stream<Sender extends StreamSender> implements ServerStream {
   onReceive(sequence: number, respond: Respond): void {
     if (sequence !== this.#receives++ || this.#credit !== undefined) throw endedError()
     this.#credit = respond
-    this.#setTimer(HEARTBEAT_MS, () => this.#flush(true))
+    this.#heartbeat = this.#heartbeats.setTimer(HEARTBEAT_MS, () => this.#flush(true))
     if (this.#hasMessage) this.#flushSoon()
   }
 
@@ -141,7 +154,7 @@ class Stream<Sender extends StreamSender> implements ServerStream {
   close(error: unknown = endedError()): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#timer?.cancel()
+    this.#expiry?.cancel()
     this.#forget()
     this.#handler.onClose()
     this.#respond(errorReply(this.#context.mapVersion(), error))
@@ -157,19 +170,24 @@ class Stream<Sender extends StreamSender> implements ServerStream {
     this.#hasMessage = false
     const message = this.#handler.pull()
     if (this.#isClosed || (message.length === 0 && !isHeartbeat)) return
-    this.#setTimer(STREAM_TIMEOUT_MAX_MS, () => this.close())
+    this.#respondedAtMs = this.#context.clock.now()
     this.#respond(okReply(this.#context.mapVersion(), message))
   }
 
   #respond(reply: Reply): void {
     const respond = this.#credit
     this.#credit = undefined
+    this.#heartbeat?.cancel()
     respond?.(reply)
   }
 
-  #setTimer(delayMs: number, run: () => void): void {
-    this.#timer?.cancel()
-    this.#timer = this.#context.clock.setTimer(delayMs, run)
+  /** Ends the stream of a client that has stopped sending credit. Checking late saves a timer per message. */
+  #checkExpiry(): void {
+    const { clock } = this.#context
+    const waitedMs = this.#credit === undefined ? clock.now() - this.#respondedAtMs : 0
+    const leftMs = STREAM_TIMEOUT_MAX_MS - waitedMs
+    if (leftMs < 1) this.close()
+    else this.#expiry = clock.setTimer(leftMs, () => this.#checkExpiry())
   }
 }
 

@@ -71,6 +71,7 @@ export class SubscriptionStream implements StreamHandler {
   }
 
   pull(): Uint8Array {
+    if (this.#unsent.size === 0) return new Uint8Array(0)
     const writer = new ByteWriter(256)
     for (const [id, response] of this.#unsent) {
       if (writer.length > MESSAGE_BYTES) break

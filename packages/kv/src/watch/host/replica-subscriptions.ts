@@ -55,6 +55,11 @@ export class ReplicaSubscriptions {
     })
   }
 
+  /** An upper bound of `progressOf` for all groups. */
+  get revision(): number {
+    return this.#revision
+  }
+
   join(group: SubscriptionGroup): void {
     this.#groups.add(group)
     if (this.#groups.size === 1) this.#checkHealthLater()

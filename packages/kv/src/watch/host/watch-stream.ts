@@ -70,7 +70,8 @@ export class WatchStream implements StreamHandler {
 
   /** A message takes no further pass once it is a quarter full. The pages of one pass fill at most half. */
   pull(): Uint8Array {
-    const out = new ByteWriter(256)
+    // Most messages are empty heartbeats, and V8 allocates more than 64 bytes outside its heap, which is slow.
+    const out = new ByteWriter(64)
     this.#recheckPermissions()
     for (const [name, notice] of this.#notices) {
       if (out.length > this.#bytesMax / 2) break
@@ -207,6 +208,7 @@ export class WatchStream implements StreamHandler {
     const nowMs = this.#context.clock.now()
     if (nowMs < this.#progressAtMs) return
     for (const [shard, group] of this.#groups) {
+      if (group.replica.revision <= group.reported) continue
       const revision = group.replica.progressOf(group)
       if (group.all.size === 0 || revision <= group.reported) continue
       if (out.length > 0.9 * this.#bytesMax) return this.#context.stream.notify()
