@@ -45,8 +45,11 @@ injectFaults(
   },
 )
 if (isCorrupted) await corruptEntry(directory)
+// `corruptEntry` needs the whole log in the first segment.
 const storage =
-  settings.storage === 'disk' ? fsStorage(directory, { onDamage: 'repair' }) : memoryStorage()
+  settings.storage === 'disk'
+    ? fsStorage(directory, { onDamage: 'repair', segmentBytes: 2 ** 25 })
+    : memoryStorage()
 injectDiskFaults(storage, () => conditions.disk)
 const host = await createHost({
   id,
