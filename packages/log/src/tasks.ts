@@ -66,7 +66,7 @@ export class Condition {
   readonly #waiters = new Set<() => void>()
 
   /** Resolves at the next `notify`, after `delayMs`, or once the signal is aborted. */
-  wait(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
+  wait(clock: Pick<Clock, 'setTimer'>, delayMs: number, signal: AbortSignal): Promise<void> {
     if (signal.aborted) return Promise.resolve()
     return new Promise((resolve) => {
       const wake = (): void => {

@@ -1,7 +1,9 @@
 // Topics, appends, reads, retention and compaction, through a remote client of simulated hosts.
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
+import { Condition } from '../src/tasks.ts'
 import { numbered, pack, unpackReply } from '../src/wire/message.ts'
+import { POLL_MS } from '../src/wire/requests.ts'
 import { all, text, values } from './support/records.ts'
 import { simulated } from './support/sim-log.ts'
 
@@ -46,6 +48,28 @@ describe('a topic', () => {
       expect(positions.flat()).toEqual(sent.map((_, offset) => ({ partition: 3, offset })))
       expect(await values(log.read('t', 3))).toEqual(sent)
       expect(cluster.committed(`log-${id}-3`)).toBeLessThan(10)
+    }))
+
+  it('ends the polls of idle readers together', () =>
+    simulated(one, async ({ log, cluster, pass }) => {
+      await log.createTopic('t')
+      const reads: Promise<unknown>[] = []
+      for (let at = 0; at < 20; at++) {
+        reads.push(log.read('t', 0, { follow: true })[Symbol.asyncIterator]().next())
+        await pass(100)
+      }
+      const endsMs: number[] = []
+      const { wait } = Object.getOwnPropertyDescriptors(Condition.prototype)
+      using spy = vi.spyOn(Condition.prototype, 'wait')
+      spy.mockImplementation(async function (this: Condition, timers, delayMs, signal) {
+        await wait.value?.call(this, timers, delayMs, signal)
+        if (delayMs === POLL_MS) endsMs.push(cluster.nowMs)
+      })
+      await pass(3 * POLL_MS)
+      expect(endsMs.length).toBeGreaterThan(30)
+      expect(new Set(endsMs).size).toBeLessThanOrEqual(10)
+      await log.append('t', [{ value: 'new' }])
+      await Promise.all(reads)
     }))
 
   it('is read from an offset, from a time, and as it grows', () =>

@@ -32,7 +32,7 @@ export class WatchStreams {
   /** The origin of this host's own streams. It checks the permissions of its embedded users itself. */
   readonly ownOrigin: StreamOrigin
   readonly #store: WatchedStore
-  readonly #server: StreamServer<StreamOrigin & StreamSender>
+  readonly #server: StreamServer<Pick<StreamOrigin, 'caller'> & StreamSender>
   #connections = 0
 
   constructor(store: WatchedStore) {
@@ -78,7 +78,7 @@ export class WatchStreams {
     const refusal = access.check(caller, demandOf(request))
     if (refusal !== undefined) throw refusal
     const owner = JSON.stringify([caller?.user, caller?.credential, caller?.isOperator === true])
-    this.#server.handle(payload, { ...origin, owner }, respond)
+    this.#server.handle(payload, { connection: origin.connection, caller, owner }, respond)
   }
 
   /** Returns the cluster-wide name of a new client connection. */

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { resolve } from 'node:path'
 import type { Cluster } from '@quorate/cluster'
 import { registerBackupSection } from '@quorate/cluster'
-import { ClusterTime, readinessRuleOf } from '@quorate/cluster/internal'
+import { ClusterTime, SharedTimers, readinessRuleOf } from '@quorate/cluster/internal'
 import type { Closeable, ConsensusFactory, NodeId } from '@quorate/core'
 import {
   checkInteger,
@@ -195,6 +195,7 @@ export async function createLogOn(
       replicasMax,
       peers,
       time,
+      pollTimers: new SharedTimers(host.clock),
       newId,
     }
     const placement = await (cluster === undefined

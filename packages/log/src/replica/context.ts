@@ -1,5 +1,5 @@
 // What all replicas and placements of a log share on one host.
-import type { ConsensusFactory } from '@quorate/core'
+import type { Clock, ConsensusFactory } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import type { Files } from '../disk/files.ts'
 import type { Peers } from '../wire/peers.ts'
@@ -17,5 +17,7 @@ export interface HostContext {
   readonly replicasMax: number
   readonly peers: Peers
   readonly time: LogTime
+  /** Ends the polls of idle readers in batches. */
+  readonly pollTimers: Pick<Clock, 'setTimer'>
   readonly newId: () => string
 }

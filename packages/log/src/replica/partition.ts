@@ -115,7 +115,7 @@ export class Partition {
     switch (request.op) {
       case 'fetch':
         if (request.wait && request.offset === machine.state.next) {
-          await machine.grown.wait(this.#clock, POLL_MS, this.#closing.signal)
+          await machine.grown.wait(this.#context.pollTimers, POLL_MS, this.#closing.signal)
         }
         return machine.read((view) => {
           // After an eviction, the next charge fails, and the client retries.
