@@ -97,7 +97,9 @@ export class Reconciler implements Administration {
     } else {
       this.followMap()
       await this.#replicas.idle
-      if (this.#context.waitsForMap) this.refresh()
+      // The shards of a new single host await the map too: its only voter has campaigned already, so the map does not
+      // count as fresh. They must not wait for the first poll.
+      if (this.#context.waitsForMap || this.#replicas.awaitsMap) this.refresh()
     }
     this.#poll(1)
   }
