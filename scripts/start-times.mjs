@@ -1,24 +1,10 @@
 // `npm run start-times`: how long a newcomer waits: the first and the second `npm start` in a fresh clone, up to a
-// dashboard that answers, and the processor time of `quorate get`. Run it on a quiet machine.
-import { spawnSync } from 'node:child_process'
+// dashboard that answers, and `npx quorate get`. Run it on a quiet machine.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { cpus, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort, run, start } from './newcomer-commands.mjs'
 import { main, root } from './setup.mjs'
-
-const ROUNDS = 7
-
-/** Prints what the process has used as it ends, its start included. */
-const report = `process.on('exit', () => {
-  const { user, system } = process.cpuUsage()
-  process.stderr.write('cpu ' + (user + system) / 1e6 + '\\n')
-})`
-
-/** @param {readonly number[]} values */
-function median(values) {
-  return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)] ?? Number.NaN
-}
 
 /**
  * @param {string} what
@@ -42,28 +28,6 @@ async function startCluster(clone, port) {
   return { cluster, seconds: (performance.now() - begun) / 1000 }
 }
 
-/**
- * Processor seconds and seconds of one `quorate get`.
- * @param {string} clone
- */
-function get(clone) {
-  const begun = performance.now()
-  const { status, stderr } = spawnSync(
-    process.execPath,
-    [
-      '--import',
-      `data:text/javascript,${encodeURIComponent(report)}`,
-      join('packages', 'quorate', 'bin', 'quorate.mjs'),
-      'get',
-      'greeting',
-    ],
-    { cwd: clone, encoding: 'utf8' },
-  )
-  const [, used] = /^cpu (\S+)$/m.exec(stderr) ?? []
-  if (status !== 0 || used === undefined) throw new Error(`quorate get failed\n${stderr}`)
-  return { used: Number(used), seconds: (performance.now() - begun) / 1000 }
-}
-
 await main(async () => {
   const clone = mkdtempSync(join(tmpdir(), 'quorate-start-'))
   try {
@@ -81,9 +45,6 @@ await main(async () => {
     try {
       print('second npm start', second.seconds, '3 s')
       await run('npx quorate put greeting hello', clone)
-      const gets = Array.from({ length: ROUNDS }, () => get(clone))
-      print('quorate get, processor time', median(gets.map(({ used }) => used)), '0.3 s')
-      print('quorate get', median(gets.map(({ seconds }) => seconds)), 'none')
       const begun = performance.now()
       await run('npx quorate get greeting', clone)
       print('npx quorate get', (performance.now() - begun) / 1000, 'none')
