@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { bundleWeb } from './bundle-web.mjs'
 import { findParts, manifestOf, writeDeclarations } from './declarations.mjs'
+import { directImports } from './direct-imports.mjs'
 import { copyLuaEngine } from './lua-engine.mjs'
 import { versionCheck } from './version-check.mjs'
 
@@ -59,6 +60,7 @@ async function writeModules(entries, parts) {
       outdir: dist,
       // What several entry points import exists once: classes and module state agree between them.
       splitting: true,
+      plugins: [directImports(parts)],
       platform: 'node',
       target: 'node20.19',
       external: Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies }),
@@ -106,6 +108,7 @@ function isFresh() {
     'bundle.mjs',
     'bundle-web.mjs',
     'declarations.mjs',
+    'direct-imports.mjs',
     'lua-engine.mjs',
     'version-check.mjs',
   ].map((name) => join(root, 'scripts', name))

@@ -85,7 +85,8 @@ const layers = {
     'server/http',
     'server/monitor server/auth',
     'server/topics server/stores membership json',
-    'tls net process state client compat server/permissions',
+    'client',
+    'tls net process state compat server/permissions',
   ],
 }
 

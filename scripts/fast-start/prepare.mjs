@@ -32,8 +32,9 @@ export async function prepareFastStart() {
   writeFileSync(script, `(function (require, importModule) {'use strict';${code}\n})`)
   const preload = fileURLToPath(new URL('preload.cjs', import.meta.url))
   const NODE_OPTIONS = `--require ${JSON.stringify(preload)}`
-  // The help loads every subcommand.
-  execFileSync(process.execPath, [command, '--help'], {
+  const help = execFileSync(process.execPath, [command, '--help'], { encoding: 'utf8' })
+  // The help loads the subcommands that follow it, and runs none.
+  execFileSync(process.execPath, [command, '--help', ...(help.match(/(?<=^ {2})[a-z]+/gm) ?? [])], {
     env: { ...process.env, NODE_OPTIONS, RECORD_BYTECODE: '1' },
   })
   return NODE_OPTIONS

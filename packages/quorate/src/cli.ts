@@ -1,7 +1,6 @@
 // The `quorate` command: parses, runs one command, and ends with the exit code of what happened.
-import { Command, CommanderError } from 'commander'
-import type { CommandGroup } from './cli/command-groups.ts'
-import { commandGroups } from './cli/command-groups.ts'
+import { Command, CommanderError, Help } from 'commander'
+import { commandGroups, hasCommand, listCommands } from './cli/command-groups.ts'
 import { CommandEnd, exitCodes, exitOf } from './process/exit-codes.ts'
 import { unwritable } from './output/output-error.ts'
 import { printable, printError } from './output/report.ts'
@@ -39,14 +38,28 @@ function passOptionsOn(group: Command, subcommand: Command): void {
   }
 }
 
-/** The program with the commands that `args` can mean: the one that they name, or all for the help. */
+/** Sorts the help. The parser's own option compares by locale, whose tables take a fifth of the time of `--help` to load. */
+function visibleCommands(command: Command): Command[] {
+  return new Help().visibleCommands(command).toSorted((a, b) => (a.name() < b.name() ? -1 : 1))
+}
+
+/** Loads the commands that `args` can mean. The name need not come first, as in `quorate help get`. */
+async function addCommands(program: Command, args: readonly string[]): Promise<void> {
+  const first = commandGroups.find((group) => hasCommand(group, args[0]))
+  for (const group of first === undefined ? commandGroups : [first]) {
+    program.commandsGroup(group.heading)
+    if (args.some((word) => hasCommand(group, word))) (await group.load())(program)
+    else listCommands(group, program)
+  }
+}
+
 async function createProgram(args: readonly string[], json: boolean): Promise<Command> {
   const program = new Command('quorate')
     .description('A sharded, replicated key-value store: run a cluster, use it, manage it.')
     .version('0.3.0')
     .showSuggestionAfterError()
     .enablePositionalOptions()
-    .configureHelp({ sortSubcommands: true })
+    .configureHelp({ visibleCommands })
     .addHelpText(
       'after',
       `
@@ -57,13 +70,7 @@ ${Object.values(exitCodes)
 
 A cluster is found by its file in the data directory (./data), or with --connect.`,
     )
-  const named = commandGroups.filter(({ names }) => names.includes(args[0] ?? ''))
-  const groups: readonly CommandGroup[] = named.length > 0 ? named : commandGroups
-  const added = await Promise.all(groups.map(({ load }) => load()))
-  for (const [at, { heading }] of groups.entries()) {
-    program.commandsGroup(heading)
-    added[at]?.(program)
-  }
+  await addCommands(program, args)
   for (const command of [program, ...program.commands.flatMap((one) => [one, ...one.commands])]) {
     command.exitOverride()
     if (command !== program) command.hook('preSubcommand', passOptionsOn)

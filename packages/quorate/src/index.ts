@@ -40,7 +40,7 @@ export type {
   RunningStore,
   ServingStore,
   Store,
-} from './host/open-store.ts'
+} from './host/store-handle.ts'
 export type {
   StoreCertificates,
   StoreHttpOptions,
@@ -52,5 +52,5 @@ export type {
 export type { Kv } from './kv.ts'
 export type { RecoveredGroup } from './recovery/plan.ts'
 export { recoverStore, recoveryReport } from './recovery/recover-store.ts'
-export type { RecoverOptions, RecoveryResult } from './recovery/recover-store.ts'
+export type { RecoverOptions, RecoveryResult } from './recovery/run-recovery.ts'
 export type { SurvivorOptions } from './recovery/survivor.ts'

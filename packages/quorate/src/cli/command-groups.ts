@@ -1,14 +1,25 @@
-// Which module has which commands. One that is named is loaded alone: `quorate get` neither reads nor
-// runs the code of servers and simulators.
+// Which module has which commands, and their lines in the help. Only the module of a named command is loaded:
+// `quorate get` does not compile servers and simulators, and `quorate --help` compiles no command.
 import type { Command } from 'commander'
 
 /** Commands that are loaded together. */
 export interface CommandGroup {
   /** What the help shows them under. */
   readonly heading: string
-  readonly names: readonly string[]
+  /** The summary of each command, by its usage. A test compares both with the command's definition. */
+  readonly commands: Readonly<Record<string, string>>
   /** Resolves with what adds them to the program. */
   load(): Promise<(program: Command) => void>
+}
+
+/** Whether a group has the command of this name. */
+export function hasCommand({ commands }: CommandGroup, name: string | undefined): boolean {
+  return Object.keys(commands).some((usage) => usage.split(' ')[0] === name)
+}
+
+/** Lists a group's commands for the help and for suggestions, without loading them. They cannot be run. */
+export function listCommands({ commands }: CommandGroup, program: Command): void {
+  for (const [usage, summary] of Object.entries(commands)) program.command(usage).summary(summary)
 }
 
 const RUN = 'Run a cluster:'
@@ -20,147 +31,189 @@ const LOOK_INTO = 'Check and simulate:'
 export const commandGroups: readonly CommandGroup[] = [
   {
     heading: RUN,
-    names: ['demo'],
+    commands: { 'demo [options]': 'run a cluster of several processes on this machine' },
     load: () => import('./host/demo.ts').then(({ addDemo }) => addDemo),
   },
   {
     heading: RUN,
-    names: ['kill', 'restart', 'pause', 'resume'],
+    commands: {
+      'kill [options] <hosts...>': 'kill hosts of the demo; they are restarted after two seconds',
+      'restart [options] <hosts...>': 'restart hosts of the demo gracefully, one at a time',
+      'pause [options] <hosts...>': 'freeze hosts of the demo',
+      'resume [options] <hosts...>': 'resume paused hosts of the demo',
+    },
     load: () => import('./host/demo-hosts.ts').then(({ addDemoHosts }) => addDemoHosts),
   },
   {
     heading: RUN,
-    names: ['serve'],
+    commands: { 'serve [options]': 'run a host, configured by flags, environment and a file' },
     load: () => import('./host/serve.ts').then(({ addServe }) => addServe),
   },
   {
     heading: RUN,
-    names: ['config'],
+    commands: { config: 'check a configuration file of "quorate serve"' },
     load: () => import('./host/config.ts').then(({ addConfig }) => addConfig),
   },
   {
     heading: RUN,
-    names: ['cert'],
+    commands: { cert: 'create a CA and TLS certificates for hosts and clients' },
     load: () => import('./host/cert.ts').then(({ addCert }) => addCert),
   },
   {
     heading: RUN,
-    names: ['node'],
+    commands: { 'node [options]': 'run one host of a cluster, configured by flags only' },
     load: () => import('./host/node.ts').then(({ addNode }) => addNode),
   },
   {
     heading: USE,
-    names: ['put', 'get', 'del', 'scan', 'count'],
+    commands: {
+      'put [options] <key> <value>': 'set a value',
+      'get [options] <key>': 'print a value; exit code 3 if there is none',
+      'del [options] <key>': 'delete a key; exit code 3 if there was none',
+      'scan [options] [prefix]': 'print keys and values in key order',
+      'count [options] [prefix]': 'print the number of keys',
+    },
     load: () => import('./data/client.ts').then(({ addClientCommands }) => addClientCommands),
   },
   {
     heading: USE,
-    names: ['txn'],
+    commands: { 'txn [options] [file]': 'run a transaction: if, do, else, as JSON' },
     load: () => import('./data/txn.ts').then(({ addTransaction }) => addTransaction),
   },
   {
     heading: USE,
-    names: ['watch'],
+    commands: { 'watch [options] [prefix]': 'print changes as they happen, until ctrl-C' },
     load: () => import('./data/watch.ts').then(({ addWatch }) => addWatch),
   },
   {
     heading: USE,
-    names: ['topic'],
+    commands: { 'topic [options]': 'list topics; subcommands change, append to and read them' },
     load: () => import('./topics/topic.ts').then(({ addTopic }) => addTopic),
   },
   {
     heading: USE,
-    names: ['blob'],
+    commands: { blob: 'store and read files of any size; hosts need --blobs' },
     load: () => import('./blobs/blob.ts').then(({ addBlob }) => addBlob),
   },
   {
     heading: USE,
-    names: ['stores'],
+    commands: { 'stores [options]': 'list, call and watch custom stores, and manage their timers' },
     load: () => import('./stores/stores.ts').then(({ addStores }) => addStores),
   },
   {
     heading: USE,
-    names: ['lock'],
+    commands: { 'lock [options] <name> <program...>': 'run a program while holding a lock' },
     load: () => import('./data/lock.ts').then(({ addLock }) => addLock),
   },
   {
     heading: USE,
-    names: ['load', 'import'],
+    commands: {
+      'load [options] [file]': 'load records from a file: CSV, TSV, NDJSON or a JSON array',
+      'import [options] <file>': 'load a file that export or scan --json has written',
+    },
     load: () => import('./data/load.ts').then(({ addLoad }) => addLoad),
   },
   {
     heading: USE,
-    names: ['export'],
+    commands: { 'export [options] <file>': 'write keys and values to an NDJSON file' },
     load: () => import('./data/export.ts').then(({ addExport }) => addExport),
   },
   {
     heading: LOOK_AFTER,
-    names: ['status'],
+    commands: {
+      'status [options]':
+        'show hosts and shards; exit code 6 if a shard has no leader, quorum, disk space or quota',
+    },
     load: () => import('./cluster/status.ts').then(({ addStatus }) => addStatus),
   },
   {
     heading: LOOK_AFTER,
-    names: ['top'],
+    commands: {
+      'top [options]': 'show hosts, shards, requests and their latency, live on a terminal',
+    },
     load: () => import('./top/top.ts').then(({ addTop }) => addTop),
   },
   {
     heading: LOOK_AFTER,
-    names: ['verify'],
+    commands: {
+      'verify [options]':
+        'compare the replicas of keys, topics, blobs and custom stores, and restore those that differ',
+    },
     load: () => import('./cluster/verify.ts').then(({ addVerify }) => addVerify),
   },
   {
     heading: LOOK_AFTER,
-    names: ['backup', 'restore'],
+    commands: {
+      'backup [options] <file>': 'back up a running cluster to a file',
+      'restore [options] <file>': 'restore a cluster from a backup file',
+    },
     load: () => import('./data/backup.ts').then(({ addBackup }) => addBackup),
   },
   {
     heading: LOOK_AFTER,
-    names: ['recover'],
+    commands: {
+      'recover [options]': 'recover a cluster after a permanent loss of quorum; may lose writes',
+    },
     load: () => import('./host/recover.ts').then(({ addRecover }) => addRecover),
   },
   {
     heading: LOOK_AFTER,
-    names: ['members', 'drain'],
+    commands: {
+      'members [options]': 'list the hosts and their replicas',
+      'drain [options] <host>': 'move all replicas and leaderships away from a host',
+    },
     load: () => import('./cluster/members.ts').then(({ addMembers }) => addMembers),
   },
   {
     heading: LOOK_AFTER,
-    names: ['replicas'],
+    commands: { 'replicas [options] [count]': 'show or change the replication factor' },
     load: () => import('./cluster/replicas.ts').then(({ addReplicas }) => addReplicas),
   },
   {
     heading: LOOK_AFTER,
-    names: ['user', 'token'],
+    commands: {
+      'user [options]': 'list the users of the cluster; subcommands change them',
+      'token [options]': 'list access tokens',
+    },
     load: () => import('./users/users.ts').then(({ addUsers }) => addUsers),
   },
   {
     heading: LOOK_AFTER,
-    names: ['leaders'],
+    commands: { 'leaders [options]': 'list the shards that each host leads' },
     load: () => import('./cluster/leaders.ts').then(({ addLeaders }) => addLeaders),
   },
   {
     heading: LOOK_AFTER,
-    names: ['move', 'plan'],
+    commands: {
+      'move [options] <shard>': 'move one replica of a shard',
+      'plan [options]': 'show current and next moves, with reasons',
+    },
     load: () => import('./cluster/moves.ts').then(({ addMoves }) => addMoves),
   },
   {
     heading: LOOK_INTO,
-    names: ['check'],
+    commands: {
+      'check [options] <file>':
+        'check whether a recorded history is linearizable: exit code 0 yes, 1 no, 2 not decided',
+    },
     load: () => import('./tools/check.ts').then(({ addCheck }) => addCheck),
   },
   {
     heading: LOOK_INTO,
-    names: ['sim'],
+    commands: { sim: 'simulate clusters with faults, from a seed' },
     load: () => import('./tools/sim.ts').then(({ addSim }) => addSim),
   },
   {
     heading: LOOK_INTO,
-    names: ['chaos'],
+    commands: {
+      'chaos [options]':
+        'run a new cluster on this machine under faults, and check its guarantees; exit code 1 if one is violated',
+    },
     load: () => import('./tools/chaos.ts').then(({ addChaos }) => addChaos),
   },
   {
     heading: LOOK_INTO,
-    names: ['store'],
+    commands: { store: 'check or repair the data of a stopped host (fs storage only)' },
     load: () => import('./host/store.ts').then(({ addStore }) => addStore),
   },
 ]

@@ -9,10 +9,9 @@ import type {
   StoreDefinition,
 } from '@quorate/cluster'
 import type { KvClient } from '@quorate/kv'
-import { webSocketDialer } from '@quorate/transport-ws'
-import { connectKeysWith, connectWith } from './connect-with.ts'
-import type { ConnectStoreOptions, DialerOf, StoreClientOptions } from './connect-with.ts'
-import { withClientPath } from './plain-path.ts'
+import { onDemand } from '../process/on-demand.ts'
+import type { ConnectStoreOptions, StoreClientOptions } from './connect-with.ts'
+import type * as Clients from './node-clients.ts'
 
 /**
  * Connects to a key-value store from Node or a browser.
@@ -41,7 +40,10 @@ export function connect(
   addresses: string | readonly string[],
   options: ConnectStoreOptions = {},
 ): Promise<KvClient> {
-  return connectKeysWith(addresses, options, (...given) => withClientPath(dialerOf(...given)))
+  const [hosts, given] = [[addresses].flat(), copyOf(options)]
+  return loadClients().then(({ connectKeysWith, keysDialerOf }) =>
+    connectKeysWith(hosts, given, keysDialerOf),
+  )
 }
 
 /**
@@ -104,8 +106,19 @@ export function connectStore<Commands, Queries>(
   addresses: string | readonly string[],
   options: StoreClientOptions = {},
 ): Promise<RemoteStore<Commands, Queries>> {
-  return connectWith(definition, addresses, options, dialerOf)
+  const [hosts, given] = [[addresses].flat(), copyOf(options)]
+  return loadClients().then(({ connectWith, dialerOf }) =>
+    connectWith(definition, hosts, given, dialerOf),
+  )
 }
 
-const dialerOf: DialerOf = (authorization, { tls }) =>
-  webSocketDialer({ tls, headers: authorization === undefined ? undefined : { authorization } })
+/** Loads the code of the clients, which importing `quorate` does not compile. */
+export function loadClients(): Promise<typeof Clients> {
+  return onDemand(import('./node-clients.ts'))
+}
+
+/** The caller may change its options while the code loads. Other values are left to the checks of the client. */
+function copyOf<Options>(options: Options): Options {
+  const isPlain = Object.getPrototypeOf(options ?? 0) === Object.prototype
+  return isPlain ? { ...options } : options
+}

@@ -1,11 +1,17 @@
 // Explains why a host hangs under the fake timers of a test. Fake timers that advance work, so the checks observe whether
 // a timer fires, and not which library has replaced it.
 import * as timers from 'node:timers'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { QuorateError } from '@quorate/core'
 import type { Closeable } from '@quorate/core'
 
 /** Copied at import, because test runners also replace the exports of `node:timers`. */
 const real = { setTimeout: timers.setTimeout, setImmediate: timers.setImmediate }
+/**
+ * Node fixes the named exports of `node:timers/promises` at its first import. That must happen here: the host's code is
+ * loaded later, possibly under fake timers, and would keep them.
+ */
+const realSleep = sleep
 /** Two seconds in short steps, so that one long pause of the process does not look like frozen timers. */
 const PATIENCE = { steps: 100, stepMs: 20 }
 const REMEDY =
@@ -39,9 +45,7 @@ async function isFrozen(name: keyof typeof real, isNeeded: () => boolean): Promi
   if (installed === real[name]) return false
   const fired = new Promise<boolean>((resolve) => installed(() => resolve(true)))
   for (let step = 0; step < PATIENCE.steps; step++) {
-    const pause = new Promise<boolean>((resolve) =>
-      real.setTimeout(resolve, PATIENCE.stepMs, false),
-    )
+    const pause = realSleep(PATIENCE.stepMs, false)
     if ((await Promise.race([fired, pause])) || globalThis[name] !== installed || !isNeeded())
       return false
   }

@@ -3,6 +3,7 @@
 import type { TlsOptions } from 'node:tls'
 import type { Closeable } from '@quorate/core'
 import { isLoopback, isWildcard, urlHost } from '../net/address.ts'
+import { onDemand } from '../process/on-demand.ts'
 import { clientTls } from '../server/auth/access.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'
 import type { Certificates } from '../tls/credentials.ts'
@@ -41,8 +42,8 @@ export function planRedis(options: StartOptions): OpenRedis | undefined {
     rejectUnauthorized: needsCertificate,
   })
   return async ({ host, kv, credentials, failure, open }, signIn) => {
-    // Loaded on demand, so that importing `quorate` does not pay for it.
-    const { serveRedis } = await import('@quorate/resp')
+    // Loaded on demand, so that a host without this port does not pay for it.
+    const { serveRedis } = await onDemand(import('@quorate/resp'))
     const { tls } = credentials.current
     const server = await serveRedis(kv, {
       port,

@@ -1,12 +1,14 @@
-// The table that says which module has which commands is right: a command that it lacks would be
-// found by the help alone.
+// The table of commands agrees with their definitions, which `quorate --help` does not load.
 import { Command } from 'commander'
 import { expect, it } from 'vitest'
-import { commandGroups } from '../../src/cli/command-groups.ts'
+import { commandGroups, listCommands } from '../../src/cli/command-groups.ts'
 
-it.each(commandGroups)('$names', async ({ names, load }) => {
-  const program = new Command()
-  const add = await load()
-  add(program)
-  expect(program.commands.map((command) => command.name())).toEqual(names)
+it('each group lists the names, arguments and summaries that its module defines', async () => {
+  for (const group of commandGroups) {
+    const [listed, loaded] = [new Command(), new Command()]
+    listCommands(group, listed)
+    const add = await group.load()
+    add(loaded)
+    expect.soft(listed.helpInformation()).toBe(loaded.helpInformation())
+  }
 })

@@ -1,12 +1,12 @@
 // Runs a command of the CLI in this process, which is much cheaper than starting a process for it.
 import { Command } from 'commander'
 import { vi } from 'vitest'
-import { commandGroups } from '../../src/cli/command-groups.ts'
+import { commandGroups, hasCommand } from '../../src/cli/command-groups.ts'
 
 /** The output, notes and error of a command. */
 export async function runInProcess(words: readonly string[], address: string): Promise<string> {
   const program = new Command().exitOverride().enablePositionalOptions()
-  const add = await commandGroups.find(({ names }) => names.includes(words[0]!))!.load()
+  const add = await commandGroups.find((group) => hasCommand(group, words[0]))!.load()
   add(program)
   let text = ''
   const spies = [process.stdout, process.stderr].map((stream) =>

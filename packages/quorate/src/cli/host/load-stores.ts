@@ -5,6 +5,7 @@ import { pathToFileURL } from 'node:url'
 import type { StoreDefinition } from '@quorate/cluster'
 import { isStoreDefinition, specOf } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
+import { loadClients } from '../../client/connect.ts'
 
 /**
  * The definitions of all files, each once.
@@ -39,6 +40,8 @@ export async function importFile(flag: string, path: string): Promise<Record<str
     throw invalid(flag, cause.code === 'ENOENT' ? `${path} does not exist` : cause.message, cause)
   })
   if (!stats.isFile()) throw invalid(flag, `${path} must be a file: name each module`)
+  // The module may connect much later, after an upgrade has replaced the files.
+  await loadClients()
   try {
     return (await import(pathToFileURL(path).href)) as Record<string, unknown>
   } catch (cause) {
