@@ -157,7 +157,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'cuts-map-asked-late',
     file: 'packages/cluster/src/reconcile/reconciler.ts',
-    find: 'if (this.#context.waitsForMap) this.refresh()',
+    find: 'if (this.#context.waitsForMap || this.#replicas.awaitsMap) this.refresh()',
     replace: '',
     breaks: 'A repaired host of the map opens its shards without waiting for its first check.',
     killedBy: [
