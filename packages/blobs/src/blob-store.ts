@@ -4,6 +4,7 @@ import { readinessRuleOf } from '@quorate/cluster/internal'
 import { registerBackupSection } from '@quorate/cluster'
 import type { AbortOptions, Lifecycle, NodeId, Unsubscribe } from '@quorate/core'
 import { QuorateError, activeCalls, checkId, rejectUnknownOptions } from '@quorate/core'
+import { within } from '@quorate/runtime/internal'
 import type {
   BlobBody,
   BlobDownload,
@@ -26,7 +27,7 @@ import { Census } from './maintenance/census.ts'
 import { checkHealth } from './maintenance/health.ts'
 import { Maintenance } from './maintenance/maintenance.ts'
 import { NAME_BYTES_MAX, optionalInteger, checkName, checkText } from './options.ts'
-import { abortable, within } from './tasks.ts'
+import { abortable } from './tasks.ts'
 import { putBlob } from './upload.ts'
 
 const TYPE_BYTES_MAX = 256
@@ -72,7 +73,7 @@ export class BlobStore implements HostedBlobs {
   async ready(signal: AbortSignal): Promise<void> {
     const { host, stepTimeoutMs } = this.#context
     const isOpening = (): boolean => this.status === 'opening'
-    if (isOpening()) await within(host.clock, stepTimeoutMs, abortable(this.opened, signal))
+    if (isOpening()) await within(host.clock, abortable(this.opened, signal), stepTimeoutMs)
     if (!isOpening()) return
     throw new QuorateError(
       'UNAVAILABLE',

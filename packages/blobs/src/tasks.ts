@@ -1,4 +1,4 @@
-// Cancellation, waiting and mutual exclusion for the asynchronous work of a blob store.
+// Cancellation and retries for the asynchronous work of a blob store.
 import type { Clock } from '@quorate/core'
 import {
   QuorateError,
@@ -24,18 +24,6 @@ export function abortable<T>(promise: Promise<T>, signal: AbortSignal): Promise<
     if (signal.aborted) abort()
     else onAbort(signal, abort)
     promise.finally(() => offAbort(signal, abort)).then(resolve, reject)
-  })
-}
-
-/** The result of a promise, or `undefined` if it takes longer than `waitMs`. */
-export function within<T>(
-  clock: Clock,
-  waitMs: number,
-  promise: Promise<T>,
-): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    const timer = clock.setTimer(waitMs, () => resolve(undefined))
-    promise.finally(() => timer.cancel()).then(resolve, reject)
   })
 }
 
@@ -93,19 +81,4 @@ export class Tasks {
 
 function closed(): QuorateError {
   return new QuorateError('CLOSED', 'the blob store is closed')
-}
-
-/** Runs tasks with the same key one after the other. */
-export class KeyedMutex {
-  readonly #last = new Map<string, Promise<unknown>>()
-
-  async run<T>(key: string, task: () => Promise<T>): Promise<T> {
-    const running = this.#last.get(key)?.then(task, task) ?? task()
-    this.#last.set(key, running)
-    try {
-      return await running
-    } finally {
-      if (this.#last.get(key) === running) this.#last.delete(key)
-    }
-  }
 }

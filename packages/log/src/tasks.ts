@@ -1,4 +1,4 @@
-// Deadlines, pauses and mutual exclusion on an injected clock.
+// Deadlines and pauses on an injected clock.
 import type { Clock, Timer } from '@quorate/core'
 import { offAbort, onAbort, QuorateError } from '@quorate/core'
 
@@ -83,17 +83,6 @@ export class Condition {
 
   notify(): void {
     for (const wake of this.#waiters) wake()
-  }
-}
-
-/** Runs jobs one at a time, in order. */
-export class Mutex {
-  #tail: Promise<void> = Promise.resolve()
-
-  run<T>(job: () => Promise<T> | T): Promise<T> {
-    const result = this.#tail.then(job)
-    this.#tail = result.then(ignore, ignore)
-    return result
   }
 }
 

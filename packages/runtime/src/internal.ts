@@ -1,4 +1,4 @@
-// What `@quorate/cluster` and `quorate` build on. It is not a public API, and may change in any release.
+// What other Quorate packages build on. It is not a public API, and may change in any release.
 export { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from './host/default-timeouts.ts'
 export { proposerOf } from './lanes/envelope.ts'
 export type { ProgramEnvironment } from './program/context.ts'
@@ -25,6 +25,7 @@ export { outcomeOfError, outcomeOfResult } from './program/tasks/task-outcome.ts
 export type { TaskOutcome } from './program/tasks/task-outcome.ts'
 export { TASK_LEASE_MS } from './program/tasks/task-steps.ts'
 export type { TaskRequest, TaskStep } from './program/tasks/task-steps.ts'
+export { Exclusive } from './time/exclusive.ts'
 export { within } from './time/waiting.ts'
 export { EXPIRED } from './program/messages.ts'
 export type { CancelRequest } from './program/messages.ts'

@@ -2,8 +2,8 @@
 // decided, which makes garbage collection safe without clocks: docs/adr/0062-blobs-follow-the-cluster.md
 import { join } from 'node:path'
 import { QuorateError } from '@quorate/core'
+import { Exclusive } from '@quorate/runtime/internal'
 import type { Settings } from '../options.ts'
-import { KeyedMutex } from '../tasks.ts'
 import { TEMPORARY, bucketsIn, replaceFile, storageError } from './directory.ts'
 import type { Chunks, Files } from './files.ts'
 import { except, hasCode } from './files.ts'
@@ -25,7 +25,8 @@ export class LocalBlocks {
   readonly #files: Files
   readonly #directory: string
   readonly #reserveBytes: number
-  readonly #mutex = new KeyedMutex()
+  /** By hash, for the blocks that are in use. */
+  readonly #mutexes = new Map<string, Exclusive>()
   /** Damaged files stay until they are replaced: one may be the last replica, or the error may be transient. */
   readonly #damaged = new Set<string>()
   readonly #deleting = new Set<string>()
@@ -196,7 +197,9 @@ export class LocalBlocks {
   }
 
   #locked<T>(hash: string, task: () => Promise<T>): Promise<T> {
-    return this.#mutex.run(hash, task).catch(this.#fail)
+    const mutex = this.#mutexes.get(hash) ?? new Exclusive(() => this.#mutexes.delete(hash))
+    this.#mutexes.set(hash, mutex)
+    return mutex.run(task).catch(this.#fail)
   }
 
   readonly #fail = (error: unknown): never => {

@@ -2,11 +2,11 @@
 // its value or version changes only if keys were restored, imported or lost: docs/adr/0062-blobs-follow-the-cluster.md
 import { join } from 'node:path'
 import { encodeUtf8, isQuorateError } from '@quorate/core'
+import { Exclusive } from '@quorate/runtime/internal'
 import { replaceFile, storageError } from '../blocks/directory.ts'
 import type { Files } from '../blocks/files.ts'
 import { except } from '../blocks/files.ts'
 import type { Settings } from '../options.ts'
-import { KeyedMutex } from '../tasks.ts'
 import { Table } from './table.ts'
 
 interface Accepted {
@@ -23,7 +23,7 @@ export class RollbackGuard {
   readonly #unusedId: string
   readonly #marker: Table<{ readonly id: string }>
   readonly #accepted: Table<Accepted>
-  readonly #mutex = new KeyedMutex()
+  readonly #mutex = new Exclusive()
   #recorded: string | undefined
 
   constructor(settings: Settings, files: Files, unusedId: string) {
@@ -59,7 +59,7 @@ export class RollbackGuard {
       if (this.#recorded !== undefined && accepted.isForced !== true) return true
       this.#recorded = epoch
       await this.#mutex
-        .run(this.#path, () => replaceFile(this.#files, this.#path, [encodeUtf8(epoch)]))
+        .run(() => replaceFile(this.#files, this.#path, [encodeUtf8(epoch)]))
         .catch((error: unknown) =>
           // A full disk needs garbage collection most.
           this.#settings.host.logger.warn(

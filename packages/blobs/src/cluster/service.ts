@@ -3,9 +3,9 @@ import type { ClusterService, ServiceHealth } from '@quorate/cluster'
 import type { CallOptions, NodeId, Unsubscribe } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { guardLeave } from '@quorate/runtime'
+import { within } from '@quorate/runtime/internal'
 import type { BlobsContext } from '../context.ts'
 import type { BlockCount, Census } from '../maintenance/census.ts'
-import { within } from '../tasks.ts'
 import { verifyBlocks } from './verify.ts'
 
 const WAIT_MS_MAX = 2_000
@@ -19,8 +19,11 @@ export function serviceName(store: string): string {
 export function serveCluster(context: BlobsContext, census: Census): Unsubscribe {
   const { cluster, host, name, registry, tasks } = context
   // A large store is counted over several calls.
-  const recent = ({ timeoutMs = Infinity }: CallOptions): Promise<BlockCount | undefined> =>
-    within(host.clock, Math.min(WAIT_MS_MAX, timeoutMs / 2), census.recent())
+  const recent = async ({ timeoutMs = Infinity }: CallOptions): Promise<BlockCount | undefined> => {
+    const counting = census.recent()
+    const how = await within(host.clock, counting, Math.min(WAIT_MS_MAX, timeoutMs / 2))
+    return how === 'done' ? counting : undefined
+  }
   const service: ClusterService = {
     name: serviceName(name),
     status: (options) =>

@@ -1,9 +1,10 @@
 // Schedules repair, garbage collection and scrubbing on one host, and reports their results.
 import { backoffMs, sleep } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { Exclusive } from '@quorate/runtime/internal'
 import type { MaintenanceReport, ScrubReport } from '../blobs.ts'
 import type { BlobsContext } from '../context.ts'
-import { KeyedMutex, abortable, checkSignal } from '../tasks.ts'
+import { abortable, checkSignal } from '../tasks.ts'
 import type { Census } from './census.ts'
 import { collectMetadata } from './collect.ts'
 import { MoveGate } from './move-gate.ts'
@@ -54,7 +55,7 @@ export class Maintenance {
   #wasFull = false
   /** Whether this was the first running host at the last pass. */
   #isCoordinator = false
-  readonly #mutex = new KeyedMutex()
+  readonly #mutex = new Exclusive()
   #downSinceMs: ReadonlyMap<NodeId, number> = new Map()
   /** Aborted to end the pause after the current pass. */
   #wake = new AbortController()
@@ -98,7 +99,7 @@ export class Maintenance {
   #enqueuePass(isRequested: boolean, signal: AbortSignal): Promise<PassReport> {
     const pass = (): Promise<PassReport> =>
       this.#context.tasks.run(signal, (own) => this.#pass(isRequested, own))
-    return abortable(this.#mutex.run('pass', pass), signal)
+    return abortable(this.#mutex.run(pass), signal)
   }
 
   /** Verifies every block. It begins at a random place, so that frequent restarts leave none unchecked. */

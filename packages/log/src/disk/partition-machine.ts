@@ -2,8 +2,9 @@
 // segment. A start ignores all other bytes, and the consensus log supplies the commands after it.
 import type { Command, DurableStateMachine } from '@quorate/core'
 import { FairQueue, QuorateError } from '@quorate/core'
+import { Exclusive } from '@quorate/runtime/internal'
 import type { TopicSettings } from '../log.ts'
-import { Condition, Mutex } from '../tasks.ts'
+import { Condition } from '../tasks.ts'
 import type { Batch } from '../wire/batch.ts'
 import { blocksOf, contentOf, damaged, makeBlock, readBatch } from '../wire/batch.ts'
 import { concat, EMPTY, EVICTING_VERSION, pack, unpack } from '../wire/message.ts'
@@ -49,7 +50,7 @@ export class PartitionMachine implements DurableStateMachine {
   readonly #settings: TopicSettings
   readonly #store: SegmentFiles
   readonly #writer: SegmentWriter
-  readonly #changes = new Mutex()
+  readonly #changes = new Exclusive()
   /** One read at a time bounds the memory of pages. */
   readonly #reads = new FairQueue(1)
   #cleaned: Cleaned

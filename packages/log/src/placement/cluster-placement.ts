@@ -1,9 +1,10 @@
 // Topics as a kind of set: the cluster places, moves, repairs and balances their partitions, and this host opens them.
 import type { Cluster, KindHandle, OpeningShard, OpenShard, SetShard } from '@quorate/cluster'
 import { isQuorateError, QuorateError, sleep } from '@quorate/core'
+import { Exclusive } from '@quorate/runtime/internal'
 import type { HostContext } from '../replica/context.ts'
 import { Partition } from '../replica/partition.ts'
-import { Condition, ignore, Mutex } from '../tasks.ts'
+import { Condition, ignore } from '../tasks.ts'
 import type { Address } from '../wire/requests.ts'
 import { keyOf } from '../wire/requests.ts'
 import { CATALOG_IDS_END, catalogGroupOf } from '../compat/catalog.ts'
@@ -27,7 +28,7 @@ export class ClusterPlacement implements Placement {
   readonly #running = new Map<string, Partition>()
   readonly #failures = new Map<string, unknown>()
   readonly #mapChanged = new Condition()
-  readonly #marking = new Mutex()
+  readonly #marking = new Exclusive()
   readonly #closing = new AbortController()
   readonly #unsubscribe: () => void
   readonly #working: Promise<void>

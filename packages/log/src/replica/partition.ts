@@ -2,13 +2,14 @@
 import type { OpeningShard } from '@quorate/cluster'
 import type { CallOptions, Clock, NodeId, PoolShare, Replica } from '@quorate/core'
 import { QuorateError, chargeResponse, membersOf, responseBudget } from '@quorate/core'
+import { Exclusive } from '@quorate/runtime/internal'
 import { BATCH_RECORDS_MAX } from '../checks.ts'
 import type { View } from '../disk/partition-machine.ts'
 import { isAppend, PartitionMachine } from '../disk/partition-machine.ts'
 import type { PartitionCommand } from '../disk/partition-state.ts'
 import { sizeOf } from '../disk/segments.ts'
 import type { Retention, TopicSettings } from '../log.ts'
-import { ignore, Mutex } from '../tasks.ts'
+import { ignore } from '../tasks.ts'
 import { recordsOf } from '../wire/batch.ts'
 import { concat, pack, unpack } from '../wire/message.ts'
 import type { Address, PartitionRequest, Request } from '../wire/requests.ts'
@@ -31,7 +32,7 @@ export class Partition {
   readonly #clock: Clock
   readonly #closing = new AbortController()
   readonly #call: CallOptions = { timeoutMs: ATTEMPT_MS }
-  readonly #maintenance = new Mutex()
+  readonly #maintenance = new Exclusive()
   #roster: Roster | undefined
   #repairing: Promise<void> | undefined
 
