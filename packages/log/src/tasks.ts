@@ -25,9 +25,7 @@ export class Scope {
   expire(delayMs: number, what: string): this {
     this.#timer?.cancel()
     if (this.signal.aborted) return this
-    this.#timer = this.#clock.setTimer(delayMs, () =>
-      this.end(new QuorateError('TIMEOUT', `${what} timed out after ${Math.round(delayMs)} ms`)),
-    )
+    this.#timer = this.#clock.setTimer(delayMs, () => this.end(timedOut(what, delayMs)))
     return this
   }
 
@@ -49,6 +47,10 @@ export class Scope {
     this.#timer?.cancel()
     for (const parent of this.#parents) offAbort(parent, this.#inherit)
   }
+}
+
+export function timedOut(what: string, afterMs: number): QuorateError {
+  return new QuorateError('TIMEOUT', `${what} timed out after ${Math.round(afterMs)} ms`)
 }
 
 /** Settles like `work`, or rejects with the reason of the signal once it is aborted. */

@@ -106,6 +106,24 @@ describe('a partition on disk', () => {
     expect(fs.openFiles).toBe(0)
   })
 
+  it.each(['read', 'snapshot', 'flush', 'clean'])(
+    'holds back a small append until a %s',
+    async (step) => {
+      const fs = crashFs()
+      const machine = await open(fs)
+      const size = (): Promise<number> => simFiles({ fs, pace: instant }).size('/p/1.segment')
+      await machine.apply(commands.slice(0, 1))
+      const firstBytes = machine.recordBytes()
+      await machine.apply(commands.slice(1, 2))
+      expect(await size()).toBe(firstBytes)
+      if (step === 'read') await latest(machine)
+      if (step === 'snapshot') await all(machine.snapshot())
+      if (step === 'flush') await machine.flush(2)
+      if (step === 'clean') await machine.clean(undefined, signal)
+      expect(await size()).toBe(machine.recordBytes())
+    },
+  )
+
   it('keeps the files of a snapshot while retention deletes them', async () => {
     const fs = crashFs()
     const [machine, copy] = [await open(fs), await open(crashFs())]

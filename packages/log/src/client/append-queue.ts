@@ -1,11 +1,12 @@
 // The appends of one client to one partition. One batch is in flight, and calls that arrive meanwhile form the next. Its
 // sequence number makes retries harmless, and keeps an abandoned batch from landing after a later one.
-import { isQuorateError, offAbort, onAbort } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, isMissingTopic } from '../checks.ts'
 import type { ProducerSequence } from '../log.ts'
 import { ignore } from '../tasks.ts'
 import { concat } from '../wire/message.ts'
 import type { Replies } from '../wire/requests.ts'
+import type { AppendCall } from './append-call.ts'
 import type { LogCalls } from './log-calls.ts'
 import { interruption, unknownOutcome } from './log-calls.ts'
 import { restoredTopic } from './restored-topic.ts'
@@ -18,6 +19,8 @@ export interface Part {
 }
 
 interface Pending extends Part {
+  /** Whether it belongs to the batch in flight. */
+  isInFlight: boolean
   resolve(offset: number): void
   reject(error: unknown): void
 }
@@ -29,8 +32,10 @@ export class AppendQueue {
   readonly #partition: number
   readonly #session: string
   readonly #queued = new Set<Pending>()
-  /** The batch in flight, which is retried while any of its callers waits. */
-  #flight: { waiting: number; readonly abort: AbortController } | undefined
+  /** The callers that still wait for the batch in flight. It is retried until none does. */
+  #waiting = 0
+  /** Abandons the batch in flight. Batches share a controller until it is used. */
+  #abandon = new AbortController()
   #sending = false
   #sequence = 0
   /** An offset that the partition of this topic id has reached. */
@@ -44,35 +49,34 @@ export class AppendQueue {
   }
 
   /** Resolves with the offset of the first record. */
-  add(part: Part, signal: AbortSignal): Promise<number> {
-    if (signal.aborted) return Promise.reject(interruption(signal))
+  add({ records, count, producer }: Part, call: AppendCall): Promise<number> {
     return new Promise((resolve, reject) => {
-      const abort = (): void => {
-        if (this.#queued.delete(pending)) reject(interruption(signal))
-        else if (this.#flight !== undefined && --this.#flight.waiting === 0)
-          this.#flight.abort.abort(signal.reason)
-        else reject(unknownOutcome(interruption(signal)))
-      }
-      const settling =
-        <T>(settle: (value: T) => void) =>
-        (value: T): void => {
-          offAbort(signal, abort)
-          settle(value)
-        }
-      const pending: Pending = { ...part, resolve: settling(resolve), reject: settling(reject) }
-      onAbort(signal, abort)
+      const pending: Pending = { records, count, producer, isInFlight: false, resolve, reject }
       this.#queued.add(pending)
+      call.onInterrupt((interrupted) => this.#withdraw(pending, interrupted))
       if (!this.#sending) this.#sendAll().catch(ignore)
     })
   }
 
+  #withdraw(pending: Pending, interrupted: AbortSignal): void {
+    if (this.#queued.delete(pending)) return pending.reject(interruption(interrupted))
+    // This part has ended, and its call waits for other partitions.
+    if (!pending.isInFlight) return
+    // The last caller learns from the retry loop whether any attempt may have taken effect.
+    if (--this.#waiting === 0) this.#abandon.abort(interrupted.reason)
+    else pending.reject(unknownOutcome(interruption(interrupted)))
+  }
+
   async #sendAll(): Promise<void> {
     this.#sending = true
+    // Calls that began together share the first batch.
+    await Promise.resolve()
     while (this.#queued.size > 0) {
       const batch = this.#take()
-      this.#flight = { waiting: batch.length, abort: new AbortController() }
+      this.#waiting = batch.length
+      if (this.#abandon.signal.aborted) this.#abandon = new AbortController()
       try {
-        let offset = await this.#send(batch, this.#flight.abort.signal)
+        let offset = await this.#send(batch, this.#abandon.signal)
         for (const pending of batch) {
           pending.resolve(offset)
           offset += pending.count
@@ -81,6 +85,11 @@ export class AppendQueue {
       } catch (error) {
         for (const pending of batch) pending.reject(error)
       }
+      for (const pending of batch) pending.isInFlight = false
+      // The callers of this batch often append again at once. Without this pause they would just miss the next batch,
+      // and each of their appends would take two round trips.
+      if (this.#queued.size > 0)
+        await new Promise<void>((resolve) => this.#calls.context.clock.defer(resolve))
     }
     this.#sending = false
   }
@@ -96,6 +105,7 @@ export class AppendQueue {
       if (batch.length > 0 && (isNamed || bytes > BATCH_BYTES_MAX || count > BATCH_RECORDS_MAX))
         break
       batch.push(pending)
+      pending.isInFlight = true
       this.#queued.delete(pending)
     }
     return batch

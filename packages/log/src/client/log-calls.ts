@@ -1,12 +1,25 @@
 // The requests of a log as calls of the shared retry loop, to the broker of this process or to remote hosts.
 import type { ReplyError } from '@quorate/cluster/internal'
-import { replyError, retryOperation } from '@quorate/cluster/internal'
+import {
+  DEFAULT_TIMEOUT_MS,
+  deadlines,
+  replyError,
+  retryOperation,
+} from '@quorate/cluster/internal'
 import type { CallOptions, Clock, ErrorCode, Logger, Random } from '@quorate/core'
-import { abortError, checkInteger, isQuorateError, QuorateError } from '@quorate/core'
+import {
+  abortError,
+  checkInteger,
+  isQuorateError,
+  offAbort,
+  onAbort,
+  QuorateError,
+} from '@quorate/core'
 import { Scope } from '../tasks.ts'
 import type { Message } from '../wire/message.ts'
 import { pack, unpackReply } from '../wire/message.ts'
 import type { Address, Op, Replies, Requests } from '../wire/requests.ts'
+import { AppendCall } from './append-call.ts'
 import type { RemoteHosts } from './remote-hosts.ts'
 
 const TRANSIENT: readonly ErrorCode[] = ['OUTCOME_UNKNOWN', 'TIMEOUT', 'CLOSED']
@@ -72,9 +85,12 @@ export class LogCalls {
   /** Replaces `CLOSED` if the log closes because its host has failed. */
   failure: QuorateError | undefined
   readonly #closing = new AbortController()
+  readonly #appends: ReturnType<typeof deadlines>
 
   constructor(context: ClientContext) {
     this.context = context
+    this.#appends = deadlines(context.clock)
+    onAbort(this.#closing.signal, () => this.#appends.expireAll())
   }
 
   /** A scope that also ends when the client closes. */
@@ -84,7 +100,7 @@ export class LogCalls {
 
   /** Runs a call of the user within its deadline, which all its requests share through the signal. */
   async call<T>(
-    { signal, timeoutMs = 10_000 }: CallOptions,
+    { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
     job: (signal: AbortSignal) => Promise<T>,
     extraMs = 0,
   ): Promise<T> {
@@ -93,6 +109,27 @@ export class LogCalls {
       .expire(timeoutMs + extraMs, 'the call')
       .run(job)
       .catch(this.rethrow)
+  }
+
+  /** Like {@link call}, but all appends share one timer, and none has a signal of its own. */
+  async append<T>(
+    { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
+    job: (call: AppendCall) => Promise<T>,
+  ): Promise<T> {
+    checkInteger('timeoutMs', Math.ceil(timeoutMs), 1)
+    const call = new AppendCall(this.context.clock, timeoutMs, this.#closing.signal)
+    const abort = (): void => call.interrupt(signal as AbortSignal)
+    if (signal?.aborted) abort()
+    else if (signal !== undefined) onAbort(signal, abort)
+    this.#appends.add(call)
+    try {
+      return await job(call)
+    } catch (error) {
+      return this.rethrow(error)
+    } finally {
+      this.#appends.remove(call)
+      if (signal !== undefined) offAbort(signal, abort)
+    }
   }
 
   /** Throws the error of a user's call, or the failure that has closed the log. */
@@ -112,7 +149,7 @@ export class LogCalls {
     if ('answer' in target)
       return this.retry(() => target.answer(request).then(unpackReply<Replies[O]>), signal, write)
     const partition = 'partition' in fields ? (fields as Address) : undefined
-    return target.run(request, partition, { ...RULES, write, read: read<Replies[O]> }, signal)
+    return target.run(request, partition, { write, read: read<Replies[O]>, ...RULES }, signal)
   }
 
   /** Retries an operation until it succeeds, fails permanently or the signal is aborted. */
@@ -120,13 +157,13 @@ export class LogCalls {
     const { clock, random } = this.context
     return retryOperation(
       {
-        ...RULES,
         clock,
         random,
         closed: this.#closing.signal,
         write,
         attempt,
         failureOf: (error) => (isQuorateError(error) ? failureOf(error) : undefined),
+        ...RULES,
       },
       { signal, timeoutMs: Infinity },
     )

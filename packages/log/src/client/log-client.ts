@@ -36,6 +36,7 @@ import type { LogCalls } from './log-calls.ts'
 import { resetGroup } from './reset-group.ts'
 
 const CALL = ['signal', 'timeoutMs']
+const APPEND = [...CALL, 'partition', 'producer']
 
 /** Checks the option `bufferBytes`, which has room for the largest append. */
 export function bufferBytesOf(given = 33_554_432): number {
@@ -103,8 +104,10 @@ export class LogClient extends Resource implements Log {
     options: AppendOptions = {},
   ): Promise<readonly Position[]> {
     checkTopicName(topic)
-    rejectUnknownOptions(options, [...CALL, 'partition', 'producer'], 'append')
-    return this.#call(options, (signal) => this.#producer.append(topic, records, options, signal))
+    rejectUnknownOptions(options, APPEND, 'append')
+    return this.#active.run(() =>
+      this.#calls.append(options, (call) => this.#producer.append(topic, records, options, call)),
+    )
   }
 
   read(topic: string, partition: number, options: ReadOptions = {}): AsyncIterable<StoredRecord> {

@@ -13,10 +13,10 @@ import { murmur3 } from '@quorate/ring'
 import type { Key, KeyPart } from '@quorate/core'
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, isMissingTopic } from '../checks.ts'
 import type { AppendOptions, NewRecord, Position } from '../log.ts'
-import { until } from '../tasks.ts'
 import { writeRecord } from '../wire/batch.ts'
 import { concat } from '../wire/message.ts'
 import type { Replies } from '../wire/requests.ts'
+import type { AppendCall } from './append-call.ts'
 import { AppendQueue } from './append-queue.ts'
 import type { LogCalls } from './log-calls.ts'
 import { interruption, unknownOutcome } from './log-calls.ts'
@@ -61,7 +61,7 @@ export class Producer {
     name: string,
     records: readonly NewRecord<Key | readonly KeyPart[]>[],
     options: AppendOptions,
-    signal: AbortSignal,
+    call: AppendCall,
   ): Promise<readonly Position[]> {
     const producer = options.producer && {
       id: checkId(options.producer.id, 'the id of a producer'),
@@ -81,15 +81,21 @@ export class Producer {
     const lookup = this.#lookups.get(name) ?? this.#lookUp(name)
     lookup.users++
     try {
-      return await this.#send(await until(signal, lookup.target), encoded, routing, signal)
+      // Even after the look-up, every append waits here, so that it cannot overtake one that is about to resume.
+      const target = await new Promise<Target>((resolve, reject) => {
+        call.onInterrupt((interrupted) => reject(interruption(interrupted)))
+        lookup.target.then(resolve, reject)
+      })
+      return await this.#send(target, encoded, routing, call)
     } catch (error) {
       const isUseless =
-        isMissingTopic(error) || (!lookup.isDone && (lookup.users === 1 || !signal.aborted))
+        isMissingTopic(error) ||
+        (!lookup.isDone && (lookup.users === 1 || call.interrupted === undefined))
       if (isUseless && this.#lookups.get(name) === lookup) {
         this.#lookups.delete(name)
         lookup.abort.abort()
       }
-      throw error === signal.reason ? interruption(signal) : error
+      throw error
     } finally {
       lookup.users--
       this.#freeBytes += cost
@@ -118,29 +124,34 @@ export class Producer {
     target: Target,
     encoded: readonly Encoded[],
     options: AppendOptions,
-    signal: AbortSignal,
+    call: AppendCall,
   ): Promise<readonly Position[]> {
-    const positions = Array.from<Position>({ length: encoded.length })
-    const results = await Promise.allSettled(
-      [...split(target, encoded, options)].map(async ([partition, places]) => {
-        const queue = (target.queues[partition] ??= new AppendQueue(this.#calls, target, partition))
-        const records = concat(places.map((at) => (encoded[at] as Encoded).bytes))
-        let offset = await queue.add(
-          { records, count: places.length, producer: options.producer },
-          signal,
-        )
+    const positions = encoded.map((): Position | undefined => undefined)
+    const parts: Promise<void>[] = []
+    for (const [partition, places] of split(target, encoded, options)) {
+      const queue = (target.queues[partition] ??= new AppendQueue(this.#calls, target, partition))
+      const records = concat(places.map((at) => (encoded[at] as Encoded).bytes))
+      const part = { records, count: places.length, producer: options.producer }
+      const onAppended = (offset: number): void => {
         for (const at of places) positions[at] = { partition, offset: offset++ }
-      }),
-    )
-    const errors = results
-      .filter((result) => result.status === 'rejected')
-      .map(({ reason }): unknown => reason)
-    if (errors.length === 0) return positions
-    const isPartial =
-      errors.length < results.length ||
-      errors.some((error) => isQuorateError(error, 'OUTCOME_UNKNOWN'))
-    throw isPartial ? unknownOutcome(errors[0]) : errors[0]
+      }
+      parts.push(queue.add(part, call).then(onAppended))
+    }
+    // Most appends have one partition, whose error is that of the call.
+    await (parts.length === 1 ? parts[0] : allParts(parts))
+    return positions as Position[]
   }
+}
+
+/** Waits for all partitions of a call. If only some fail, the call has partly taken effect. */
+async function allParts(parts: readonly Promise<void>[]): Promise<void> {
+  const errors = (await Promise.allSettled(parts))
+    .filter((result) => result.status === 'rejected')
+    .map(({ reason }): unknown => reason)
+  if (errors.length === 0) return
+  const isPartial =
+    errors.length < parts.length || errors.some((error) => isQuorateError(error, 'OUTCOME_UNKNOWN'))
+  throw isPartial ? unknownOutcome(errors[0]) : errors[0]
 }
 
 /** The places in the call of the records of each partition. */
@@ -170,7 +181,7 @@ function encodeAll(records: readonly NewRecord<Key | readonly KeyPart[]>[]): rea
   if (!Array.isArray(records)) throw new TypeError('records are a list such as [{ key, value }]')
   if (records.length > BATCH_RECORDS_MAX) throw tooLarge()
   const writer = new ByteWriter()
-  const spans = Array.from(records, (record: NewRecord<Key | readonly KeyPart[]>) => {
+  const spans = [...records].map((record: NewRecord<Key | readonly KeyPart[]>) => {
     const key = record.key === undefined ? undefined : bytesOf(flatKey(record.key), 'key')
     const start = writer.length
     writeRecord(writer, {

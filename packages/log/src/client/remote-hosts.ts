@@ -72,12 +72,12 @@ export class RemoteHosts {
     if (route.leader === route.hinted) route.hinted = undefined
     const request = (timeoutMs: number): LogRequest => ({ bytes, timeoutMs })
     const spec = {
-      ...rules,
       route,
       request,
       anyReplica: false,
       polls: true,
       attemptMs: RESPONSE_MS,
+      ...rules,
     }
     return this.#calls.run(spec, { signal, timeoutMs: Infinity })
   }

@@ -127,7 +127,8 @@ export class PartitionMachine implements DurableStateMachine {
         this.state.apply(index, unpack<PartitionCommand>(payload), batches),
       )
       for (const batch of batches) await this.#writer.add(batch)
-      await this.#writer.drain()
+      // The consensus log has made these records durable. Reads, snapshots, flushes and cleaning write what is held back.
+      await this.#writer.drainIfDue()
       if (batches.length > 0) this.grown.notify()
       return replies
     })
@@ -151,8 +152,10 @@ export class PartitionMachine implements DurableStateMachine {
     const view = this.#view()
     const unpin = (this.#unpinSnapshot = this.#store.pin(view.segments))
     let parts = [makeBlock(pack(this.state.save(), EMPTY, this.#version))]
+    const drain = (): Promise<void> => this.#change(() => this.#writer.drain())
     return (async function* () {
       try {
+        await drain()
         let size = 0
         for await (const { bytes } of view.scan({ offset: view.first })) {
           if (size >= SNAPSHOT_CHUNK_BYTES) {
@@ -199,6 +202,7 @@ export class PartitionMachine implements DurableStateMachine {
   /** Deletes the segments before the first offset, and compacts if that is due and the time is known. Calls must not overlap. */
   async clean(nowMs: number | undefined, signal: AbortSignal): Promise<void> {
     await this.#change(async () => {
+      await this.#writer.drain()
       const { segments } = this.#writer
       const expired = segments.findLastIndex(({ end }) => end <= this.state.first) + 1
       if (expired === 0) return
@@ -280,7 +284,8 @@ export class PartitionMachine implements DurableStateMachine {
   }
 
   async #pinned<T>(job: (view: View) => Promise<T> | T): Promise<T> {
-    const [view, unpin] = await this.#change(() => {
+    const [view, unpin] = await this.#change(async () => {
+      await this.#writer.drain()
       const current = this.#view()
       return [current, this.#store.pin(current.segments)] as const
     })

@@ -5,6 +5,8 @@ import type { FileWriter } from './files.ts'
 import type { Segment, SegmentFiles } from './segments.ts'
 
 const BUFFER_BYTES = 1_048_576
+/** The most that stays buffered between commands. It is small because a host may have thousands of partitions. */
+const HELD_BYTES = 16_384
 
 /** Its calls must not overlap, and it must not be used after a failure, except to close it. */
 export class SegmentWriter {
@@ -34,6 +36,16 @@ export class SegmentWriter {
     this.#buffer.push(bytes)
     this.#bufferBytes += bytes.length
     if (this.#bufferBytes >= BUFFER_BYTES) await this.drain()
+  }
+
+  /**
+   * Like {@link drain}, but holds back small batches, to write them together.
+   *
+   * The first write to a file is never held back. A replica that reopens on a disk that is still full or broken then
+   * fails while it replays its log, instead of appearing healthy.
+   */
+  async drainIfDue(): Promise<void> {
+    if (this.#file === undefined || this.#bufferBytes >= HELD_BYTES) await this.drain()
   }
 
   /** Makes all batches readable. */

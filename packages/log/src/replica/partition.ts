@@ -219,7 +219,11 @@ export class Partition {
     const { time } = this.#context
     const timeMs =
       time.agreed() ?? (await time.estimate(this.replica.consensus().membership.voters))
-    const command = { ...request, count: countRecords(body, this.#settings), timeMs }
+    // V8 is slow to add fields after a spread.
+    const command = Object.assign({}, request, {
+      count: countRecords(body, this.#settings),
+      timeMs,
+    })
     if (!request.named || this.machine.state.evictsProducers) return this.#propose(command, body)
     const reply = await this.#propose(command, body)
     if (unpack<{ error?: { code: string } }>(reply).head.error?.code !== 'LIMIT_EXCEEDED')
