@@ -7,7 +7,8 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 
 const here = dirname(fileURLToPath(import.meta.url))
-const [suite, ...rest] = process.argv.slice(2)
+const [name, ...rest] = process.argv.slice(2)
+const suite = name === 'raft-step' ? 'consensus-step' : name
 const entry = join(here, 'src', `${suite ?? ''}.ts`)
 if (suite === undefined || !existsSync(entry)) {
   const suites = readdirSync(join(here, 'src')).filter((file) => file.endsWith('.ts'))

@@ -104,13 +104,8 @@ class Trio {
   }
 }
 
-interface Rates {
-  readonly cpu: number
-  readonly wall: number
-}
-
-/** Entries that all three replicas applied, per second of processor time and of the clock. */
-function commitFor(trio: Trio, commands: readonly Uint8Array[]): Rates {
+/** Entries that all three replicas applied, per second of processor time. */
+function commitFor(trio: Trio, commands: readonly Uint8Array[]): number {
   const before = trio.applied
   const cpu = process.cpuUsage()
   const start = performance.now()
@@ -118,10 +113,9 @@ function commitFor(trio: Trio, commands: readonly Uint8Array[]): Rates {
     for (let n = 0; n < 64; n++) trio.commit(commands)
     trio.beat()
   } while (performance.now() - start < SECONDS * 1_000)
-  const wall = (performance.now() - start) / 1_000
   const { user, system } = process.cpuUsage(cpu)
   const entries = (trio.applied - before) / 3
-  return { cpu: (entries * 1e6) / (user + system), wall: entries / wall }
+  return (entries * 1e6) / (user + system)
 }
 
 const results = [1, 16, 64, 256].map((batch) => {
@@ -131,8 +125,8 @@ const results = [1, 16, 64, 256].map((batch) => {
   for (const trio of Object.values(trios)) commitFor(trio, commands)
   // In turns, so that whatever else the machine does falls on both.
   for (let n = 0; n < ROUNDS; n++) {
-    rates.raft.push(commitFor(trios.raft, commands).cpu)
-    rates.paxos.push(commitFor(trios.paxos, commands).cpu)
+    rates.raft.push(commitFor(trios.raft, commands))
+    rates.paxos.push(commitFor(trios.paxos, commands))
   }
   const raftPerCpuSecond = median(rates.raft)
   const paxosPerCpuSecond = median(rates.paxos)

@@ -21,6 +21,7 @@ import { hasZooKeeper, startZooKeeper } from './durable-puts/zookeeper.ts'
 const { values } = parseArgs({
   options: {
     ...comparisonOptions,
+    consensus: { type: 'string', default: 'raft,paxos' },
     peers: { type: 'string', default: 'zookeeper,nats,etcd' },
     member: { type: 'string' },
   },

@@ -94,7 +94,7 @@ export function compare<Store extends MeasuredStore>(
   prepare: (store: Store) => Put | Promise<Put>,
 ): Promise<void> {
   const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)]
-  const [warmUp, connections] = [Number(values['warm-up']), Number(values.connections)]
+  const [warmUpSeconds, connections] = [Number(values['warm-up']), Number(values.connections)]
   return withStores(
     onPorts(clusters, Number(values.port), connections),
     values.dir,
@@ -102,10 +102,7 @@ export function compare<Store extends MeasuredStore>(
       const operations: Put[] = []
       for (const store of stores) {
         const operation = await prepare(store)
-        // Otherwise the first rows measure the compiler, which shares the cores with the hosts.
-        const warmUpSeconds = store.isNative ? Math.min(warmUp, NATIVE_WARM_UP_SECONDS) : warmUp
-        await load(operation, 64, warmUpSeconds)
-        await load(operation, 1, warmUpSeconds / 6)
+        await warmUp(store, operation, warmUpSeconds)
         operations.push(operation)
       }
       const rows: object[] = []
@@ -121,21 +118,39 @@ export function compare<Store extends MeasuredStore>(
         connections,
         rounds,
         seconds,
-        warmUp,
+        warmUp: warmUpSeconds,
         rows,
       })
     },
   )
 }
 
-/** A row for each peer, and one for each pair of a Quorate cluster and a peer. */
-function rowsOf(stores: readonly MeasuredStore[], slices: readonly LoopResult[][]): object[] {
+/** Without it, the first rows measure the compiler, which shares the cores with the hosts. */
+export async function warmUp(
+  store: MeasuredStore,
+  operation: Put,
+  secondsMax: number,
+): Promise<void> {
+  const seconds = store.isNative ? Math.min(secondsMax, NATIVE_WARM_UP_SECONDS) : secondsMax
+  await load(operation, 64, seconds)
+  await load(operation, 1, seconds / 6)
+}
+
+/** A row for each peer, and one for each pair of a Quorate cluster and a peer. Paxos is also paired with Raft. */
+export function rowsOf(
+  stores: readonly MeasuredStore[],
+  slices: readonly LoopResult[][],
+): object[] {
   const sides = stores.map(({ name }, at) => ({ store: name, own: slices[at]! }))
   const peers = sides.filter(({ store }) => !store.startsWith('quorate'))
   return sides.flatMap((side) => {
     const { store, own } = side
-    if (peers.length === 0 || peers.includes(side)) return [{ store, ...summarise(own, undefined) }]
-    return peers.map((peer) => ({ store, ...summarise(own, peer.own), ratioTo: peer.store }))
+    const onRaft = sides.filter(
+      (other) => other !== side && other.store === store.replace('paxos', 'raft'),
+    )
+    const bases = [...peers, ...onRaft]
+    if (bases.length === 0 || peers.includes(side)) return [{ store, ...summarise(own, undefined) }]
+    return bases.map((peer) => ({ store, ...summarise(own, peer.own), ratioTo: peer.store }))
   })
 }
 

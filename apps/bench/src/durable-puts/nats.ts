@@ -1,4 +1,4 @@
-// A JetStream key-value bucket on three NATS servers, and a minimal client of its leader. NATS acknowledges a put
+// A JetStream key-value bucket or stream on three NATS servers, and a minimal client of its leader. NATS acknowledges a put
 // without syncing it, so its figures are not those of a durable store.
 import { execFileSync, spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -19,14 +19,39 @@ const BUCKET = {
   max_msgs_per_subject: 1,
   discard: 'new',
 }
+const STREAM = {
+  name: 'bench',
+  subjects: ['records'],
+  storage: 'file',
+  num_replicas: MEMBERS.length,
+}
 
 /** Whether Debian's `nats-server` is installed. */
 export function hasNats(): boolean {
   return existsSync(SERVER)
 }
 
-/** Starts a cluster with its data below `directory`, ports from `port`. */
-export async function startNats(
+/** Starts a bucket with its data below `directory`, ports from `port`. */
+export function startNats(
+  directory: string,
+  port: number,
+  connections: number,
+): Promise<MeasuredStore> {
+  return start(BUCKET, (key) => `$KV.bench.${key}`, directory, port, connections)
+}
+
+/** Likewise starts a stream. A put appends its value, and ignores its key. */
+export function startNatsStream(
+  directory: string,
+  port: number,
+  connections: number,
+): Promise<MeasuredStore> {
+  return start(STREAM, () => 'records', directory, port, connections)
+}
+
+async function start(
+  stream: typeof STREAM,
+  subjectOf: (key: string) => string,
   directory: string,
   port: number,
   connections: number,
@@ -35,14 +60,14 @@ export async function startNats(
   const children = MEMBERS.map((member) => spawnServer(directory, port, member))
   const stop = (): Promise<void> => stopChildren(children)
   try {
-    const leader = await onceStarted('NATS', () => createBucket(port))
+    const leader = await onceStarted('NATS', () => createStream(stream, port))
     const clients = await Promise.all(
       Array.from({ length: connections }, () => open(port + leader)),
     )
     return {
       name: `NATS ${version} (does not sync)`,
       isNative: true,
-      put: (key, value, at = 0) => request(clients[at % connections]!, `$KV.bench.${key}`, value),
+      put: (key, value, at = 0) => request(clients[at % connections]!, subjectOf(key), value),
       stop,
     }
   } catch (error) {
@@ -66,16 +91,16 @@ function spawnServer(directory: string, port: number, member: number): ChildProc
   return spawn(SERVER, ['--jetstream', ...flags], { stdio: 'ignore' })
 }
 
-/** Returns the member that leads the bucket. */
-async function createBucket(port: number): Promise<number> {
+/** Returns the member that leads the stream. */
+async function createStream(stream: typeof STREAM, port: number): Promise<number> {
   const client = await open(port)
   // A cluster without a leader may not respond.
   client.socket.setTimeout(1_000, () => client.socket.destroy())
   try {
     const response = await request(
       client,
-      `$JS.API.STREAM.CREATE.${BUCKET.name}`,
-      Buffer.from(JSON.stringify(BUCKET)),
+      `$JS.API.STREAM.CREATE.${stream.name}`,
+      Buffer.from(JSON.stringify(stream)),
     )
     const { leader } = (JSON.parse(response) as { cluster: { leader?: string } }).cluster
     if (leader === undefined) throw new Error(response)

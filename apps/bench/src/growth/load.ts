@@ -3,10 +3,19 @@ import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { KvClient } from '@quorate/kv'
 import { round } from '../record.ts'
+import { atFixedRate } from './fixed-rate.ts'
 
 /** The figures of one phase. */
 export type Observed = Record<
-  'seconds' | 'perSecond' | 'failed' | 'longestPutMs' | 'putsOver1s' | 'largestShardMiB' | 'shards',
+  | 'seconds'
+  | 'perSecond'
+  | 'failed'
+  | 'p50Ms'
+  | 'p99Ms'
+  | 'longestPutMs'
+  | 'putsOver1s'
+  | 'largestShardMiB'
+  | 'shards',
   number
 >
 
@@ -28,24 +37,43 @@ export class Load {
     this.#valueBytes = valueBytes
   }
 
-  /** Writes until `isDone`, and samples the sizes of the shards every second. */
-  async run(writers: number, isDone: () => boolean): Promise<Observed> {
+  /** Writes until `isDone`, each writer one put at a time. */
+  run(writers: number, isDone: () => boolean): Promise<Observed> {
+    return this.#observe((put) =>
+      Promise.all(
+        Array.from({ length: writers }, async () => {
+          while (!isDone()) await put(performance.now())
+        }),
+      ),
+    )
+  }
+
+  /** Writes at a fixed rate. The latency of a put counts from when it was due. */
+  runAtRate(perSecond: number, seconds: number): Promise<Observed> {
+    return this.#observe((put) => atFixedRate(perSecond, perSecond * seconds, put))
+  }
+
+  /** Times the puts of `write`, and samples the sizes of the shards every second. */
+  async #observe(
+    write: (put: (dueMs: number) => Promise<void>) => Promise<unknown>,
+  ): Promise<Observed> {
     const seen = { failed: 0, longestPutMs: 0, putsOver1s: 0, largestShardMiB: 0, shards: 0 }
     const [began, first] = [performance.now(), this.count]
-    const write = async (): Promise<void> => {
-      while (!isDone()) {
-        const [key, before] = [this.#nextKey(), performance.now()]
-        await this.#kv.put(key, hashOf(key, this.#valueBytes)).catch((error: unknown) => {
-          this.#failed.add(key)
-          if (seen.failed++ === 0) console.error(error)
-        })
-        const ms = Math.round(performance.now() - before)
-        seen.longestPutMs = Math.max(seen.longestPutMs, ms)
-        if (ms > 1_000) seen.putsOver1s++
-      }
+    const latencies: number[] = []
+    const done = new AbortController()
+    const put = async (dueMs: number): Promise<void> => {
+      const key = this.#nextKey()
+      await this.#kv.put(key, hashOf(key, this.#valueBytes)).catch((error: unknown) => {
+        this.#failed.add(key)
+        if (seen.failed++ === 0) console.error(error)
+      })
+      const ms = performance.now() - dueMs
+      latencies.push(ms)
+      seen.longestPutMs = Math.max(seen.longestPutMs, Math.round(ms))
+      if (ms > 1_000) seen.putsOver1s++
     }
     const watch = async (): Promise<void> => {
-      for (let second = 0; !isDone(); second++, await sleep(1_000)) {
+      for (let second = 0; !done.signal.aborted; second++, await sleep(1_000)) {
         const { shards, jobs = [] } = await this.#kv.status()
         const sizes = shards.map(({ bytes }) => Math.round(bytes / 2 ** 20))
         seen.largestShardMiB = Math.max(seen.largestShardMiB, ...sizes)
@@ -56,10 +84,20 @@ export class Load {
       }
     }
     const watching = watch()
-    await Promise.all(Array.from({ length: writers }, write))
+    await write(put)
+    done.abort()
     const seconds = (performance.now() - began) / 1_000
     await watching
-    return { ...seen, seconds: round(seconds), perSecond: round((this.count - first) / seconds) }
+    latencies.sort((a, b) => a - b)
+    const at = (share: number): number =>
+      round(latencies[Math.floor(latencies.length * share)] ?? Number.NaN)
+    return {
+      ...seen,
+      p50Ms: at(0.5),
+      p99Ms: at(0.99),
+      seconds: round(seconds),
+      perSecond: round((this.count - first) / seconds),
+    }
   }
 
   /** Returns the number of acknowledged keys, or throws unless all have their value. */
