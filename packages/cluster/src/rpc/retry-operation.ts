@@ -49,13 +49,14 @@ export function retryOperation<T>(operation: Operation<T>, options: CallOptions)
   if (closed.aborted) close()
   else onAbort(closed, close)
   const spec: RequestSpec<undefined, number> = {
-    ...operation,
     route: { shard: 0, epoch: 0, leader: '', members: [''] },
     anyReplica: true,
     polls: true,
     attemptMs: Infinity,
     request: (timeoutMs) => timeoutMs,
     read: () => ({ value: undefined }),
+    // Last, because V8 is slow to add fields after a spread.
+    ...operation,
   }
   return calls
     .run(spec, options)

@@ -35,14 +35,14 @@ export class RoutedCalls<Request> {
 
   constructor(options: RoutedCallsOptions<Request>) {
     this.#callsMax = options.callsMax ?? 65_536
-    this.#context = {
-      ...options,
-      relearn: options.relearn ?? ((_, done) => done()),
+    // Not a spread, after which V8 is slow to add fields: `retryOperation` constructs this class for every call.
+    this.#context = Object.assign({}, options, {
+      relearn: options.relearn ?? ((_: NodeId, done: () => void) => done()),
       deadlines: deadlines(options.clock),
       silence: new Silence(options.own),
       isClosed: () => this.#closeReason !== undefined,
       failure: () => (this.#closeReason?.code === 'CLOSED' ? undefined : this.#closeReason),
-    }
+    })
   }
 
   run<T>(spec: RequestSpec<T, Request>, options: CallOptions, slot?: Slot): Promise<T> {

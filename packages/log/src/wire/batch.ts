@@ -60,7 +60,7 @@ export function makeBlock(...parts: readonly Uint8Array[]): Uint8Array {
   const header = new ByteWriter(HEADER_BYTES)
   header.uint32(parts.reduce((sum, { length }) => sum + length, 0))
   header.uint32(parts.reduce((crc, part) => crc32c(part, crc), 0))
-  return concat([header.view(), ...parts])
+  return concat([header.finish(), ...parts])
 }
 
 export function contentOf(block: Uint8Array): Uint8Array {
@@ -70,7 +70,7 @@ export function contentOf(block: Uint8Array): Uint8Array {
 export function makeBatch({ base, end, timeMs, records }: Omit<Batch, 'bytes'>): Batch {
   const head = new ByteWriter(24)
   for (const value of [base, end - base, timeMs]) head.varint(value)
-  return { base, end, timeMs, records, bytes: makeBlock(head.view(), records) }
+  return { base, end, timeMs, records, bytes: makeBlock(head.finish(), records) }
 }
 
 export function readBatch(bytes: Uint8Array): Batch {

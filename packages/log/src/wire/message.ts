@@ -5,6 +5,8 @@ import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/c
 const VERSION = 1
 /** Marks the manifest and snapshots of a partition that evicts producers. Release 0.2.0 would diverge, and refuses them. */
 export const EVICTING_VERSION = 2
+/** V8 keeps arrays up to this size on its heap, which is much cheaper, until a view of them is taken. */
+const SMALL_BYTES = 64
 export const EMPTY: Uint8Array = new Uint8Array(0)
 
 export interface Message<Head> {
@@ -24,11 +26,12 @@ export function pack(
   body: Uint8Array = EMPTY,
   version: number = VERSION,
 ): Uint8Array {
-  const writer = new ByteWriter(body.length + 256)
+  const json = JSON.stringify(head)
+  const writer = new ByteWriter(json.length + body.length + 8)
   writer.uint8(version)
-  writer.text(JSON.stringify(head))
+  writer.text(json)
   writer.raw(body)
-  return writer.view()
+  return writer.length <= SMALL_BYTES ? writer.finish() : writer.view()
 }
 
 /** Splits a message. Of its head, only that it is an object is checked. */
@@ -48,7 +51,10 @@ export function unpack<Head>(
   try {
     const head: unknown = JSON.parse(reader.text())
     if (typeof head !== 'object' || head === null) throw new TypeError('not an object')
-    return { head: head as Head, body: reader.raw(reader.remaining) }
+    return {
+      head: head as Head,
+      body: reader.remaining === 0 ? EMPTY : reader.raw(reader.remaining),
+    }
   } catch (cause) {
     throw new QuorateError('MALFORMED', 'the head of a message is not a JSON object', { cause })
   }
