@@ -36,6 +36,7 @@ interface ChannelContext<Request, Welcome> {
 export type Respond = (reply: Reply) => void
 
 interface Pending<Request> extends Outgoing<Request> {
+  readonly sentMs: number
   respond: Respond
   isOverdue: boolean
   /** Whether `respond` has been told of a timeout. */
@@ -58,6 +59,8 @@ export class Channel<
   readonly address: string
   /** Identifies the cluster of the host; empty while unknown. */
   clusterIds: readonly string[] = []
+  /** The quickest response so far, which estimates the distance to the host: load and consensus only add to it. */
+  roundTripMs: number = Infinity
   readonly #context: ChannelContext<Request, Welcome>
   readonly #pending = new CallTable<Pending<Request>>()
   #connection: Connection | undefined
@@ -69,6 +72,7 @@ export class Channel<
   #stall: Stall | undefined
   #isRetired = false
   #lastId = 0
+  #lastFrameMs = 0
 
   constructor(context: ChannelContext<Request, Welcome>) {
     this.#context = context
@@ -99,6 +103,7 @@ export class Channel<
   async shakeHands(connection: Connection, accept: (welcome: Welcome) => void): Promise<void> {
     this.#connection = connection
     const { clock, codec } = this.#context
+    const sentMs = clock.now()
     const timer = clock.setTimer(HANDSHAKE_TIMEOUT_MS, () =>
       this.#onWelcome?.(unavailable(`${this.address} did not complete the handshake in time`)),
     )
@@ -114,6 +119,7 @@ export class Channel<
     if (this.#connection !== connection) {
       throw new QuorateError('UNAVAILABLE', `${this.address} closed the connection`)
     }
+    this.roundTripMs = this.#lastFrameMs - sentMs
     accept(codec.readWelcome(reply.body, this.address))
   }
 
@@ -182,6 +188,7 @@ export class Channel<
       request,
       target,
       attempts,
+      sentMs: now,
       dueMs,
       respond,
       isSent: false,
@@ -292,12 +299,14 @@ export class Channel<
     if (!pending.isSent) this.#queue?.withdraw(pending)
     const unanswered = pending.attempts?.unanswered
     unanswered?.splice(unanswered.indexOf(pending), 1)
+    if (reply.ok) this.roundTripMs = Math.min(this.roundTripMs, this.#lastFrameMs - pending.sentMs)
     if (reply.ok || !pending.hasFailed) pending.respond(reply)
   }
 
   onFrame(frame: Uint8Array): void {
     if (this.#connection === undefined) return
     this.#stall = undefined
+    this.#lastFrameMs = this.#context.clock.now()
     this.#heartbeat?.onFrame()
     try {
       this.#context.codec.read(frame, this.#onRecord)

@@ -77,6 +77,11 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
     return this.#current?.clusterIds ?? []
   }
 
+  /** The quickest response on the latest connection. */
+  get roundTripMs(): number | undefined {
+    return this.#current?.roundTripMs
+  }
+
   /** Connects unless it is live, connecting or backing off. */
   dial(): void {
     if (this.#closing.signal.aborted || this.isLive || this.#redialTimer !== undefined) return

@@ -160,6 +160,11 @@ export class Pool<
     return responding.length > 0 ? responding : open
   }
 
+  /** The quickest response of a host; `undefined` if it has never been connected. */
+  roundTripMs(host: NodeId): number | undefined {
+    return this.#direct(host)?.roundTripMs
+  }
+
   nearest(hosts: readonly NodeId[]): NodeId | undefined {
     return hosts.find((host) => this.#direct(host)?.isLive === true)
   }

@@ -2,7 +2,7 @@
 // client, so the client can repeat whatever the host has sent, and gets the first result.
 import type { RoutedCalls } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { CallOptions, Clock, ShardId, Timer } from '@quorate/core'
+import type { CallOptions, Clock, NodeId, ShardId, Timer } from '@quorate/core'
 import { BATCH_BYTES_MAX } from '../machine/command-batch.ts'
 import type { TransactionBody } from '../machine/command.ts'
 import { SentTransaction } from '../machine/compose.ts'
@@ -29,6 +29,10 @@ const RESOLVE_MS = 100
 const PATIENT_MS = 4_000
 /** How long after a pause the shared coordinator is avoided. */
 const DISTRUST_MS = 10_000
+/** Hosts whose round trips differ by up to this count as neighbours, as do the zones of one region. */
+const NEARBY_MS = 5
+/** Under load even the quickest responses of neighbours differ by tens of milliseconds, but rarely by this factor. */
+const DISTANT_FACTOR = 4
 
 type Done = KvResult & { readonly ok: true }
 
@@ -59,6 +63,8 @@ export interface DelegationContext {
   readonly routes: RouteTable
   readonly calls: RoutedCalls<KvRequest>
   readonly commandBytesMax: number
+  /** The network round trip from a remote client to a host, if it is known. */
+  readonly roundTripMs?: ((host: NodeId) => number | undefined) | undefined
   newWrite(shard: ShardId, body: TransactionBody, options: CallOptions, what: string): SessionWrite
   send(write: SessionWrite, options: CallOptions): Promise<Done>
 }
@@ -116,16 +122,34 @@ export class CommitDelegation {
   }
 
   /**
-   * The route whose leader coordinates. Batches grow if clients agree, so it is the first one that is led by a host of the
-   * primary. That host may be otherwise uninvolved, which is a risk after a failure or close to the deadline.
+   * The route whose leader coordinates. A host batches the commits of all its clients, so throughput is highest if clients
+   * agree on a coordinator. They take the first shard whose leader has a replica of the primary and is near its leader.
+   *
+   * That host may be otherwise uninvolved, and its failure would delay the commit. So after a recent failure, or close to
+   * the deadline, the primary's leader coordinates.
    */
   #coordinatorOf(primary: Route, { timeoutMs = 0 }: CallOptions): Route {
     const { clock, routes } = this.#context
     if (timeoutMs < PATIENT_MS || clock.now() < this.#pausedUntilMs + DISTRUST_MS) return primary
     const first = routes.all.find(
-      ({ leader }) => leader !== undefined && primary.members.includes(leader),
+      ({ leader }) =>
+        leader !== undefined &&
+        primary.members.includes(leader) &&
+        !this.#areDistant(leader, primary.leader),
     )
     return first === undefined || first.leader === primary.leader ? primary : first
+  }
+
+  /**
+   * Whether two hosts are known to be far apart. If one is 2 ms from this client and the other 80 ms, they are about 78 ms
+   * or more from each other, and a coordinator on one would pay that for each command that it sends to the other.
+   */
+  #areDistant(host: NodeId, other: NodeId | undefined): boolean {
+    if (other === undefined || other === host) return false
+    const hostMs = this.#context.roundTripMs?.(host)
+    const otherMs = this.#context.roundTripMs?.(other)
+    if (hostMs === undefined || otherMs === undefined) return false
+    return Math.max(hostMs, otherMs) > DISTANT_FACTOR * Math.min(hostMs, otherMs) + NEARBY_MS
   }
 
   #call(
