@@ -376,6 +376,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
   let managed: ManagedPlacement | undefined
   const mapHosts = options.managed ? initialMapHosts(options.managed, hostsOf(partitioner)) : []
   checkZone(options.managed?.zone)
+  checkZone(options.managed?.leaderZone, 'leaderZone')
   const zones = options.managed && hostZones(partitioner, options.managed.zones)
   const layout = layoutOf(options.consensus.name, partitioner, mapHosts)
   const store: Store = new Store({

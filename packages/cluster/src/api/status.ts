@@ -149,6 +149,8 @@ export interface JobStatus {
 export interface ClusterStatus {
   /** The zones that hosts have recorded with the option `zone`, in order of name; absent if there are none. */
   readonly zones?: readonly ZoneStatus[] | undefined
+  /** The preferred zone for leaders; absent if no responding host has the option `leaderZone`. */
+  readonly leaderZone?: LeaderZoneStatus | undefined
   /** The sets, in order of creation. */
   readonly sets: readonly SetStatus[]
   /** The services that place their data themselves, such as blobs. */
@@ -213,4 +215,27 @@ export interface ZoneStatus {
   readonly setsAtRisk: readonly Pick<SetStatus, 'kind' | 'name'>[]
   /** Whether at least half of the shard map's voters are in this zone. */
   readonly isMapAtRisk: boolean
+}
+
+/** The combined effect of the option `leaderZone` of all responding hosts. */
+export interface LeaderZoneStatus {
+  /**
+   * Whether the preference is in effect.
+   *
+   * - `active`: leaders move to the zone `name` whenever its hosts can lead.
+   * - `conflict`: hosts prefer different zones, so leaders stay where they are.
+   * - `unknown`: no host is in a requested zone, so the option is ignored.
+   */
+  readonly state: 'active' | 'conflict' | 'unknown'
+  /** The zone in effect; present only if the state is `active`. */
+  readonly name?: string | undefined
+  /** Each value of the option, in order of name. */
+  readonly requested: readonly {
+    /** The requested zone. */
+    readonly name: string
+    /** The hosts that request the zone. */
+    readonly by: readonly NodeId[]
+    /** The hosts in the zone; empty if its name is misspelt. */
+    readonly hosts: readonly NodeId[]
+  }[]
 }

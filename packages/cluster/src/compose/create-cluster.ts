@@ -190,6 +190,7 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
   const members = [...new Set(options.members)].sort(compareIds)
   const mapHosts = initialMapHosts(options, members).toSorted(compareIds)
   checkZone(options.zone)
+  checkZone(options.leaderZone, 'leaderZone')
   const zones = hostZones({}, options.zones)
   const administration = new StartingAdministration(host.id)
   const rejects = (peer: NodeId): boolean => identity.rejects(peer)

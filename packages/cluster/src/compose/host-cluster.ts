@@ -199,7 +199,7 @@ export class HostCluster implements Cluster {
     const { placement } = follower
     const timeoutMs = Math.min(options.timeoutMs ?? Infinity, STATUS_MAP_MS)
     const [status, groups] = await Promise.all([
-      clusterStatus(this.#parts.store, this.#parts.sets, placement, options),
+      clusterStatus(this.#parts.store, this.#parts.sets, placement, this.#parts.zones, options),
       omittedGroups(this, Object.keys(placement.hosts), { ...options, timeoutMs }),
     ])
     return groups.length === 0 ? status : { ...status, omittedGroups: groups }

@@ -86,6 +86,7 @@ export const PLACEMENT_OPTIONS: OptionNames<PlacementOptions> = {
   movesPerHostMax: true,
   lagEntriesMax: true,
   balanceLeaders: true,
+  leaderZone: true,
   moveBytesPerSecond: true,
 }
 
@@ -171,6 +172,8 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
       consensus,
       disk: votingDisk(host, record.disk),
       zone: options.zone,
+      zones,
+      leaderZone: options.leaderZone,
       isFresh,
       // A repair may have dropped this host's map, or have set it back to before a shard moved away. Other hosts know better.
       waitsForMap: isRepaired && (state?.lastIndex === 0 || isShared),

@@ -1,7 +1,7 @@
 // What a store does about its placement, from the moment that other hosts can ask for it.
 import { QuorateError } from '@quorate/core'
-import type { CallOptions, LogIndex, ShardId } from '@quorate/core'
-import type { ClusterStatus } from '../api/status.ts'
+import type { CallOptions, LogIndex, NodeId, ShardId } from '@quorate/core'
+import type { ClusterStatus, LeaderZoneStatus } from '../api/status.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** What one host knows of the running jobs. */
@@ -14,6 +14,8 @@ export interface JobReport {
   /** The bytes that running splits and merges have copied, by source shard. */
   readonly copied: readonly (readonly [ShardId, number])[]
   readonly stuck: readonly (readonly [subject: string, cause: string])[]
+  /** The zone to which the host wants leaders to move. */
+  readonly leaderZone?: string | undefined
 }
 
 /** Answers for the placement of a store on this host. */
@@ -26,6 +28,8 @@ export interface Administration {
   /** The status of sets and services; `undefined` if the map records none. */
   setStatus?(options: CallOptions): Promise<ClusterStatus> | undefined
   jobReport?(): JobReport | undefined
+  /** The preferred zone for leaders, from the reports of all hosts that respond. */
+  leaderZone?(reports: ReadonlyMap<NodeId, JobReport | undefined>): LeaderZoneStatus | undefined
   /** The routes seem to be outdated. */
   refresh(): void
   /** Called before the map is sent to others, which may know of a newer one. */
@@ -66,6 +70,10 @@ export class StartingAdministration implements Administration {
 
   jobReport(): JobReport | undefined {
     return this.#started?.jobReport?.()
+  }
+
+  leaderZone(reports: ReadonlyMap<NodeId, JobReport | undefined>): LeaderZoneStatus | undefined {
+    return this.#started?.leaderZone?.(reports)
   }
 
   refresh(): void {

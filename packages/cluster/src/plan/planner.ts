@@ -446,12 +446,13 @@ export interface LeaderTransfer {
  * differ by at most one leader.
  *
  * @param leaders - the leader of each shard, where it is known
+ * @param alive - whether a host may take over a shard
  * @param resting - shards that keep their leaders
  */
 export function planLeaders(
   placement: ShardMap,
   leaders: readonly (NodeId | undefined)[],
-  alive: (id: NodeId) => boolean,
+  alive: (id: NodeId, shard: ShardId) => boolean,
   resting: ReadonlySet<ShardId> = new Set(),
 ): LeaderTransfer | undefined {
   const leads = new Map<NodeId, number>()
@@ -465,7 +466,7 @@ export function planLeaders(
     if (from === undefined || isBusy(held)) continue
     if (resting.has(shard)) continue
     for (const to of voters) {
-      const wanted = placement.hosts[to] === 'active' && alive(to)
+      const wanted = placement.hosts[to] === 'active' && alive(to, shard)
       // A draining host should lead no shard, whatever the balance.
       const leaving = placement.hosts[from] === 'draining' ? placement.shards.length : 0
       const difference = of(from) + leaving - of(to)

@@ -35,14 +35,14 @@ export function hostZones(partitioner: object, given: unknown = {}): HostZones {
 }
 
 /**
- * Checks the option `zone` of a host.
+ * Checks the option `zone` or `leaderZone` of a host.
  *
  * @throws QuorateError `INVALID_OPTIONS`
  */
-export function checkZone(zone: unknown): void {
+export function checkZone(zone: unknown, option: string = 'zone'): void {
   if (zone === undefined || isZone(zone)) return
   const got = typeof zone === 'string' ? JSON.stringify(zone.slice(0, 80)) : typeof zone
-  const message = `zone must be 1 to 64 of A-Z, a-z, 0-9, ".", "_" and "-", got ${got}`
+  const message = `${option} must be 1 to 64 of A-Z, a-z, 0-9, ".", "_" and "-", got ${got}`
   throw new QuorateError('INVALID_OPTIONS', message)
 }
 

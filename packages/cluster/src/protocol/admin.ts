@@ -147,7 +147,9 @@ export interface FailedReplicas {
   readonly applied?: readonly (readonly [ShardId, LogIndex])[] | undefined
   /** The kinds that it runs, once the map records any. */
   readonly kinds?: readonly string[] | undefined
-  /** The shards of sets that it leads. */
+  /** Its option `leaderZone`. */
+  readonly leaderZone?: string | undefined
+  /** The shards of sets that it leads. With `leaderZone`, also the store's own shards, so that those return quickly. */
   readonly leads?: readonly ShardId[] | undefined
 }
 

@@ -64,11 +64,20 @@ export interface RebalanceOptions {
    */
   readonly lagEntriesMax?: number | undefined
   /**
-   * Whether leadership is spread evenly.
+   * Whether leadership is spread evenly. `leaderZone` applies either way.
    *
    * @defaultValue `true`
    */
   readonly balanceLeaders?: boolean | undefined
+  /**
+   * The zone whose hosts should lead all groups, so that calls do not wait for a distant leader.
+   *
+   * Pass the same value on every host. Other zones lead while this zone is down, and in groups that
+   * have no replica in it. While hosts prefer different zones, leaders stay where they are.
+   *
+   * @defaultValue No preference.
+   */
+  readonly leaderZone?: string | undefined
   /**
    * Maximum average copy rate of all moves, splits and merges together, in bytes per second.
    *

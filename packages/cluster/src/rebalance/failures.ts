@@ -25,6 +25,8 @@ interface Stall {
 export class Failures {
   /** The number of replicas that each host has yet to rebuild. */
   readonly rebuilding: Map<NodeId, number> = new Map()
+  /** The option `leaderZone` of each host. */
+  readonly preferences: Map<NodeId, Pick<FailedReplicas, 'leaderZone'>> = new Map()
   readonly #clock: Pick<Clock, 'now'>
   readonly #store: Pick<PlacedStore, 'ask'>
   readonly #room: DiskRoom | undefined
@@ -90,13 +92,14 @@ export class Failures {
     this.#stalls.clear()
     this.#closed.clear()
     this.#kinds.clear()
+    this.preferences.clear()
   }
 
   /**
    * Asks the next one of the reachable hosts.
    *
    * @param all - all shards, which have failed on a host whose store is closed
-   * @param onLeader - called for each shard of a set that the host leads
+   * @param onLeader - called for each shard that the host reports to lead
    * @param asksAll - whether to ask all of the hosts instead
    */
   async poll(
@@ -134,9 +137,11 @@ export class Failures {
       spareBytes,
       kinds,
       leads = [],
+      leaderZone,
       rebuilding = 0,
     } = report === 'closed' ? allFailed(all) : report
     this.#kinds.set(host, kinds)
+    this.preferences.set(host, { leaderZone })
     this.rebuilding.set(host, rebuilding)
     this.#room?.reported(host, spareBytes)
     for (const shard of leads) onLeader?.(shard, host)

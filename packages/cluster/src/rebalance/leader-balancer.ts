@@ -1,34 +1,30 @@
-// Spreads leaderships evenly over the hosts. Keys and each kind of set are balanced separately, because their loads differ.
+// Spreads leaderships evenly over the hosts, or over those of the preferred zone. Keys and each kind of set are balanced
+// separately, because their loads differ.
 import type { NodeId, ShardId } from '@quorate/core'
 import { isBusy, isSetShard } from '../map/shards.ts'
 import { planLeaders } from '../plan/planner.ts'
 import { partOfKind } from '../plan/set-planner.ts'
 import type { MapPart } from '../plan/set-planner.ts'
-import type { RebalancerContext } from './context.ts'
-import type { FailureDetector } from './failure-detector.ts'
-import type { GroupClient } from './group-client.ts'
-import type { Successors } from './successors.ts'
+import { ZoneLeaders } from './zone-leaders.ts'
+import type { LeaderContext } from './zone-leaders.ts'
 
 /** Sets can have thousands of small shards, so one check makes several transfers. */
 const TRANSFERS_MAX = 16
 
-interface BalancerContext extends RebalancerContext {
-  readonly groups: GroupClient
-  readonly detector: FailureDetector
-  readonly successors: Successors
-}
-
 /** Transfers leaderships. A transfer changes no membership, so a stale or repeated transfer cannot lose data. */
 export class LeaderBalancer {
-  readonly #context: BalancerContext
+  readonly #context: LeaderContext
+  readonly #zone: ZoneLeaders
 
-  constructor(context: BalancerContext) {
+  constructor(context: LeaderContext) {
     this.#context = context
+    this.#zone = new ZoneLeaders(context)
   }
 
   /** Makes the transfers of one check. */
   async balance(): Promise<void> {
     const { groups, detector, map } = this.#context
+    if (await this.#zone.transferLeaders()) return
     const { placement } = map.machine
     await groups.attempt(() =>
       this.#balanceOne({ map: placement, numbers: [...placement.shards.keys()] }, []),
@@ -47,14 +43,19 @@ export class LeaderBalancer {
   async #balanceOne({ map, numbers }: MapPart, avoided: readonly NodeId[]): Promise<boolean> {
     const { options, groups, detector, successors } = this.#context
     if (options.balanceLeaders === false || map.paused || map.shards.some(isBusy)) return false
-    const transfer = await detector.planWithFreshReports(() =>
-      planLeaders(
+    const transfer = await detector.planWithFreshReports(() => {
+      const leaders = numbers.map((shard) => groups.leaderOf(shard))
+      const suitsZone = this.#zone.balancingRule()
+      return planLeaders(
         map,
-        numbers.map((shard) => groups.leaderOf(shard)),
-        (id) => successors.mayLead(id) && !avoided.includes(id),
+        leaders,
+        (id, at) =>
+          successors.mayLead(id) &&
+          !avoided.includes(id) &&
+          suitsZone(id, leaders[at], map.shards[at]?.voters ?? []),
         new Set([...successors.resting()].map((shard) => numbers.indexOf(shard))),
-      ),
-    )
+      )
+    })
     if (transfer === undefined) return false
     const { from, to } = transfer
     const shard = numbers[transfer.shard] as ShardId

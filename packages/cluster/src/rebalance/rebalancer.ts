@@ -154,7 +154,7 @@ export class Rebalancer {
     this.#reports.reportObstacles(this.#placement, obstacles, this.#hooks)
 
     await this.#inspectShards()
-    await this.#leaders.balance()
+    await groups.attempt(() => this.#leaders.balance())
     await groups.attempt(async () => {
       if (this.#placement.paused) await this.#hooks?.measure?.(this.#placement)
       else await this.#hooks?.plan(this.#placement)

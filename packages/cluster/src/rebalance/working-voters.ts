@@ -88,10 +88,11 @@ export function waitingFor(host: NodeId, problem: Problem): Obstacle {
   return { cause, isCopying: problem === 'joining' }
 }
 
-async function problemOf(
+/** Asks a replica why it does not count as a working voter; `undefined` if it counts. */
+export async function problemOf(
   reconciler: Pick<Reconciler, 'ask'>,
   host: NodeId,
-  { shard, voters, appliedIndex }: VoterChange,
+  { shard, voters, appliedIndex }: Omit<VoterChange, 'to'>,
 ): Promise<Problem | undefined> {
   const request = { op: 'progress', shard, appliedIndex, isVoter: voters.includes(host) } as const
   try {

@@ -1,6 +1,6 @@
 // Answers the administrative requests that operators and the leader of the shard map send to this host.
 import { QuorateError, decodeUtf8, finishesWithin } from '@quorate/core'
-import type { NodeId } from '@quorate/core'
+import type { NodeId, ShardId } from '@quorate/core'
 import { leaveObjections } from '@quorate/runtime'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { encodeChange } from '../map/map-machine.ts'
@@ -183,11 +183,19 @@ export class AdminHandler {
     throw new QuorateError('NOT_SUPPORTED', message, { retryable, details })
   }
 
+  #ledShards(): readonly ShardId[] {
+    const { store, sets } = this.#context
+    const own = [...this.#parts.follower.placement.shards.keys()].filter(
+      (shard) => store.replica(shard)?.replica.consensus().role === 'leader',
+    )
+    return [...own, ...sets.led()]
+  }
+
   #failed(): FailedReplicas {
     const { follower, replicas, mapReplica, setReplicas, hooks } = this.#parts
     const shards = [...replicas.failed(), ...(mapReplica.hasFailed ? [THE_MAP] : [])]
     this.#isUnsound ||= shards.length > 0
-    const { store, sets } = this.#context
+    const { store, sets, leaderZone } = this.#context
     const { refused = [], isFull = false } = hooks.room?.() ?? {}
     const stores = sets.quota.room()
     const { rebuilding } = jobReport(this.#context, follower.placement)
@@ -195,6 +203,7 @@ export class AdminHandler {
     const report = {
       shards: [...shards, ...refused, ...stores.refused, ...setReplicas.failed()],
       ...(follower.placement.kinds && { kinds: [...sets.kinds.keys()], leads: sets.led() }),
+      ...(leaderZone !== undefined && { leaderZone, leads: this.#ledShards() }),
       isUnsound: this.#isUnsound,
       ...(rebuilding > 0 && { rebuilding }),
       ...(spareBytes < Infinity && { spareBytes }),

@@ -4,6 +4,7 @@ import type { JobReport } from '../hosts/administration.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { MapMachine } from '../map/map-machine.ts'
 import type { PlacementRequest, ShardWeights } from '../protocol/admin.ts'
+import type { HostZones } from '../plan/zones.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import type { Loss } from './loss.ts'
@@ -49,6 +50,10 @@ export interface ReconcilerContext {
   readonly disk: string
   /** The zone to record for this host. */
   readonly zone?: string | undefined
+  /** The zones of all hosts according to the options. */
+  readonly zones?: HostZones | undefined
+  /** The zone that this host prefers for leaders. */
+  readonly leaderZone?: string | undefined
   /** This host's replica of the map's group, where it has one now. */
   map(): LocalMap | undefined
   /** Starts a replica of the map's group, which joins it, or ends and drops the one that there is. */

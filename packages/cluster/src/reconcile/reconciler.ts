@@ -1,12 +1,13 @@
 // A host's part in a managed placement: connects the map follower, the local replicas, the store's hooks and the
 // request handler, and polls them.
 import type { CallOptions, NodeId, Timer } from '@quorate/core'
-import type { ClusterStatus } from '../api/status.ts'
+import type { ClusterStatus, LeaderZoneStatus } from '../api/status.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { PlacementRequest } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { Administration, JobReport } from '../hosts/administration.ts'
 import { isMapHost } from '../map/map-group.ts'
+import { leaderZoneOf } from '../plan/leader-zone.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import { clusterStatus } from '../sets/status.ts'
 import { AdminHandler } from './admin-handler.ts'
@@ -119,12 +120,16 @@ export class Reconciler implements Administration {
   setStatus(options: CallOptions): Promise<ClusterStatus> | undefined {
     const isUsed = this.placement.kinds !== undefined || this.sets.services.size > 0
     return isUsed
-      ? clusterStatus(this.#context.store, this.sets, this.placement, options)
+      ? clusterStatus(this.#context.store, this.sets, this.placement, this.#context.zones, options)
       : undefined
   }
 
   jobReport(): JobReport {
     return jobReport(this.#context, this.placement)
+  }
+
+  leaderZone(reports: ReadonlyMap<NodeId, JobReport | undefined>): LeaderZoneStatus | undefined {
+    return leaderZoneOf(this.placement, this.#context.zones, reports)
   }
 
   /** Brings the sets of this host in line with the map and with the registered kinds. */

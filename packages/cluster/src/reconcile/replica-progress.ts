@@ -43,7 +43,13 @@ export function jobReport(context: ReconcilerContext, placement: ShardMap): JobR
     const cause = service.stuck?.()
     return cause === undefined ? [] : [[service.name, cause] as const]
   })
-  return { applied, ...counts, copied, stuck: [...stuck, ...services] }
+  return {
+    applied,
+    ...counts,
+    copied,
+    stuck: [...stuck, ...services],
+    leaderZone: context.leaderZone,
+  }
 }
 
 /** Whether a replica would count in the next membership of its group. */

@@ -42,13 +42,14 @@ export class SetRequests {
       case 'verify':
         return encodeAnswerJson(await this.#verify({ ...request, op: 'kind-verify' }, timeoutMs))
       case 'set-report':
-        return encodeAnswerJson(
-          setReport(
+        return encodeAnswerJson({
+          ...setReport(
             this.#context.sets,
             this.#mapReplica.votes,
             this.#context.store.host.health().progress,
           ),
-        )
+          leaderZone: this.#context.leaderZone,
+        })
       default:
         return encodeAnswerJson(await this.#answerForKind(request, timeoutMs))
     }

@@ -7,7 +7,9 @@ import { askJson } from '../hosts/placed-store.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { withMapHosts } from '../map/map-group.ts'
 import { holdersOf, liveSets, shardsOfSet } from '../map/shards.ts'
+import { leaderZoneOf } from '../plan/leader-zone.ts'
 import { zoneStatus } from '../plan/zone-status.ts'
+import type { HostZones } from '../plan/zones.ts'
 import type { KindRequest } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
 import type { LocalSets } from './local-sets.ts'
@@ -28,6 +30,8 @@ export interface SetReport extends QuotaReport {
   readonly voters: readonly ShardId[]
   /** Absent from release 0.2.0. */
   readonly stores?: readonly StoreReport[] | undefined
+  /** Its option `leaderZone`. */
+  readonly leaderZone?: string | undefined
 }
 
 interface IndexedReport extends Omit<SetReport, 'voters' | 'leads'> {
@@ -111,6 +115,7 @@ export async function clusterStatus(
   store: PlacedStore,
   local: LocalSets,
   map: ShardMap,
+  zones: HostZones | undefined,
   { timeoutMs = Infinity }: CallOptions,
 ): Promise<ClusterStatus> {
   const recorded = (map.kinds ?? []).flatMap(({ name, isService }) => (isService ? name : []))
@@ -133,7 +138,14 @@ export async function clusterStatus(
       health?.unavailable ? -1 : (health?.failuresTolerated ?? Infinity),
     ),
   )
-  return { sets, services, failuresTolerated, ...zoneStatus(map) }
+  const leaderZone = leaderZoneOf(map, zones, reports)
+  return {
+    sets,
+    services,
+    failuresTolerated,
+    ...zoneStatus(map),
+    ...(leaderZone && { leaderZone }),
+  }
 }
 
 async function readReports(

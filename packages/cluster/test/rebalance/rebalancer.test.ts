@@ -68,6 +68,7 @@ class World {
   /** Called before each quorum read of the map. */
   onBarrier: (options: { signal: AbortSignal }) => Promise<void> | void = () => {}
   planCalls = 0
+  readonly warnings: object[] = []
   readonly #steps: string[] = []
   #index = 0
 
@@ -92,7 +93,7 @@ class World {
       name: 'kv',
       host: {
         clock: this.clock,
-        logger: silentLogger,
+        logger: { ...silentLogger, warn: (fields: object) => this.warnings.push(fields) },
         metrics: {
           ...noMetrics,
           gauge: (name: string) => ({ set: (value: number) => (metrics[name] = value) }),
@@ -111,7 +112,9 @@ class World {
       },
     }
     const map = { replica: this.#mapReplica(), machine }
-    const context = { store, reconciler, map, replicas: 3, mapHostsAsked }
+    // Each host has a zone of its own name.
+    const zones = new Map(ids(hosts).map((id) => [id, [id]]))
+    const context = { store, reconciler, map, replicas: 3, mapHostsAsked, zones }
     this.rebalancer = new Rebalancer({
       ...context,
       options: { balanceLeaders: false, ...options },
@@ -766,4 +769,69 @@ test('a move whose next voters have lost their majority does not delay other rep
   world.unreachable.add('b').add('d')
   await world.check()
   expect(await world.check()).toContain('1: plan ace')
+})
+
+describe('leaderZone', () => {
+  function preferring(wanted: Record<string, string>, shards = ['abc'], options = {}): World {
+    const world = new World(options, { hosts: 'abc', shards })
+    for (const [id, leaderZone] of Object.entries(wanted))
+      world.failed[id] = { shards: [], isUnsound: false, leaderZone }
+    return world
+  }
+  async function stepsOf(world: World, checks: number): Promise<string[]> {
+    const steps: string[] = []
+    for (let count = 0; count < checks; count++) steps.push(...(await world.check()))
+    return steps
+  }
+
+  test('moves the shards in one check, and the map once all hosts are up', async () => {
+    const world = preferring({ a: 'c', c: 'c' }, many(2, 'abc'), { balanceLeaders: true })
+    world.unreachable.add('b')
+    expect(await world.check()).toEqual(['0: lead c', '1: lead c'])
+    expect(await stepsOf(world, 5)).toEqual([])
+    world.unreachable.clear()
+    expect(await world.check()).toEqual(['map: lead c'])
+  })
+
+  test('does not give the map to a host without the option, which may run release 0.3.0', async () => {
+    expect(await stepsOf(preferring({ a: 'c' }), 5)).toEqual(['0: lead c'])
+  })
+
+  test('moves no leader while a reachable host prefers another zone', async () => {
+    const world = preferring({ a: 'c', b: 'b' }, many(2, 'abc'), { balanceLeaders: true })
+    expect(await stepsOf(world, 5)).toEqual([])
+    world.unreachable.add('b')
+    expect(await world.check()).toEqual(['0: lead c', '1: lead c'])
+  })
+
+  test('ignores a misspelt zone, and warns once', async () => {
+    const world = preferring({ a: 'c', b: 'typo' })
+    expect(await stepsOf(world, 40)).toEqual(['0: lead c'])
+    expect(world.warnings).toEqual([{ leaderZone: 'typo', setOn: ['b'] }])
+  })
+
+  test('waits until the replica has caught up', async () => {
+    const world = preferring({ a: 'c' })
+    world.problems = { c: 'behind' }
+    expect(await stepsOf(world, 3)).toEqual([])
+    world.problems = {}
+    expect(await stepsOf(world, 5)).toEqual(['0: lead c'])
+  })
+
+  test.each([PAUSE, { type: 'host', id: 'c', state: 'cordoned' } as const])(
+    'moves no leader after %j',
+    async (change) => {
+      expect(await stepsOf(preferring({ a: 'c', c: 'c' }).submit(change), 3)).toEqual([])
+    },
+  )
+
+  test('backs off from a leadership that keeps leaving the zone', async () => {
+    const world = preferring({ a: 'c' })
+    const seconds: number[] = []
+    for (let second = 0; second < 40; second++) {
+      if ((await world.check()).length > 0) seconds.push(second)
+      world.group.leader = 'a'
+    }
+    expect(seconds).toEqual([0, 2, 6, 14, 30])
+  })
 })

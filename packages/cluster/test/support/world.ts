@@ -1,11 +1,12 @@
 // Runs a scenario on simulated hosts, each with a cluster and by default a store of counters.
+import type { ConsensusFactory } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import type { ProgramMachine } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
 import type { HostStart, SimCluster } from '@quorate/sim'
 import { createCluster, shardedStore } from '../../src/index.ts'
-import type { Cluster, SetStatus, StandaloneCluster } from '../../src/index.ts'
+import type { Cluster, ClusterOptions, SetStatus, StandaloneCluster } from '../../src/index.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
 
 const seed = Number(process.env.SOAK_SEED ?? 1)
@@ -49,6 +50,7 @@ export async function simulated<Part>(
   scenario: (world: World<Part>) => Promise<void>,
   algorithm = 'raft',
   quotas: Readonly<Record<string, number>> = {},
+  optionsOf: (host: string, consensus: ConsensusFactory) => Partial<ClusterOptions> = () => ({}),
 ): Promise<void> {
   const running = new Map<string, ReturnType<World<Part>['on']>>()
   const members = ['a', 'b', 'c']
@@ -69,6 +71,7 @@ export async function simulated<Part>(
         quotaBytes: quotas[host.id],
         intervalMs: 300,
         replaceAfterMs: 5_000,
+        ...optionsOf(host.id, consensus),
       })
       listeners.set(cluster, given.listener)
       running.set(host.id, { cluster, part: await open(cluster) })

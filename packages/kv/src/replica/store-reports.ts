@@ -100,8 +100,10 @@ export class StoreReports {
     const cordoned = Object.entries(placement?.hosts ?? {}).flatMap(([id, state]) =>
       state === 'cordoned' ? id : [],
     )
+    const leaderZone = this.#context.administration.leaderZone?.(byHost)
     const keys = {
       ...own,
+      ...(leaderZone && { leaderZone }),
       ...(jobs.length > 0 && { jobs }),
       ...(placement?.paused === true && { paused: true }),
       ...(cordoned.length > 0 && { cordoned }),

@@ -37,6 +37,7 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly clientPort?: number
   readonly advertise?: string
   readonly zone?: string
+  readonly leaderZone?: string
   readonly shutdownDelay?: number
   readonly peerProxy?: string
   readonly demoGate?: string

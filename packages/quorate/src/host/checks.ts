@@ -71,6 +71,7 @@ export function checkStoreOptions(options: StoreOptions): void {
       throw invalid(`${name} must be true, false or an object of options, got ${shown(value)}`)
   }
   checkZone(options.zone)
+  checkZone(options.leaderZone, 'leaderZone')
   checkPeers(options)
 }
 

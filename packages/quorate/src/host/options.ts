@@ -290,6 +290,15 @@ export interface StoreOptions {
    */
   readonly zone?: string | undefined
   /**
+   * The zone whose hosts should lead all groups, so that calls do not wait for a distant leader.
+   *
+   * Pass the same value on every host. Other zones lead while this zone is down, and in groups that
+   * have no replica in it. While hosts prefer different zones, leaders stay where they are.
+   *
+   * @defaultValue No preference.
+   */
+  readonly leaderZone?: string | undefined
+  /**
    * Declares that this host has lost its data.
    *
    * Rarely needed: a host with an empty disk asks its peers.
@@ -376,6 +385,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   shards: true,
   replicas: true,
   zone: true,
+  leaderZone: true,
   rejoin: true,
   quotaBytes: true,
   consensus: true,

@@ -55,7 +55,8 @@ export function planStore(
   const { consensus = (layout && parts?.consensus(layout.plan.consensus)) ?? raft() } = options
   // `managed: undefined` is no choice: a store that has moved shards would look for them where they began.
   const given = options.kv?.managed ?? {}
-  const managed = options.zone === undefined ? given : { ...given, zone: options.zone }
+  const { zone, leaderZone } = options
+  const managed = { ...given, ...(zone && { zone }), ...(leaderZone && { leaderZone }) }
   const hasDatabase = options.kv?.database !== undefined && options.kv.leaveDatabase !== true
   return {
     host: {

@@ -29,3 +29,25 @@ export function zoneLines(status: KvStatus): readonly string[] {
     ...(warnings.length > 0 ? warnings : ['no zone holds a majority of any replica group']),
   ]
 }
+
+/** The values of the option `leaderZone` that have no effect, and why. */
+export function leaderZoneProblems({ leaderZone }: KvStatus): readonly string[] {
+  return (leaderZone?.requested ?? []).flatMap(({ name, by, hosts }) => {
+    if (name === leaderZone?.name) return []
+    const cause = hosts.length === 0 ? 'no host is in that zone' : 'other hosts prefer another zone'
+    return `leader zone ${name}, set on ${someOf(by)}, has no effect: ${cause}`
+  })
+}
+
+/** The preferred zone for leaders, and how many shards of keys and sets it leads; nothing without the option. */
+export function leaderZoneLines(status: KvStatus): readonly string[] {
+  const { leaderZone, shards, sets = [] } = status
+  const warnings = leaderZoneProblems(status).map((problem) => `warning: ${problem}`)
+  const zone = leaderZone?.requested.find(({ name }) => name === leaderZone.name)
+  if (zone === undefined) return warnings
+  let led = shards.filter(({ leader }) => zone.hosts.includes(leader ?? '')).length
+  for (const { leaders } of sets)
+    for (const [id, count] of Object.entries(leaders)) if (zone.hosts.includes(id)) led += count
+  const total = sets.reduce((sum, set) => sum + set.shards, shards.length)
+  return [`leader zone: ${zone.name}, which leads ${led} of ${total} shards`, ...warnings]
+}

@@ -50,7 +50,7 @@ describe('sources', () => {
   it('can set everything that a flag can, and leave defaults alone', async () => {
     const all = await resolved(
       `{"peers": {"b": "ws://10.0.0.2:7501", "c": "ws://10.0.0.3:7501"}, "leader-balance": false,
-        "data": "store", "move-rate": 5, "log": "info", "moves": null}`,
+        "data": "store", "move-rate": 5, "log": "info", "moves": null, "leader-zone": "east"}`,
       { QUORATE_ON_DAMAGE: 'halt', QUORATE_ID: '' },
     )
     expect(all).toMatchObject({
@@ -59,6 +59,7 @@ describe('sources', () => {
       // Beside the file, wherever the command was started.
       data: join(directory, 'store'),
       moveRate: 5,
+      leaderZone: 'east',
       log: 'info',
       moves: 4,
       onDamage: 'halt',
@@ -66,6 +67,7 @@ describe('sources', () => {
     })
     const joining = await resolved('join: [ws://a:1, ws://b:1]', { QUORATE_LEADER_BALANCE: '0' })
     expect(joining).toMatchObject({ join: 'ws://a:1,ws://b:1', leaderBalance: false })
+    expect(await resolved('', { QUORATE_LEADER_ZONE: 'x' })).toMatchObject({ leaderZone: 'x' })
     expect(await resolved('', { QUORATE_JOIN: 'true' })).toMatchObject({ join: true })
   })
 

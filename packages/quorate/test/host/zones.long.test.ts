@@ -17,6 +17,7 @@ it('refuses an invalid zone', async () => {
   await expect(openStore({ data: 'unused', zone: 'eu west' })).rejects.toThrow(
     /zone must be .*"eu west"/,
   )
+  await expect(openStore({ data: 'unused', leaderZone: '' })).rejects.toThrow('leaderZone must be')
 })
 
 it('six hosts serve keys, topics and the shard map after losing one zone of three', async () => {
@@ -34,6 +35,7 @@ it('six hosts serve keys, topics and the shard map after losing one zone of thre
     const opened = await openStore({
       id,
       zone,
+      leaderZone: 'x',
       data,
       peers: Object.fromEntries(
         known.map((peer) => [peer, `ws://127.0.0.1:${ports[IDS.indexOf(peer)]}`]),
@@ -81,6 +83,7 @@ it('six hosts serve keys, topics and the shard map after losing one zone of thre
       .hosts.flatMap(({ zones }) => zones)
       .join(''),
   ).toBe('xxyyzz')
+  await expect.poll(status, PATIENCE).toMatch(/leader zone: x, which leads (1\d) of \1 shards/)
 
   await Promise.all([store('a').close(), store('b').close()])
   for (const key of keys) expect((await kv.get(key))?.text()).toBe(key)

@@ -16,7 +16,7 @@ import {
   storesOf,
   taskLines,
 } from '../../membership/stores.ts'
-import { zoneLines } from '../../membership/zones.ts'
+import { leaderZoneLines, zoneLines } from '../../membership/zones.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { shownRange } from '../../output/keys.ts'
 import { counted, printResult, table } from '../../output/report.ts'
@@ -307,6 +307,7 @@ export function statusLines(status: KvStatus): string[] {
     ...redundancyLines(status),
     ...versionLines(status),
     ...zoneLines(status),
+    ...leaderZoneLines(status),
     ...(status.cordoned ?? []).map((id) => `host ${id} is cordoned`),
     ...(status.paused === true
       ? ['paused: no move, repair or split begins before "plan resume"']

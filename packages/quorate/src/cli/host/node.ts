@@ -124,6 +124,11 @@ export function withHost(command: Command): Command {
       parseZone,
     )
     .option(
+      '--leader-zone <name>',
+      'the zone whose hosts should lead; the same on every host (default: leaders are spread over all zones)',
+      parseZone,
+    )
+    .option(
       '--shutdown-delay <ms>',
       'after SIGTERM, fail /readyz but keep serving for this long, so that load balancers can react',
       integer(0, 3_600_000),

@@ -44,6 +44,7 @@ export async function translateFlags(
     data,
     state: flags.state,
     zone: flags.zone,
+    leaderZone: flags.leaderZone,
     blobs: flags.blobs,
     stores: [
       ...(await loadStores(flags.stores ?? [])),

@@ -3,7 +3,7 @@ import type { KvStatus } from '@quorate/kv'
 import { awaitedStart } from '../../membership/availability.ts'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
 import { storeLimitShare, storesOf } from '../../membership/stores.ts'
-import { zoneRisks } from '../../membership/zones.ts'
+import { leaderZoneProblems, zoneRisks } from '../../membership/zones.ts'
 import type { ClusterView, Finding } from './view.ts'
 
 /** Hosts log warnings from the same thresholds on. */
@@ -86,6 +86,12 @@ function* availability(view: Facts, status: KvStatus): Found {
     ]
   for (const { name, health, error } of status.services ?? [])
     if (health === undefined) yield ['notice', `The health of ${name} is unknown`, `${error}.`]
+  for (const problem of leaderZoneProblems(status))
+    yield [
+      'notice',
+      `The ${problem}`,
+      'Set `--leader-zone` to the same existing zone on every host.',
+    ]
   for (const risk of zoneRisks(status))
     yield ['notice', `The loss of ${risk}`, 'Run hosts in three zones, and check `quorate plan`.']
   if (view.failuresTolerated === 0 && Math.min(hosts.length, view.replicationFactor ?? 1) < 3)

@@ -12,6 +12,7 @@ import { fsStorage } from '@quorate/storage-fs'
 import type { NodeOptions } from '../../../src/config/host-options.ts'
 import { withConnection } from '../../../src/cli/options/options.ts'
 import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
+import { statusLines } from '../../../src/cli/cluster/status.ts'
 import { runHost } from '../../../src/cli/host/run-host.ts'
 import type { RunningHost } from '../../../src/cli/host/run-host.ts'
 
@@ -43,12 +44,15 @@ it.each(['--no-lock', '--on-damage=repair'])('refuses %s with SQLite', async (fl
   await expect(run('--storage', 'sqlite', flag)).rejects.toThrow('always locks its data')
 })
 
-it('records --zone in the shard map, and refuses an invalid one', async () => {
+it('records --zone in the shard map, refuses an invalid one, and reports a misspelt --leader-zone', async () => {
   await expect(run('--zone', 'a,b')).rejects.toThrow('zone must be')
-  await run('--storage', 'memory', '--zone', 'eu-1.a')
+  await run('--storage', 'memory', '--zone', 'eu-1.a', '--leader-zone', 'eu-1a')
   await expect
     .poll(async () => (await host?.kv.admin.placement())?.zones, { timeout: 30_000 })
     .toEqual({ a: 'eu-1.a' })
+  expect(statusLines(await host!.kv.status())).toContain(
+    'warning: leader zone eu-1a, set on a, has no effect: no host is in that zone',
+  )
 })
 
 it('accepts as many clients from one address as it is set to', async () => {
