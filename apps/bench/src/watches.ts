@@ -148,15 +148,19 @@ async function manyWatches(): Promise<void> {
 async function manyClients(): Promise<void> {
   const loadBefore = loadavg()[0]
   const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
-  const row = await idleClients({
-    directory,
-    port: PORT,
-    clients: Number(values.clients),
-    settleSeconds: Number(values['warm-up']),
-    seconds: 2 * Number(values.idle),
-  }).finally(() => rm(directory, { recursive: true, force: true }))
-  console.table([row])
-  record('watches-clients', { loadBefore, ...row })
+  try {
+    const row = await idleClients({
+      directory,
+      port: PORT,
+      clients: Number(values.clients),
+      settleSeconds: Number(values['warm-up']),
+      seconds: 2 * Number(values.idle),
+    })
+    console.table([row])
+    record('watches-clients', { loadBefore, ...row })
+  } finally {
+    await rm(directory, { recursive: true, force: true })
+  }
 }
 
 const parts = new Map([
