@@ -247,6 +247,7 @@ function writeProgress(writer: ByteWriter, r: PaxosState, p: Progress): void {
     p.match,
     p.next,
     p.gapAt + 1,
+    p.isResending ? p.resentRound + 1 : 0,
     p.inflight.count,
     p.inflight.bytes,
     p.decidedSent,

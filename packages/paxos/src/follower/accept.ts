@@ -12,6 +12,7 @@ import type { Accept, Decide } from '../wire/messages.ts'
 import { resetElectionTimer } from './election-timer.ts'
 import { advanceDecided, learn } from './learn.ts'
 import { follow, sendPromise } from './promise.ts'
+import { stopPull } from './pull.ts'
 
 /** Handles entries from the leader. */
 export function handleAccept(r: PaxosState, from: NodeId, m: Accept): void {
@@ -21,6 +22,8 @@ export function handleAccept(r: PaxosState, from: NodeId, m: Accept): void {
   }
   if (!follow(r, from, m)) return
   resetElectionTimer(r)
+  // The leader sends all that this log lacks, so further requests would only fetch copies.
+  stopPull(r)
   if (r.accepted === m.ballot) acceptInOrder(r, from, m)
   else synchronize(r, from, m)
 }

@@ -24,6 +24,7 @@ export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
   if (!m.blank) p.answeredAt = r.now
   if (m.index > r.log.lastIndex || p.state === 'prepare') return
   p.inflight.acknowledge(m.index)
+  if (!m.gap && m.index >= p.gapAt) p.resentRound = -1
   if (m.partial) return handlePartialSync(r, p, m)
   const moved = m.index > p.match
   if (moved) {
@@ -40,12 +41,9 @@ export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
   sendDecide(r, p)
 }
 
-/**
- * Whether a peer reports for the first time that it lacks the entries after an index. Each message
- * in flight causes the same report; one reaction is enough, until the next probe.
- */
+/** Whether a peer lacks entries that were sent to it, and have not been resent. */
 function isNewGap(p: Progress, m: Accepted): boolean {
-  return m.gap && m.index + 1 < p.next && m.index !== p.gapAt
+  return m.gap && m.index + 1 < p.next && !p.hasResentAfter(m.index)
 }
 
 /** Records how much an unsynchronized peer has buffered, and sends the next part. */
@@ -71,7 +69,7 @@ function resumeFrom(r: PaxosState, p: Progress, { index, gap }: Accepted): void 
     return
   }
   p.becomeAccept(from, r.now)
-  if (gap) p.gapAt = index
+  if (gap) p.recordResend(index, r.round)
 }
 
 /** Handles a response to a heartbeat. */

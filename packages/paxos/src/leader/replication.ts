@@ -50,11 +50,9 @@ export function handleLatePromise(r: PaxosState, from: string, m: Promise1b): vo
   const p = r.progress.get(from)
   if (p === undefined) return
   r.mark('paxos/prepare/late-promise')
-  // Each message in flight after a lost one causes the same report; one reaction is enough, until
-  // the next probe.
-  if (p.state === 'accept' && !p.isSynced && p.gapAt === m.length) return
+  if (p.state === 'accept' && !p.isSynced && p.hasResentAfter(m.length)) return
   beginStream(r, p, m)
-  p.gapAt = m.length
+  p.recordResend(m.length, r.round)
   sendAccept(r, p)
 }
 
@@ -122,7 +120,7 @@ export function sendProbe(r: PaxosState, p: Progress): void {
   if (p.next < r.log.firstIndex) return offerSnapshot(r, p)
   r.mark('paxos/replicate/probe')
   // Entries that were repeated for a gap may be lost as well: the next response shows it.
-  p.gapAt = -1
+  if (!p.isResending) p.gapAt = -1
   sendMessage(r, p, p.next - 1, [])
 }
 
@@ -172,6 +170,10 @@ export function resend(r: PaxosState, p: Progress): void {
   if (p.state === 'prepare' || !p.isSynced) {
     // Request a new report of the peer's log.
     sendPrepare(r, p.id)
+  } else if (p.state === 'accept' && p.hasBacklog) {
+    // Ask before repeating a backlog. A driver may report one connection twice, when it opens and
+    // when the peer is admitted, and the entries may then be on their way already.
+    sendProbe(r, p)
   } else if (p.state === 'accept') {
     p.becomeAccept(p.match + 1, r.now)
     // Probe even if there is nothing to send: the peer may have restarted without its entries.

@@ -5,6 +5,9 @@ import { assert } from '@quorate/core'
 import type { Inflight } from '@quorate/core/algorithm'
 import { inflight } from '@quorate/core/algorithm'
 
+// Repeating fewer bytes costs less than the round trip that shows whether they were lost.
+const BACKLOG_BYTES_MIN = 32_768
+
 /** The stage of replication to a peer; see {@link Progress.state}. */
 export type ProgressState = 'prepare' | 'accept' | 'snapshot'
 
@@ -45,6 +48,8 @@ export class Progress {
   priority = 0
   /** The index after which it last reported missing entries; -1: none. */
   gapAt: LogIndex = -1
+  /** The last heartbeat round before the entries after `gapAt` were resent; -1 once some arrived. */
+  resentRound = -1
   /** When entries were last acknowledged, or sent while none were in flight. */
   movedAt: number
   /** The current read of old entries for it; 0: none. */
@@ -86,6 +91,7 @@ export class Progress {
     copy.answeredAt = this.answeredAt
     copy.priority = this.priority
     copy.gapAt = this.gapAt
+    copy.resentRound = this.resentRound
     copy.movedAt = this.movedAt
     copy.reading = this.reading
     copy.offeredAt = this.offeredAt
@@ -97,6 +103,35 @@ export class Progress {
     return copy
   }
 
+  /** Whether so much is in flight that it should be repeated only if it was lost. */
+  get hasBacklog(): boolean {
+    return this.inflight.bytes >= BACKLOG_BYTES_MIN
+  }
+
+  /**
+   * Whether a backlog that was resent for a gap may still be on its way: the peer has neither
+   * acknowledged any of it, nor responded to a later heartbeat.
+   */
+  get isResending(): boolean {
+    return this.hasBacklog && this.round <= this.resentRound
+  }
+
+  /**
+   * Whether the entries after `index` have been resent already. Every message that follows a lost
+   * one makes the peer report the gap, and on a slow link these reports keep coming for many
+   * seconds. Their index may even grow, if the peer also fetches entries from another member.
+   * Resending for each report would fill the link with copies.
+   */
+  hasResentAfter(index: LogIndex): boolean {
+    return index === this.gapAt || (this.isResending && index > this.gapAt)
+  }
+
+  /** Records that the entries after `index` are resent, following heartbeat round `round`. */
+  recordResend(index: LogIndex, round: number): void {
+    this.gapAt = index
+    this.resentRound = round
+  }
+
   /** Streams entries from an index on. */
   becomeAccept(next: LogIndex, now: number): void {
     assert(next > this.match, 'what is known to be accepted is never sent again')
@@ -104,6 +139,7 @@ export class Progress {
     this.next = next
     this.reading = 0
     this.gapAt = -1
+    this.resentRound = -1
     this.movedAt = now
     this.inflight.reset()
   }

@@ -247,6 +247,29 @@ describe('the stream to a peer', () => {
     expect(r.streamed('b')).toEqual([[2, 3, 4], [], [2, 3, 4]])
   })
 
+  test('repeats a backlog again only after the response to a later heartbeat', () => {
+    const r = leader()
+    for (let n = 0; n < 4; n++) r.propose(50_000)
+    r.clear().from('b', gapAfter(1))
+    r.now += 100
+    r.confirm('b')
+    for (const index of [1, 2]) r.from('b', gapAfter(index))
+    expect(r.streamed('b')).toEqual([[2, 3, 4], []])
+    r.clear().step({ type: 'tick' })
+    r.confirm('b')
+    r.from('b', gapAfter(2))
+    expect(r.streamed('b').flat()).toEqual([3, 4])
+  })
+
+  test('is probed on a new connection before a backlog is repeated', () => {
+    const r = leader()
+    r.propose(50_000)
+    r.clear().step({ type: 'peerReachable', peer: 'b' })
+    expect(r.streamed('b')).toEqual([[]])
+    r.from('b', gapAfter(0))
+    expect(r.streamed('b')).toEqual([[], [1]])
+  })
+
   test('is probed a heartbeat interval after entries left, however many have followed', () => {
     const r = leader()
     r.until(150)

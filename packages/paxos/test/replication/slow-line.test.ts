@@ -5,7 +5,7 @@ import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import type { PaxosMessage } from '../../src/index.ts'
 import { paxos } from '../../src/index.ts'
-import { entriesOf, promise, pulled } from '../edges/edge-bench.ts'
+import { accept, entriesOf, promise, pulled } from '../edges/edge-bench.ts'
 import type { Group } from '../support/group.ts'
 import { live, loseAll, pass, statusOf } from '../support/group.ts'
 import { Recorded, answerOf, b1, five, follower } from '../support/recorded.ts'
@@ -145,6 +145,15 @@ test('a second answer to a repeated request causes no further request', () => {
   r.from('c', first)
   r.clear().from('c', first)
   expect(r.sent('pull')).toEqual([])
+})
+
+test('a replica stops fetching once its leader sends entries', () => {
+  const r = new Recorded()
+  requests(r, 100)
+  r.from('c', pulled(b1, 0, 9, entriesOf(1, b1)))
+  r.from('b', accept(b1, [0, 0], entriesOf(1, b1)))
+  r.clear().from('c', pulled(b1, 1, 9, entriesOf(2, b1)))
+  expect([r.status.commitIndex, r.sent('pull')]).toEqual([2, []])
 })
 
 test('one lost message to a voter that has lost its disk repeats the later ones once', () => {

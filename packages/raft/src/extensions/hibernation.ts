@@ -10,7 +10,7 @@
 import type { NodeId } from '@quorate/core'
 import { isMember, membersOf } from '@quorate/core'
 import { backdateElectionTimer, resetElectionDeadline } from '../follower/election-timer.ts'
-import { sendAppend } from '../leader/replication.ts'
+import { sendAppend, sendProbe } from '../leader/replication.ts'
 import { wakeLeader } from '../leader/rounds.ts'
 import type { RaftState } from '../state/state.ts'
 import type { Heartbeat } from '../wire/messages.ts'
@@ -58,6 +58,9 @@ export function handleWake(r: RaftState, from: NodeId): void {
   wakeReplica(r)
   const p = r.progress.get(from)
   if (p === undefined) return
+  // On a slow link, the peer misses heartbeats because they wait behind entries. An empty request
+  // finds out whether those entries were lost, without sending them again.
+  if (p.state === 'replicate' && p.inflight.count > 0) return sendProbe(r, p)
   // The peer may have restarted with a damaged log, so probe it again.
   if (p.state === 'replicate') p.becomeProbe()
   sendAppend(r, p)
@@ -73,8 +76,8 @@ export function seekLeaderAt(r: RaftState, peer: NodeId): void {
 /** Asks all possible members to wake their leader, or to elect one. */
 export function seekLeader(r: RaftState): void {
   r.mark('raft/hibernation/leader-sought')
-  // Skip the known leader, which may be behind a slow link and would resend its entries. During a
-  // repair, ask it too, because it may be hibernating.
+  // Skip the known leader, which may be behind a slow link: up to 0.3.0, it would resend its
+  // entries. During a repair, ask it too, because it may be hibernating.
   const spared = r.contacts.length > 0 ? r.id : r.leader
   for (const id of new Set([...membersOf(r.membership), ...r.contacts])) {
     if (id !== r.id && id !== spared) r.out.send(id, { type: 'wake', term: r.term })

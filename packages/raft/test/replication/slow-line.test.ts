@@ -102,3 +102,13 @@ test('a peer that answers heartbeats and cannot write gets the entries of a prob
   for (let n = 0; n < 2; n++) a.from('b', { type: 'heartbeatReply', ...beat, starved: [] })
   expect(a.take('append', 'b').map(({ entries }) => entries.length)).toEqual([1, 0, 0])
 })
+
+test('a voter with a new disk that misses heartbeats behind entries gets each command once', () => {
+  const group = withoutC(250_000)
+  group.loseDisk('c')
+  group.restart('c')
+  group.step('c', { type: 'peerReachable', peer: 'a' })
+  const sent = liveBehindLine(group, 'c', 20_000)
+  expect(group.replica('c').appliedIndex).toBe(group.replica('a').appliedIndex)
+  expect(sent).toBe(COMMANDS)
+})

@@ -428,7 +428,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-gap-told-each-time',
     file: `${src}/leader/acknowledgements.ts`,
-    find: ' && m.index !== p.gapAt\n',
+    find: ' && !p.hasResentAfter(m.index)\n',
     replace: '\n',
     breaks: 'A leader sends what a peer lacks once, however many messages say so.',
     killedBy: [edges],
@@ -436,7 +436,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-gap-told-once-for-all',
     file: `${src}/leader/replication.ts`,
-    find: '  p.gapAt = -1\n',
+    find: '  if (!p.isResending) p.gapAt = -1\n',
     replace: '',
     breaks: 'What was sent again for a gap, and lost, is sent once more.',
     killedBy: [edges],

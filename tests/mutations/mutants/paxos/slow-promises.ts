@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-promises-each-restarts-stream',
     file: 'packages/paxos/src/leader/replication.ts',
-    find: 'p.gapAt === m.length',
+    find: 'p.hasResentAfter(m.length)',
     replace: 'r.now < 0',
     breaks: 'One lost message causes one repetition of the later ones.',
     killedBy,
