@@ -453,6 +453,21 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   /** Returns the connected peers. A host from `createHost` always has this method. */
   reachablePeers?(): readonly NodeId[]
   /**
+   * Returns the total size of the frames that this host has received from a peer.
+   *
+   * If calls are late while this number grows, the peer is running behind a congested link.
+   *
+   * @example
+   * ```ts
+   * import type { Host } from '@quorate/runtime'
+   *
+   * declare const host: Host
+   *
+   * console.log(host.receivedBytes?.('b'))
+   * ```
+   */
+  receivedBytes?(peer: NodeId): number
+  /**
    * Adds a peer, changes its address or removes it, as {@link Transport.setPeer} does.
    *
    * @param address The peer's address, or `undefined` to remove the peer.

@@ -186,6 +186,7 @@ class RunningHost implements Host {
   /** Groups that are being opened or dropped, and the end of that. */
   readonly #busy = new Map<GroupId, Promise<unknown>>()
   readonly #reachable = new Set<NodeId>()
+  readonly #receivedBytes = new Map<NodeId, number>()
   /** How many replicas have been opened. */
   #opened = 0
   #status: Lifecycle = 'opening'
@@ -452,6 +453,10 @@ class RunningHost implements Host {
     return [...this.#reachable]
   }
 
+  receivedBytes(peer: NodeId): number {
+    return this.#receivedBytes.get(peer) ?? 0
+  }
+
   setPeer(peer: NodeId, address: string | undefined): void {
     this.#checkOpen()
     this.#options.transport.setPeer(peer, address)
@@ -646,6 +651,7 @@ class RunningHost implements Host {
   #onFrame(from: NodeId, frame: Uint8Array): void {
     if (!this.#listening) return
     this.#meters.received.add(frame.length)
+    this.#receivedBytes.set(from, this.receivedBytes(from) + frame.length)
     this.#context.liveness.heard(from)
     try {
       const reader = new ByteReader(frame)

@@ -7,6 +7,12 @@ import { Piggyback } from './piggyback.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { Turns } from '../time/turns.ts'
 
+/**
+ * A frame of this size takes no further record. The receiver sees nothing of a frame until all of it
+ * has arrived, so megabytes in one frame would make a peer on a slow link look silent.
+ */
+const FULL_BYTES = 131_072
+
 /** Collects records for peers. */
 export interface Outbox {
   /**
@@ -114,6 +120,7 @@ export function createOutbox(
     append(to, lane, write, mayWait = false) {
       const frame = frameOf(to, lane)
       const { writer } = frame
+      if (writer.length >= FULL_BYTES) send(frame)
       const start = writer.length
       if (start === 0) writer.uint8(FRAME_VERSION)
       try {

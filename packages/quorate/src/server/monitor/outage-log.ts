@@ -1,9 +1,10 @@
-// Logs one line when peers or quorums are lost, and one when they are back. Elections and reconnections log nothing.
-import { isAvailable } from '@quorate/cluster/internal'
-import type { Closeable } from '@quorate/core'
+// Logs one line when peers, quorums or leaders are lost, and one when they are back. Brief elections and reconnections log nothing.
+import type { Closeable, LogFields } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { HostDirectory } from '../../membership/host-directory.ts'
 import { peersOf } from './availability.ts'
+import type { GroupState } from './quorum-check.ts'
+import { QuorumCheck } from './quorum-check.ts'
 
 const CHECK_MS = 1_000
 /** Checks in a row that confirm a change. */
@@ -11,6 +12,20 @@ const CONFIRM_CHECKS = 4
 /** The same for a peer or group that has never been up: hosts start one after the other. */
 const STARTUP_CHECKS = 15
 const GROUPS_SHOWN = 20
+const GROUP_OUTAGES = [
+  {
+    state: 'lost',
+    began:
+      'quorum lost: these groups are unavailable until a majority of their hosts runs with its data',
+    ended: 'quorum restored',
+  },
+  {
+    state: 'leaderless',
+    began:
+      'no leader: these groups are unavailable although a majority of their hosts runs; look for overload, packet loss, and full or damaged disks',
+    ended: 'leader elected',
+  },
+] as const
 
 /** Logs the outages that a host sees, until the result is closed. */
 export function logOutages(
@@ -19,29 +34,35 @@ export function logOutages(
 ): Pick<Closeable, 'close'> {
   const { clock, logger } = host
   const peers = new Outages()
-  const groups = new Outages()
+  const kinds = GROUP_OUTAGES.map((kind) => ({ ...kind, outages: new Outages() }))
+  const quorums = new QuorumCheck(host)
   const check = (): void => {
     if (host.status !== 'open') return
     const links = peers.update(peersOf(host, directory).map((id) => [id, host.reachable(id)]))
     for (const peer of links.lost) logger.warn({ peer }, 'peer is unreachable')
     for (const peer of links.restored) logger.warn({ peer }, 'peer is reachable again')
-    const { lost, restored } = groups.update(
-      host.replicas().map((replica) => [replica.group, isAvailable(host, replica)]),
-    )
-    if (lost.length > 0)
-      logger.error(
-        { count: lost.length, groups: lost.slice(0, GROUPS_SHOWN) },
-        'quorum lost: these groups are unavailable until a majority of their hosts runs with its data',
-      )
-    if (restored.length > 0)
-      logger.warn(
-        { count: restored.length, groups: restored.slice(0, GROUPS_SHOWN) },
-        'quorum restored',
-      )
+    const states = quorums.observe()
+    for (const { outages, state, began, ended } of kinds) {
+      const isUp = (seen: GroupState): boolean | undefined =>
+        seen === 'led' || (seen === state ? false : undefined)
+      const { lost, restored } = outages.update(states.map(([group, seen]) => [group, isUp(seen)]))
+      if (lost.length > 0) logger.error(fieldsOf(lost), began)
+      if (restored.length > 0) logger.warn(fieldsOf(restored), ended)
+    }
     timer = clock.setTimer(CHECK_MS, check)
   }
   let timer = clock.setTimer(CHECK_MS, check)
-  return { close: () => Promise.resolve(timer.cancel()) }
+  return {
+    close() {
+      timer.cancel()
+      quorums.close()
+      return Promise.resolve()
+    },
+  }
+}
+
+function fieldsOf(groups: readonly string[]): LogFields {
+  return { count: groups.length, groups: groups.slice(0, GROUPS_SHOWN) }
 }
 
 interface Subject {
@@ -52,16 +73,16 @@ interface Subject {
   checksLeft: number
 }
 
-/** Turns periodic observations into confirmed changes. */
+/** Turns periodic observations into confirmed changes. An `undefined` observation supports the last report. */
 class Outages {
   #subjects = new Map<string, Subject>()
 
   update(
-    observed: readonly (readonly [name: string, isUp: boolean])[],
+    observed: readonly (readonly [name: string, isUp: boolean | undefined])[],
   ): Record<'lost' | 'restored', readonly string[]> {
     const subjects = observed.map(([name, isUp]) => {
       const subject = this.#subjects.get(name) ?? { name, isUp: true, checksLeft: STARTUP_CHECKS }
-      subject.checksLeft = isUp === subject.isUp ? CONFIRM_CHECKS : subject.checksLeft - 1
+      subject.checksLeft = isUp === !subject.isUp ? subject.checksLeft - 1 : CONFIRM_CHECKS
       return subject
     })
     this.#subjects = new Map(subjects.map((subject) => [subject.name, subject]))

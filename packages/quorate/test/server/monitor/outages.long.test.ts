@@ -1,6 +1,9 @@
 // What probes, metrics and the log report during an outage, with hosts of the start path on a manual clock.
 import { expect, it, onTestFinished } from 'vitest'
 import { createRandom, defined, silentLogger } from '@quorate/core'
+import type { ConsensusFactory } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
@@ -9,15 +12,18 @@ import type { Store } from '../../../src/index.ts'
 import { openStore } from '../../../src/index.ts'
 import { hostMetrics } from '../../../src/server/monitor/metrics.ts'
 import { readinessOf } from '../../../src/server/monitor/readiness.ts'
+import { SlowLinks } from './slow-links.ts'
 
 /** Starts a cluster, which is observed at host a. */
-async function cluster(members: string[], shards: number) {
+async function cluster(members: string[], shards: number, consensus: ConsensusFactory = raft()) {
   const clock = manualClock()
   const network = memoryNetwork({ clock })
+  const links = new SlowLinks(clock)
   const stores = new Map<string, Store>()
   const lines: string[] = []
   const log = ({ peer = '' }: { peer?: string }, message: string): void => {
-    if (/^(peer is|quorum)/.test(message)) lines.push(`${message.split(':')[0]} ${peer}`.trim())
+    if (/^(peer is|quorum|no leader|leader elected)/.test(message))
+      lines.push(`${message.split(':')[0]} ${peer}`.trim())
   }
   const run = async <T>(task: Promise<T>): Promise<T> => {
     const ended = task.then(() => true)
@@ -29,7 +35,11 @@ async function cluster(members: string[], shards: number) {
     const previous = stores.get(id)
     if (previous !== undefined) await run(previous.close())
     const logger = id === 'a' ? { ...silentLogger, warn: log, error: log } : silentLogger
-    const parts = { storage: memoryStorage(), transport: network.transport() }
+    const parts = {
+      storage: memoryStorage(),
+      transport: links.wrap(network.transport()),
+      consensus,
+    }
     const partitioner = hashRing({ members, shards, replicas: 3 })
     const host = { clock, logger, random: createRandom(++starts), drainTimeoutMs: 0 }
     stores.set(id, await run(openStore({ id, ...parts, partitioner, host, rejoin })))
@@ -44,7 +54,9 @@ async function cluster(members: string[], shards: number) {
   return {
     clock,
     network,
+    links,
     lines,
+    run,
     start,
     stores,
     readiness,
@@ -111,3 +123,53 @@ it('a host with a new disk fails the strict check until its replicas are admitte
   await clock.advance(20_000)
   expect(readinessOf(kv).evaluate()).toEqual({ ready: true, reasons: [] })
 })
+
+it('two frozen hosts that stay connected are reported as a lost quorum within seven seconds', async () => {
+  const { clock, links, lines } = await cluster(['a', 'b', 'c'], 1)
+  links.delayMs = 60_000
+  await clock.advance(7_000)
+  expect(lines).toEqual(['quorum lost'])
+})
+
+it('elections that fail between responding hosts are not reported as a lost quorum', async () => {
+  const hasty = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 100 })
+  const { clock, links, lines } = await cluster(['a', 'b', 'c'], 1, hasty)
+  links.delayMs = 400
+  await clock.advance(12_000)
+  links.delayMs = 0
+  await clock.advance(8_000)
+  expect(lines).toEqual(['no leader', 'leader elected'])
+})
+
+it.each([
+  ['raft', 'a lost disk'],
+  ['paxos', 'a lost disk'],
+  ['paxos', 'a partition'],
+] as const)(
+  'catching up over 4 Mbit/s repeats few entries and reports no outage (%s, after %s)',
+  async (name, cause) => {
+    const { clock, network, links, lines, run, start, stores } = await cluster(
+      ['a', 'b', 'c'],
+      4,
+      { raft, paxos }[name](),
+    )
+    const { host, kv } = defined(stores.get('b'), 'host b')
+    const [values, valueBytes] = [80, 100_000]
+    network.cut('a')
+    await clock.advance(8_000)
+    for (let n = 0; n < values; n++) await run(kv.put(`k${n}`, new Uint8Array(valueBytes)))
+    const targets = host
+      .replicas()
+      .map((each) => [each.group, each.consensus().commitIndex] as const)
+    if (cause === 'a lost disk') await start('a', true)
+    lines.length = 0
+    links.narrow = { to: 'a', bytesPerMs: 500 }
+    network.heal()
+    await clock.advance(28_000)
+    const rebuilt = defined(stores.get('a'), 'host a').host
+    for (const [group, index] of targets)
+      expect.soft(rebuilt.replica(group)?.consensus().appliedIndex).toBeGreaterThanOrEqual(index)
+    expect.soft(links.narrowBytes / (values * valueBytes)).toBeLessThan(1.3)
+    expect(lines.filter((line) => line === 'quorum lost' || line === 'no leader')).toEqual([])
+  },
+)
