@@ -146,7 +146,7 @@ export class ShardMover {
 
   /** A learner must catch up before it votes. Otherwise one more failure would stop writes until the copy has finished. */
   #lagObstacle({ group, incoming }: MoveState): Obstacle | undefined {
-    const { lagEntriesMax = LAG_ENTRIES_MAX } = this.#context.options
+    const lagEntriesMax = this.#context.options.lagEntriesMax ?? LAG_ENTRIES_MAX
     const lagging = incoming.find((id) => (group.behind[id] ?? Infinity) > lagEntriesMax)
     if (lagging === undefined) return undefined
     const isCutOff = lagging !== group.leader && group.reached?.includes(lagging) === false

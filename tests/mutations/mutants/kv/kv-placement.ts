@@ -529,9 +529,9 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-map-outlives-start',
     file: 'packages/cluster/src/compose/managed.ts',
-    find: '    look()\n  } catch (error) {\n    await reconciler.close()\n    await reconciler.setReplicas.close()\n    await held?.replica.close()\n    throw error\n  }\n',
+    find: '    startRebalancer()\n  } catch (error) {\n    await reconciler.close()\n    await reconciler.setReplicas.close()\n    await held?.replica.close()\n    throw error\n  }\n',
     replace:
-      '  } catch (error) {\n    await reconciler.close()\n    await reconciler.setReplicas.close()\n    await held?.replica.close()\n    throw error\n  }\n  look()\n',
+      '  } catch (error) {\n    await reconciler.close()\n    await reconciler.setReplicas.close()\n    await held?.replica.close()\n    throw error\n  }\n  startRebalancer()\n',
     breaks: 'A managed store whose start fails leaves no replica of the map and no timer.',
     killedBy: [
       { file: 'packages/kv/test/embedded/closing.test.ts', name: 'last step of the start' },
