@@ -30,13 +30,18 @@ export interface Deadlines {
   expireAll(): void
 }
 
-/** Makes an empty set of deadlines. */
-export function deadlines(clock: Clock): Deadlines {
+/**
+ * Makes an empty set of deadlines.
+ *
+ * @param reusesTimer - keeps the timer of an empty set until the next turn, so that consecutive waits share it
+ */
+export function deadlines(clock: Clock, reusesTimer = false): Deadlines {
   let first: Place | undefined
   let last: Place | undefined
   let size = 0
   let timer: Timer | undefined
   let wakeAt = Number.POSITIVE_INFINITY
+  let isStopDeferred = false
 
   const unlink = (wait: Expiring): void => {
     const { place } = wait
@@ -53,6 +58,10 @@ export function deadlines(clock: Clock): Deadlines {
     timer?.cancel()
     timer = undefined
     wakeAt = Number.POSITIVE_INFINITY
+  }
+  const stopIfEmpty = (): void => {
+    isStopDeferred = false
+    if (size === 0) stop()
   }
   const schedule = (at: number): void => {
     timer?.cancel()
@@ -98,7 +107,10 @@ export function deadlines(clock: Clock): Deadlines {
     },
     remove(wait) {
       unlink(wait)
-      if (size === 0) stop()
+      if (size > 0 || timer === undefined || isStopDeferred) return
+      if (!reusesTimer) return stop()
+      isStopDeferred = true
+      clock.defer(stopIfEmpty)
     },
     get size() {
       return size

@@ -38,7 +38,8 @@ export class RoutedCalls<Request> {
     // Not a spread, after which V8 is slow to add fields: `retryOperation` constructs this class for every call.
     this.#context = Object.assign({}, options, {
       relearn: options.relearn ?? ((_: NodeId, done: () => void) => done()),
-      deadlines: deadlines(options.clock),
+      // A read on the caller's own host can take less time than setting and cancelling a timer.
+      deadlines: deadlines(options.clock, options.own !== undefined),
       silence: new Silence(options.own),
       isClosed: () => this.#closeReason !== undefined,
       failure: () => (this.#closeReason?.code === 'CLOSED' ? undefined : this.#closeReason),

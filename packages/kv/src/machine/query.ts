@@ -45,6 +45,8 @@ const ACTIONS = ['acquire', 'renew', 'release'] as const
 type QueryKind = Exclude<(typeof KINDS)[number], 'malformed' | 'elsewhere' | 'counted'>
 /** Most bytes of an answer besides its values or entries. */
 const ANSWER_OVERHEAD_BYTES = 16
+/** V8 keeps byte arrays of up to this length in the JavaScript heap. */
+const HEAP_ARRAY_BYTES_MAX = 64
 const NO_BYTES = new Uint8Array(0)
 const writer = new ByteWriter(4_096)
 
@@ -285,7 +287,7 @@ function readQuery(reader: ByteReader, type: QueryKind): KvQuery {
     const count = reader.count(1)
     if (count > kvLimits.opsMax) throw malformed(`more than ${kvLimits.opsMax} keys`)
     const keys: Uint8Array[] = []
-    for (let at = 0; at < count; at++) keys.push(reader.bytes())
+    for (let at = 0; at < count; at++) keys.push(readShortBytes(reader))
     return { type, keys }
   }
   const start = reader.bytes()
@@ -455,8 +457,16 @@ function readAnswer(reader: ByteReader, type: (typeof KINDS)[number], revision: 
 function readFound(reader: ByteReader, type: 'get' | 'lasting-get'): FoundValue | undefined {
   const version = reader.varint()
   if (version === 0) return undefined
-  const ttl = type === 'lasting-get' ? { ttlMs: reader.varint() } : {}
-  return { version, ...ttl, value: reader.bytes() }
+  if (type === 'get') return { version, value: readShortBytes(reader) }
+  return { version, ttlMs: reader.varint(), value: readShortBytes(reader) }
+}
+
+/** Like `reader.bytes()`, but copies from a short message: a view would move it out of the heap, which costs more. */
+function readShortBytes(reader: ByteReader): Uint8Array {
+  if (reader.offset + reader.remaining > HEAP_ARRAY_BYTES_MAX) return reader.bytes()
+  const bytes = new Uint8Array(reader.count(1))
+  for (let at = 0; at < bytes.length; at++) bytes[at] = reader.uint8()
+  return bytes
 }
 
 function malformed(what: string): QuorateError {

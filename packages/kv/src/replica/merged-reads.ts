@@ -91,10 +91,8 @@ export class MergedReads {
         const served = this.#context.shards.get(shard)
         if (served === undefined) return onReady()
         const level = { mode: request.level.mode, revisionMin }
-        // One barrier remains, or a loop of scans would never yield to the event loop.
-        const maySkipBarrier = at > 0
         served.query(
-          { kind: 'query', timeoutMs, shard, epoch, level, payload, onReady, maySkipBarrier },
+          { kind: 'query', timeoutMs, shard, epoch, level, payload, onReady },
           (refusal) => (shard === request.shard ? resolve(refusal) : onReady()),
         )
       })

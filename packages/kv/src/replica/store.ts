@@ -197,6 +197,7 @@ export class Store implements PlacedStore {
         exchange: this.#exchange(),
         commandBytesMax: this.commandBytesMax,
         own: host.id,
+        hasOneReplica: (shard) => this.routes.route(shard).members.length === 1,
       }),
       own: host.id,
       routes: this.routes,

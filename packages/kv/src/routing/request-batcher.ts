@@ -20,6 +20,7 @@ import type { RoundLimits } from './write-rounds.ts'
 
 /** How long a host that could not read a batch gets single commands. It may have been upgraded by then. */
 const UNBATCHED_MS = 60_000
+const DIRECT_GETS_MAX = 8
 
 type Batchable = KvRequest & { readonly kind: 'command' | 'query' }
 
@@ -102,6 +103,8 @@ export interface RequestBatcherContext {
   readonly rounds?: RoundLimits
   /** The host of this process, whose replicas batch commands themselves. */
   readonly own?: NodeId | undefined
+  /** Affects only speed: the replica itself decides whether a read needs a quorum. */
+  readonly hasOneReplica?: (shard: ShardId) => boolean
 }
 
 /** An exchange that batches requests and passes them to another exchange. */
@@ -114,6 +117,8 @@ export class RequestBatcher implements Exchange {
   /** Until when each host of an earlier release gets single commands. */
   readonly #unbatched = new Map<NodeId, number>()
   #isScheduled = false
+  /** The gets in flight that did not wait for a batch. */
+  #directGets = 0
 
   constructor(context: RequestBatcherContext) {
     this.#context = context
@@ -138,7 +143,7 @@ export class RequestBatcher implements Exchange {
     } else if (isFirst && request.kind === 'query' && keyCountOfGet(request.payload) === 1) {
       const { mode } = request.level
       if (mode === 'quorum' || mode === 'lease')
-        return this.#add(this.#reads, request.shard, to, { request, respond, attempts })
+        return this.#sendGet(request.shard, to, { request, respond, attempts })
     }
     this.#context.exchange.send(to, request, respond, attempts)
   }
@@ -147,6 +152,20 @@ export class RequestBatcher implements Exchange {
   readonly flush = (): void => {
     this.#sendWrites()
     this.#sendReads()
+  }
+
+  /** A shard's only replica needs no round trip, so waiting for a batch pays off only among many concurrent gets. */
+  #sendGet(shard: ShardId, to: NodeId, call: Call): void {
+    const { own, exchange, hasOneReplica } = this.#context
+    const isBusy = this.#reads.size > 0 || this.#directGets >= DIRECT_GETS_MAX
+    if (isBusy || to !== own || hasOneReplica?.(shard) !== true)
+      return this.#add(this.#reads, shard, to, call)
+    this.#directGets++
+    const respond = (reply: KvReply): void => {
+      this.#directGets--
+      call.respond(reply)
+    }
+    exchange.send(to, call.request, respond, call.attempts)
   }
 
   #schedule(): void {

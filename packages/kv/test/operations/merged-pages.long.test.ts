@@ -167,25 +167,13 @@ test('a host that is cut off serves only local pages, and the others continue', 
     await expect(scan({ consistency, timeoutMs: 500 })).rejects.toMatchObject({ code: 'TIMEOUT' })
 })
 
-test('only a sole voter that leads and has applied its log skips the barrier, and never the first shard', async () => {
+test('each shard of a merged page passes its own read barrier', async () => {
   const { kv, scan } = await open()
-  const { membership } = kv.replica(0)!.consensus()
-  const changes = [
-    {},
-    {},
-    { role: 'candidate' },
-    { appliedIndex: 0 },
-    { membership: { ...membership, voters: ['a', 'b'] } },
-    { membership: { ...membership, outgoing: ['b'] } },
-  ] as const
-  const barriers = changes.map((change, shard) => {
-    const { replica } = storeOf(kv).replica(shard)!
-    const status = { ...replica.consensus(), ...change }
-    vi.spyOn(replica, 'consensus').mockReturnValue(status)
-    return vi.spyOn(replica, 'readBarrier')
-  })
+  const barriers = storeOf(kv)
+    .replicas()
+    .map((replica) => vi.spyOn(replica, 'readBarrier'))
   expect(await scan()).toEqual(KEYS)
-  expect(barriers.map(({ mock }) => mock.calls.length)).toEqual([1, 0, 1, 1, 1, 1])
+  expect(new Set(barriers.map(({ mock }) => mock.calls.length))).toEqual(new Set([1]))
 })
 
 test('large merges take turns even if they are discarded, and expire while they wait', async () => {

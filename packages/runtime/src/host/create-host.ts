@@ -84,6 +84,7 @@ import {
 import type { Ticker } from '../time/ticker.ts'
 import { createTicker } from '../time/ticker.ts'
 import { watchSuspensions } from '../time/suspensions.ts'
+import { ReadBudget } from '../time/read-budget.ts'
 import { createTurns } from '../time/turns.ts'
 import { ignore, within } from '../time/waiting.ts'
 
@@ -289,6 +290,7 @@ class RunningHost implements Host {
       onMembers: (replica) => this.#addresses.onMembers(replica),
       reachable: (peer) => this.reachable(peer),
       peers: () => this.#reachable,
+      readBudget: new ReadBudget(clock),
       beforeEnd: (job) => turns.beforeEnd(job),
       sendNoticesSoon: () => this.#outbox.sendNoticesSoon(),
       send: messageSender(this.#outbox, clock, limits, logger),

@@ -52,6 +52,11 @@ function isLargeBatch({ kind, payload }: Entry): boolean {
   return payload.length >= LARGE_BATCH_BYTES && kind === 'command' && hasBatch(payload)
 }
 
+function confirmedReadIndex(input: Input, { reads }: Effects): LogIndex | undefined {
+  if (input.type !== 'read' || (input.mode !== 'quorum' && input.mode !== 'lease')) return undefined
+  return reads[0]?.id === input.id ? reads[0].index : undefined
+}
+
 /** The replica around a core: it answers its callers with what the core and the lanes report. */
 export interface CoreDriverOwner extends HostedReplica {
   /** Whether it should lead only where no other can: its host is leaving, its disk has no room, or it has stalled. */
@@ -90,6 +95,8 @@ export class CoreDriver
   running = true
   /** Index of the snapshot that was installed last. */
   installedIndex: LogIndex = 0
+  /** The read index, if the core's last step began a linearizable read and also confirmed it. */
+  lastStepReadIndex: LogIndex | undefined
   /** Only for a durable state machine. */
   readonly checkpointer: Checkpointer | undefined
   /** Whether its state machine or its reads are overdue. */
@@ -211,7 +218,9 @@ export class CoreDriver
     try {
       this.#noteAvoidance()
       for (let next = this.#inputs.shift(); next !== undefined; next = this.#inputs.shift()) {
-        this.#perform(this.#core.step(next, this.#now()))
+        const effects = this.#core.step(next, this.#now())
+        this.lastStepReadIndex = confirmedReadIndex(next, effects)
+        this.#perform(effects)
       }
     } catch (cause) {
       // The core's state is impossible: a bug. This replica must stop, the host may continue.

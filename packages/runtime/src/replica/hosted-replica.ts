@@ -33,6 +33,7 @@ import type { ChunkRequest } from '../snapshot/snapshot-exchange.ts'
 import type { Compactor } from '../space/compactor.ts'
 import type { GroupSpace } from '../space/group-space.ts'
 import type { PeerSpace } from '../space/peer-space.ts'
+import type { ReadBudget } from '../time/read-budget.ts'
 import type { Suspensions } from '../time/suspensions.ts'
 import type { Ticker } from '../time/ticker.ts'
 
@@ -59,6 +60,8 @@ export interface ReplicaContext {
   readonly meters: Meters
   /** Calls replicas at their next tick. */
   readonly ticker: Ticker
+  /** Makes a loop of reads return to the event loop. */
+  readonly readBudget: ReadBudget
   /** Limits the requests for chunks of all groups. */
   readonly inWindow: InWindow
   /** The requests for chunks that other hosts make. */

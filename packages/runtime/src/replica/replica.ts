@@ -294,10 +294,33 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   async readBarrier(mode: ReadMode, options: CallOptions = {}): Promise<LogIndex> {
     this.#checkOpen()
-    if (mode === 'local') return this.#driver.appliedIndex
+    if (mode === 'local' || (options.signal?.aborted !== true && this.#isLastBarrierValid())) {
+      const { readBudget } = this.#context
+      if (!readBudget.take()) {
+        await readBudget.renewed
+        this.#checkOpen()
+      }
+      return this.#driver.appliedIndex
+    }
     // A core would take a name that it does not know, such as a store's `linearizable`, for `lease`.
     const isKnown = mode === 'lease' || (typeof mode === 'object' && mode !== null)
     return this.#barriersOf().add(isKnown ? mode : 'quorum', options)
+  }
+
+  /**
+   * Whether a read can reuse the last read barrier instead of waiting for a new one.
+   *
+   * In a group with one voter, nothing is committed and no member is added without a step of that voter's core. A read
+   * index that the core confirmed in its last step therefore still covers every completed write, however much time has
+   * passed. With more voters, the others could have elected a leader meanwhile.
+   */
+  #isLastBarrierValid(): boolean {
+    const { lastStepReadIndex, appliedIndex } = this.#driver
+    if (lastStepReadIndex === undefined || lastStepReadIndex > appliedIndex) return false
+    // A read must not overtake the proposals and reads that wait for the end of this turn.
+    if (this.#flushing) return false
+    const { voters, outgoing } = this.#membership
+    return voters.length === 1 && voters[0] === this.id && outgoing.length === 0
   }
 
   #barriersOf(): Barriers {

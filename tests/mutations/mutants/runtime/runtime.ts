@@ -8,6 +8,7 @@ const hosts = 'packages/runtime/test/host/hosts.test.ts'
 const lanes = 'packages/runtime/test/replica/lanes.test.ts'
 const forwarding = 'packages/runtime/test/replica/forwarding.test.ts'
 const barriers = 'packages/runtime/test/replica/barriers.test.ts'
+const immediateReads = 'packages/runtime/test/replica/immediate-reads.test.ts'
 const frames = 'packages/runtime/test/rpc/frames.test.ts'
 const room = 'packages/runtime/test/replica/room.test.ts'
 const soak = {
@@ -124,6 +125,32 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (index >= 0) for (const waiter of round.waiters) waiter.resolve(applied)',
     breaks: 'A read waits until what it was promised is applied.',
     killedBy: [barriers],
+  },
+  {
+    id: 'runtime-barrier-reused-by-any-voter',
+    file: `${src}/replica/replica.ts`,
+    find: 'voters.length === 1 && voters[0] === this.id && outgoing.length === 0',
+    replace: 'true',
+    breaks: 'Only a sole voter reuses a read barrier.',
+    killedBy: [immediateReads],
+  },
+  {
+    id: 'runtime-barrier-reused-after-step',
+    file: `${src}/replica/core-driver.ts`,
+    find: 'this.lastStepReadIndex = ',
+    replace: 'this.lastStepReadIndex ??= ',
+    breaks: 'A read barrier is reused only until the next step of the core.',
+    killedBy: [immediateReads],
+  },
+  {
+    id: 'runtime-reads-never-yield',
+    file: `${src}/replica/replica.ts`,
+    find: '!readBudget.take()',
+    replace: 'false',
+    breaks: 'A loop of reads lets timers and I/O run.',
+    killedBy: [
+      { file: 'packages/quorate/test/host/read-loops.long.test.ts', name: 'lets a timer fire' },
+    ],
   },
   {
     id: 'runtime-rounds-outlive-readers',

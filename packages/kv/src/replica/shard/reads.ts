@@ -1,6 +1,6 @@
 // The read path of one replica: provides the requested consistency, waits for locks, and hides expired keys.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
-import type { ConsensusStatus, ReadMode } from '@quorate/core'
+import type { ReadMode } from '@quorate/core'
 import {
   decodeQuery,
   isTransactionQuery,
@@ -32,8 +32,6 @@ export type Query = KvRequest & {
   readonly kind: 'query'
   /** Takes over once the replica is as fresh as the read requires. Only an earlier error gets a response. */
   readonly onReady?: ((read: ReadyRead) => void) | undefined
-  /** Whether `onReady` may be called at once, if the barrier would have nothing to wait for. */
-  readonly maySkipBarrier?: boolean
 }
 
 /** A read of a range that has passed its barrier. */
@@ -165,8 +163,6 @@ export class ShardReads {
       isDirect: () => this.#isDirect(request),
       finish: (then) => this.#read({ ...request, onReady: undefined }, 'local', isFresh, then),
     }
-    if (request.maySkipBarrier === true && isAloneAndCurrent(replica.consensus()))
-      return request.onReady?.(read)
     replica.readBarrier(mode, { timeoutMs: request.timeoutMs }).then(
       () => request.onReady?.(read),
       (error: unknown) => this.#fail(mode, error, respond),
@@ -287,17 +283,4 @@ export class ShardReads {
       this.#replies.refuse(respond, new QuorateError('UNAVAILABLE', message))
     })
   }
-}
-
-/** Whether a leader is its group's only voter and has applied its whole log. Nothing else can have been committed then. */
-function isAloneAndCurrent({
-  id,
-  role,
-  membership,
-  appliedIndex,
-  lastIndex,
-}: ConsensusStatus): boolean {
-  const { voters, outgoing } = membership
-  const isAlone = voters.length === 1 && voters[0] === id && outgoing.length === 0
-  return role === 'leader' && isAlone && appliedIndex === lastIndex
 }
