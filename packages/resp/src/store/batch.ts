@@ -74,13 +74,13 @@ export class Batch {
       (run) => view.reads > 1 || shardOfRun(this.#context, run) === undefined,
     )
     if (spread.length === 0) return outcomes
-    const again = await this.#versionsOf(spread.flat())
+    const changed = await this.#changedKeys(spread, view)
     const isStable = ({ calls, watched }: Unit): boolean =>
       calls.every(({ keys }) =>
         keys.every((key) => {
-          const version = view.versionOf(key)
+          if (changed.size > 0 && changed.has(keyName(key))) return false
           // An absent key may have existed in between. Ruling that out writes to the logs, which only `MULTI` pays for.
-          return version === again.get(keyName(key)) && (version !== 0 || watched === undefined)
+          return watched === undefined || view.versionOf(key) !== 0
         }),
       )
     const unstable = spread.filter((run) => !run.every(isStable)).flat()
@@ -91,20 +91,26 @@ export class Batch {
     return outcomes.map((outcome, at) => repeated.get(this.#units[at]) ?? outcome)
   }
 
-  /** Reads the keys again. After a large first read it does so in parts, so that their values are not held twice. */
-  async #versionsOf(units: readonly Unit[]): Promise<ReadonlyMap<string, number | undefined>> {
-    const keys = units.flatMap(({ calls }) => calls.flatMap((call) => call.keys))
-    const versions = new Map<string, number | undefined>()
+  /**
+   * Reads the keys of runs again, and returns the names of those with another version than in `first`. After a large
+   * first read it reads in parts, so that the values are not held twice.
+   */
+  async #changedKeys(runs: readonly Run[], first: View): Promise<ReadonlySet<string>> {
+    const keys: Buffer[] = []
+    for (const run of runs)
+      for (const { calls } of run)
+        for (const call of calls) for (const key of call.keys) keys.push(key)
+    const changed = new Set<string>()
     const { amount } = this.#memory
     const parts = 1 + Math.floor((8 * amount) / this.#context.responses.capacity)
     const step = Math.ceil(keys.length / parts)
     for (let from = 0; from < keys.length; from += step) {
       const [view, part] = [this.#view(), keys.slice(from, from + step)]
       await view.load(part, [])
-      for (const key of part) versions.set(keyName(key), view.versionOf(key))
+      for (const name of view.changedSince(first)) changed.add(name)
       this.#memory.set(amount)
     }
-    return versions
+    return changed
   }
 
   async #put(): Promise<readonly Outcome[]> {

@@ -31,9 +31,15 @@ interface Change {
   readonly touches: boolean
 }
 
+/** One list for each length of a short key. Filling it costs less than the native call of `toString`. */
+const argumentLists = Array.from({ length: 33 }, (_, length) => [...new Uint8Array(length)])
+
 /** Names a key in a map. */
 export function keyName(key: Buffer): string {
-  return key.toString('latin1')
+  const codes = argumentLists[key.length]
+  if (codes === undefined) return key.toString('latin1')
+  for (let at = 0; at < codes.length; at++) codes[at] = key[at] as number
+  return String.fromCharCode.apply(null, codes)
 }
 
 /** The longest lifetime that a store takes, less what log time may be ahead. */
@@ -165,6 +171,15 @@ export class View {
   versionOf(key: Buffer): number | undefined {
     const name = keyName(key)
     return this.#changes.has(name) ? undefined : (this.#loaded.get(name)?.version ?? 0)
+  }
+
+  /** The names of the loaded keys that an earlier view has loaded with another version. */
+  changedSince(earlier: View): string[] {
+    const names: string[] = []
+    this.#loaded.forEach((loaded, name) => {
+      if (loaded?.version !== earlier.#loaded.get(name)?.version) names.push(name)
+    })
+    return names
   }
 
   /** Sets a value; one that has expired already is removed. */
