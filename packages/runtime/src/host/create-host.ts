@@ -627,7 +627,7 @@ class RunningHost implements Host {
 
   #canLead(group: GroupId): Readiness {
     if (this.#status !== 'open' || this.#draining !== undefined) return 'avoids'
-    return this.#replicas.get(group)?.canLead() ?? (this.#busy.has(group) ? 'behind' : 'no')
+    return this.#replicas.get(group)?.canLead() ?? 'no'
   }
 
   #lacksLeader(group: GroupId): boolean {

@@ -54,10 +54,15 @@ export class Migrator {
     this.#context = context
   }
 
+  /** Whether the local state has yet to be current for the first time. Version 1 has no migration, and does not check. */
+  get isCatchingUp(): boolean {
+    return this.#context.machine.program.version > 1 && !this.#hasCaughtUp
+  }
+
   /** Whether {@link Migrator.step} has work, now or once other hosts are upgraded. */
   get hasWork(): boolean {
     const { ledger, program } = this.#context.machine
-    if (program.version > 1 && !this.#hasCaughtUp) return true
+    if (this.isCatchingUp) return true
     if (ledger === undefined) return false
     return ledger.version < program.version || ledger.migrator === this.#context.host.id
   }

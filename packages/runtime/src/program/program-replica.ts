@@ -102,7 +102,7 @@ export class ProgramReplica {
   get report(): Report {
     const failure = this.#migrator.hasWork ? this.#migrator.failure : undefined
     const { host, tasks } = this.#context
-    const { isBehind } = applyBacklogOf(host.clock)
+    const isBehind = this.#migrator.isCatchingUp || applyBacklogOf(host.clock).isBehind
     return { version: this.machine.program.version, failure, tasks, isBehind }
   }
 

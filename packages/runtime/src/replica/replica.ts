@@ -94,6 +94,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #membership: Membership
   /** Set while the core has no timer: the hosts whose silence it would not notice. */
   #watched: readonly NodeId[] | undefined
+  /** The end of the log at the start. */
+  readonly #recoveredIndex: LogIndex
 
   constructor(context: ReplicaContext, options: ReplicaOptions, start: ReplicaStart) {
     this.group = options.group
@@ -103,7 +105,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#random = start.random
     this.#isFresh = start.isFresh
     this.#mayGrow = options.mayGrow
-    const { role, leader, epoch, membership } = start.core.status()
+    const { role, leader, epoch, membership, lastIndex } = start.core.status()
+    this.#recoveredIndex = lastIndex
     this.#role = role
     this.#leader = leader
     this.#epoch = epoch
@@ -423,26 +426,31 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   /**
-   * A host that should not lead would transfer leadership at once, perhaps back to the sender. A host that is still
-   * replaying its log would accept, and all calls would wait for it; so this replica keeps leading until it has caught up.
+   * Waits until a voter says that it can lead, while this replica keeps serving.
+   *
+   * The core checks only that the target has stored the log. A restarted host has, long before it has applied it, and all
+   * calls would wait for that. Such a host may also be silent, or not have opened its replica yet, so only a definite
+   * response ends the wait. A host that should not lead would transfer leadership at once, perhaps back to the sender.
    */
   async #checkWilling(to: NodeId, options: CallOptions): Promise<void> {
     const { calls, clock, reachable } = this.#context
     if (!reachable(to)) return
     const { signal } = options
-    const untilMs = clock.now() + timeoutOf(options)
+    const beganMs = clock.now()
+    const leftMs = (): number => beganMs + timeoutOf(options) - clock.now()
     const ask = (): Promise<Readiness> => {
-      const timeoutMs = Math.max(1, Math.min(untilMs - clock.now(), ASK_MS))
+      // Each question may take longer than the last, for a distant host.
+      const timeoutMs = Math.max(1, Math.min(leftMs(), ASK_MS + clock.now() - beganMs))
       return readinessOf(to, this.group, calls.call.bind(calls), { signal, timeoutMs })
     }
     let readiness = await ask()
-    // A host that is behind may also respond too late, which counts as `no`.
-    const waitsOn: readonly Readiness[] = readiness === 'behind' ? ['behind', 'no'] : []
-    for (; waitsOn.includes(readiness); readiness = await ask()) {
-      if (untilMs - clock.now() <= CATCH_UP_POLL_MS)
-        throw new Failure('TIMEOUT', `host ${to} is still replaying its log; try again later`)
-      await sleep(clock, CATCH_UP_POLL_MS, signal)
+    for (; readiness === 'behind' || readiness === 'no'; readiness = await ask()) {
       this.#checkOpen()
+      // The transfer itself reports these cases.
+      if (!this.leads || !this.#membership.voters.includes(to) || signal?.aborted === true) return
+      if (leftMs() <= CATCH_UP_POLL_MS)
+        throw new Failure('TIMEOUT', `host ${to} has not caught up with its log; try again later`)
+      await sleep(clock, CATCH_UP_POLL_MS, signal)
     }
     if (readiness !== 'avoids' && (readiness !== 'cramped' || this.cramped || this.isSlow)) return
     throw new Failure(
@@ -528,7 +536,9 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (!this.#membership.voters.includes(this.id)) return 'no'
     if (this.#context.monitor.ofDisk?.verdict === 'stalled') return 'avoids'
     if (this.cramped || this.isSlow) return 'cramped'
-    return applyBacklogOf(this.#context.clock).isBehind ? 'behind' : 'yes'
+    const { appliedIndex, commitIndex } = this.consensus()
+    const isReplaying = appliedIndex < Math.min(commitIndex, this.#recoveredIndex)
+    return isReplaying || applyBacklogOf(this.#context.clock).isBehind ? 'behind' : 'yes'
   }
 
   pending(): Promise<void> | undefined {

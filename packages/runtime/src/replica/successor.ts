@@ -19,7 +19,7 @@ export type AskHost = (
  * Whether a replica can lead its group.
  *
  * - `cramped`: it can, but its host is slow or low on disk space.
- * - `behind`: it soon can, but its host is still loading a snapshot or replaying logs.
+ * - `behind`: it soon can, but its host is still replaying logs.
  * - `avoids`: it should not, because its host is closing, its disk is full or it has stalled.
  * - `no`: it is not a voter as far as it knows.
  *

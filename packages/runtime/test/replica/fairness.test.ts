@@ -186,6 +186,17 @@ describe('a host that replays logs', () => {
     ])
   })
 
+  it('is given leadership only once it has opened its replica', async () => {
+    const { clock, start, member } = world()
+    const [leader, b] = [await member('a'), await start('b')]
+    watch(leader.replica.transferLeadership('b'))
+    await clock.advance(2_000)
+    expect(leader.inputs('transferLeadership')).toEqual([])
+    await b.open()
+    await clock.advance(200)
+    expect(leader.inputs('transferLeadership')).toMatchObject([{ to: 'b' }])
+  })
+
   it('is given leadership only once it has caught up', async () => {
     const { clock, leader, step } = await replaying()
     step()
@@ -195,7 +206,7 @@ describe('a host that replays logs', () => {
       await clock.advance(100)
       step()
     }
-    expect(short.error?.message).toMatch('still replaying')
+    expect(short.error?.message).toMatch('has not caught up')
     expect(leader.inputs('transferLeadership')).toEqual([])
     await clock.advance(1_000)
     expect(leader.inputs('transferLeadership')).toMatchObject([{ to: 'b' }])
