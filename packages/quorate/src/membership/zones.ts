@@ -30,6 +30,13 @@ export function zoneLines(status: KvStatus): readonly string[] {
   ]
 }
 
+/** The leader zone in effect, if any. */
+export function activeLeaderZone({
+  leaderZone,
+}: KvStatus): { readonly name: string; readonly hosts: readonly string[] } | undefined {
+  return leaderZone?.requested.find(({ name }) => name === leaderZone.name)
+}
+
 /** The values of the option `leaderZone` that have no effect, and why. */
 export function leaderZoneProblems({ leaderZone }: KvStatus): readonly string[] {
   return (leaderZone?.requested ?? []).flatMap(({ name, by, hosts }) => {
@@ -41,9 +48,9 @@ export function leaderZoneProblems({ leaderZone }: KvStatus): readonly string[] 
 
 /** The preferred zone for leaders, and how many shards of keys and sets it leads; nothing without the option. */
 export function leaderZoneLines(status: KvStatus): readonly string[] {
-  const { leaderZone, shards, sets = [] } = status
+  const { shards, sets = [] } = status
   const warnings = leaderZoneProblems(status).map((problem) => `warning: ${problem}`)
-  const zone = leaderZone?.requested.find(({ name }) => name === leaderZone.name)
+  const zone = activeLeaderZone(status)
   if (zone === undefined) return warnings
   let led = shards.filter(({ leader }) => zone.hosts.includes(leader ?? '')).length
   for (const { leaders } of sets)

@@ -187,6 +187,16 @@ describe('transfers of leaders', () => {
     expect(planTransfers(overview([member('a', [0, 1], [0, 1]), b]))).toEqual([])
   })
 
+  it('stay in the leader zone, unless it cannot lead the shard', () => {
+    const all = [0, 1, 2, 3]
+    const targets = (...hosts: MemberOverview[]) =>
+      planTransfers(overview([...hosts, member('d', all, [])]), ['a', 'b']).map(({ to }) => to)
+    expect(targets(member('a', all, all), member('b', all, []))).toEqual(['b', 'b'])
+    expect(targets(member('a', all, all, { state: 'cordoned' }))).toEqual([])
+    const down = member('a', all, [], { reachable: false })
+    expect(targets(down, member('b', [], []), member('c', all, all))).toEqual(['d', 'd'])
+  })
+
   it('leave shards alone that are being moved, and what differs by one', () => {
     const hosts = [member('a', [0, 1], [0, 1]), member('b', [0, 1], [])]
     expect(planTransfers(overview(hosts, [0, 1]))).toEqual([])

@@ -6,6 +6,7 @@ import { expect, it, onTestFinished } from 'vitest'
 import { defined, silentLogger } from '@quorate/core'
 import { statusLines } from '../../src/cli/cluster/status.ts'
 import { openStore } from '../../src/index.ts'
+import { runInProcess } from '../cli/in-process.ts'
 import { freePorts } from '../free-port.ts'
 
 type Store = Awaited<ReturnType<typeof openStore>>
@@ -84,6 +85,9 @@ it('six hosts serve keys, topics and the shard map after losing one zone of thre
       .join(''),
   ).toBe('xxyyzz')
   await expect.poll(status, PATIENCE).toMatch(/leader zone: x, which leads (1\d) of \1 shards/)
+  const leaders = (...words: string[]): Promise<string> =>
+    runInProcess(['leaders', ...words], `ws://127.0.0.1:${ports[8]}`)
+  expect(await leaders('balance')).toMatch(/^(.* in leader zone x|(shard \d: . → [ab]\n?)+)$/)
 
   await Promise.all([store('a').close(), store('b').close()])
   for (const key of keys) expect((await kv.get(key))?.text()).toBe(key)

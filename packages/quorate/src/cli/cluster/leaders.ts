@@ -4,6 +4,7 @@ import type { KvClient } from '@quorate/kv'
 import { lacksQuorum, missingQuorums, votersOf } from '../../membership/availability.ts'
 import type { ClusterOverview } from '../../membership/overview-types.ts'
 import { readOverview } from '../../membership/overview.ts'
+import { activeLeaderZone } from '../../membership/zones.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { printResult, table } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -85,10 +86,12 @@ async function moveLeader(
 }
 
 async function balance(options: ClientOptions): Promise<void> {
-  const { transfers, missing } = await withConnection(options, (client) => spread(client, options))
+  const { transfers, missing, zoneName } = await withConnection(options, (client) =>
+    spread(client, options),
+  )
   printResult(options, { transfers }, () =>
     transfers.length === 0 && missing === undefined
-      ? 'leaders are spread evenly'
+      ? `leaders are spread evenly${zoneName === undefined ? '' : ` in leader zone ${zoneName}`}`
       : transfers.map(({ shard, from, to }) => `shard ${shard}: ${from} → ${to}`),
   )
   if (missing !== undefined) throw new CommandEnd('unavailable', missing)
@@ -98,24 +101,40 @@ async function balance(options: ClientOptions): Promise<void> {
 async function spread(
   client: KvClient,
   options: ClientOptions,
-): Promise<{ readonly transfers: readonly Transfer[]; readonly missing: string | undefined }> {
+): Promise<{
+  readonly transfers: readonly Transfer[]
+  readonly missing: string | undefined
+  readonly zoneName: string | undefined
+}> {
   const { overview, status } = await readOverview(client, options.timeout)
   const lost = status.shards.filter((held) => lacksQuorum(status, held)).map(({ shard }) => shard)
   const hosts = overview.hosts.map((host) => ({
     ...host,
     leads: host.leads.filter((shard) => !lost.includes(shard)),
   }))
-  const transfers = planTransfers({ ...overview, hosts })
+  const zone = activeLeaderZone(status)
+  const transfers = planTransfers({ ...overview, hosts }, zone?.hosts)
   for (const { shard, to } of transfers) {
     await client.admin.transferLeader(shard, to, { timeoutMs: options.timeout })
   }
-  return { transfers, missing: missingQuorums(status) }
+  return { transfers, missing: missingQuorums(status), zoneName: zone?.name }
 }
 
-/** The transfers after which no host leads two shards more than another one that could lead them. */
-export function planTransfers({ hosts, moves }: ClusterOverview): readonly Transfer[] {
+/**
+ * The transfers after which no host leads two shards more than another one that could lead them.
+ *
+ * @param zoneHosts - the hosts of the leader zone. Other hosts get only shards that the zone cannot lead, because the cluster
+ * would transfer the rest back.
+ */
+export function planTransfers(
+  { hosts, moves }: ClusterOverview,
+  zoneHosts: readonly string[] = [],
+): readonly Transfer[] {
   const able = hosts.filter(
     ({ reachable, state }) => reachable && (state === 'active' || state === 'unknown'),
+  )
+  const zoneShards = new Set(
+    able.flatMap(({ id, shards }) => (zoneHosts.includes(id) ? shards : [])),
   )
   const count = new Map(hosts.map(({ id, leads }) => [id, leads.length]))
   const of = (id: string): number => count.get(id) ?? 0
@@ -126,7 +145,9 @@ export function planTransfers({ hosts, moves }: ClusterOverview): readonly Trans
     let gain = 1
     for (const [shard, from] of leaderOf) {
       if (moves.some((each) => each.shard === shard)) continue
+      const belongsInZone = zoneShards.has(shard) || zoneHosts.includes(from)
       for (const { id: to, shards } of able) {
+        if (belongsInZone && !zoneHosts.includes(to)) continue
         if (!shards.includes(shard) || of(from) - of(to) <= gain) continue
         best = { shard, from, to }
         gain = of(from) - of(to)
