@@ -282,6 +282,7 @@ class DirectoryStorage implements FsStorage {
       fs,
       pipe,
       directory: this.directory,
+      fullBytes: this.#options.ballastBytes,
       keepFreeBytes: this.#options.lowWaterBytes + this.#options.segmentBytes,
       changed: (bytes) => meters.setBallast(bytes),
     })

@@ -3,7 +3,7 @@
 import { systemCode } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import { closeQuietly, isNoSpace, namesIn } from '../files/fs.ts'
-import { BALLAST_FILE } from '../format/layout.ts'
+import { BALLAST_FILE, SMALL_BALLAST_FILE } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
 
 /** What a ballast needs. */
@@ -11,10 +11,18 @@ export interface BallastContext {
   readonly fs: Fs
   readonly pipe: LogPipe
   readonly directory: string
+  /** The size at which it stops growing. */
+  readonly fullBytes: number
   /** Free bytes that must remain besides it. */
   readonly keepFreeBytes: number
   /** Called with its size when that changes. */
   readonly changed: (bytes: number) => void
+}
+
+function ballastIn(fs: Fs, directory: string): string | undefined {
+  return namesIn(fs, directory)?.find(
+    (name) => name === BALLAST_FILE || name === SMALL_BALLAST_FILE,
+  )
 }
 
 /** Runs a step of the start. If the disk is full, deletes the ballast and runs the step again. */
@@ -22,8 +30,9 @@ export function sparingly<T>(fs: Fs, directory: string, attempt: () => T): T {
   try {
     return attempt()
   } catch (error) {
-    if (!isNoSpace(error) || !fs.readdir(directory).includes(BALLAST_FILE)) throw error
-    fs.unlink(`${directory}/${BALLAST_FILE}`)
+    const name = isNoSpace(error) ? ballastIn(fs, directory) : undefined
+    if (name === undefined) throw error
+    fs.unlink(`${directory}/${name}`)
     // The system gives blocks away again only once their release is durable.
     fs.syncDir(directory)
     return attempt()
@@ -46,7 +55,7 @@ function sizeOf(fs: Fs, path: string): number {
 /** The ballast of one directory. */
 export class Ballast {
   readonly #context: BallastContext
-  readonly #path: string
+  #name: string
   #bytes: number
   /** Whether its removal has failed, so that the file may still take space. */
   #isLeft = false
@@ -56,10 +65,14 @@ export class Ballast {
 
   constructor(context: BallastContext) {
     this.#context = context
-    this.#path = `${context.directory}/${BALLAST_FILE}`
-    const exists = (namesIn(context.fs, context.directory) ?? []).includes(BALLAST_FILE)
-    this.#bytes = exists ? sizeOf(context.fs, this.#path) : 0
+    const found = ballastIn(context.fs, context.directory)
+    this.#name = found ?? BALLAST_FILE
+    this.#bytes = found === undefined ? 0 : sizeOf(context.fs, this.#path)
     context.changed(this.#bytes)
+  }
+
+  get #path(): string {
+    return `${this.#context.directory}/${this.#name}`
   }
 
   /** The size of the file; 0 if there is none. */
@@ -75,10 +88,14 @@ export class Ballast {
   /**
    * Creates or enlarges the file in the background, if that leaves `keepFreeBytes` free. Without this margin, a released
    * ballast would take its space back before the write that needed it.
+   *
+   * A small ballast that is still held needs less margin. If another program takes most of the volume at once, the
+   * store can still outgrow that ballast, which would then have no room for a snapshot.
    */
   keep(bytes: number, freeBytes: number): void {
-    const { keepFreeBytes } = this.#context
     if (this.#bytes >= bytes || this.#busy || this.#closed) return
+    const isGrowing = this.isHeld && this.#name === SMALL_BALLAST_FILE
+    const keepFreeBytes = isGrowing ? bytes : this.#context.keepFreeBytes
     if (freeBytes < bytes + keepFreeBytes) return
     this.#busy = true
     this.#work = this.#build(bytes).finally(() => (this.#busy = false))
@@ -86,8 +103,11 @@ export class Ballast {
 
   /** A smaller file stays until the rename replaces it, so neither a crash nor a full disk loses the reserve. */
   async #build(bytes: number): Promise<void> {
-    const { fs, pipe, directory } = this.#context
-    const unfinished = `${this.#path}.tmp`
+    const { fs, pipe, directory, fullBytes } = this.#context
+    const unfinished = `${directory}/${BALLAST_FILE}.tmp`
+    const name = bytes < fullBytes ? SMALL_BALLAST_FILE : BALLAST_FILE
+    // An existing file is first replaced and then renamed, so that a crash never leaves both names.
+    if (!this.isHeld && !this.#isLeft) this.#name = name
     let file: FsFile | undefined
     try {
       file = fs.open(unfinished, 'wx+')
@@ -99,6 +119,8 @@ export class Ballast {
       ])
       this.#bytes = bytes
       this.#context.changed(bytes)
+      if (this.#name !== name) fs.rename(this.#path, `${directory}/${name}`)
+      this.#name = name
     } catch {
       // The log works without a ballast, so this is no failure: the next measurement tries again. The rename may
       // have succeeded, and a file that does not count as held must go, because `release` would never delete it.

@@ -63,6 +63,11 @@ export const SNAPSHOT_DIRECTORY = 'snapshots'
 export const META_FILE = 'meta'
 /** Space in reserve. */
 export const BALLAST_FILE = 'ballast'
+/**
+ * The ballast until it has its full size. Earlier releases, such as 0.3.0, assume that `ballast` has the full size.
+ * They delete `.tmp` files at the start, so after a downgrade they replace this file with a full ballast.
+ */
+export const SMALL_BALLAST_FILE = 'ballast-small.tmp'
 /** A file that says that a repair may have dropped groups, and lists the uncertain ones. */
 export const REPAIRED_FILE = 'repaired'
 export const LOCK_FILE = 'LOCK'

@@ -11,6 +11,7 @@ import {
   LOG_DIRECTORY,
   META_FILE,
   SEGMENT_HEADER_BYTES,
+  SMALL_BALLAST_FILE,
   SNAPSHOT_DIRECTORY,
 } from '../format/layout.ts'
 import type { GroupImage } from '../groups/group-image.ts'
@@ -160,7 +161,8 @@ function sweep(fs: Fs, directory: string): void {
     `${directory}/${LOG_DIRECTORY}.tmp`,
   ]) {
     const unfinished = (namesIn(fs, folder) ?? []).filter(
-      (name) => name.endsWith('.tmp') && name !== `${LOG_DIRECTORY}.tmp`,
+      (name) =>
+        name.endsWith('.tmp') && name !== `${LOG_DIRECTORY}.tmp` && name !== SMALL_BALLAST_FILE,
     )
     for (const name of unfinished) fs.unlink(`${folder}/${name}`)
     if (unfinished.length > 0) fs.syncDir(folder)

@@ -92,6 +92,43 @@ it('the ballast grows with snapshots, and to its full size before the volume is 
   expect(await ballastWith(500 * MIB)).toEqual([32])
 })
 
+it('a small ballast survives restarts under a name that 0.3.0 deletes, until it has its full size', async () => {
+  const fs = await (await store(DEFAULTS)).closed()
+  const names = (): string[] => fs.readdir('/data').filter((name) => name.startsWith('ballast'))
+  Object.assign(fs, { freeBytes: 8 * MIB, tracks: false })
+  const { storage } = await store(DEFAULTS, fs)
+  expect(names()).toEqual(['ballast-small.tmp'])
+  fs.freeBytes = 500 * MIB
+  storage.space?.measure()
+  await settled()
+  expect(names()).toEqual(['ballast'])
+})
+
+it('a store can compact on a volume that another program has filled in two steps', async () => {
+  const full = await store(DEFAULTS, disk())
+  full.fs.freeBytes = 180 * MIB
+  full.storage.space?.measure()
+  await append(full, 1, 20)
+  full.fs.freeBytes = 0
+  await full.write({ snapshot: await snapshotAt(full.log, 20, 20 * ENTRY_BYTES), compactTo: 20 })
+  expect(await codeOf(append(full, 21, 21))).toBe('written')
+})
+
+it('a new store on a suddenly full volume restarts, and recovers once space is freed', async () => {
+  const full = await store(DEFAULTS)
+  full.fs.freeBytes = 0
+  let next = 1
+  while ((await codeOf(append(full, next, next))) === 'written') next++
+  const fs = Object.assign(full.crashed(), { freeBytes: 0, tracks: false })
+  const restarted = await store(DEFAULTS, fs)
+  expect((await restarted.log.load()).lastIndex).toBe(next - 1)
+  expect(await codeOf(restarted.write({ hardState: Uint8Array.of(1) }))).toBe('written')
+  fs.freeBytes = 1e10
+  restarted.storage.space?.measure()
+  await append(restarted, next, next)
+  expect(sizes(fs).ballast).toEqual([8])
+})
+
 it('a ballast that cannot grow stays, and segments do not outgrow it', async () => {
   const growing = await store(DEFAULTS, disk())
   growing.fs.hook = ({ name, path }) => {
@@ -133,7 +170,7 @@ it('a power failure during growth leaves a store that starts and votes on a full
   }
   expect(sizes(growing.fs)).toMatchObject({ spare: [2], ballast: [4] })
   for (const crash of crashes) {
-    expect(crash.fs.readdir('/data')).toContain('ballast')
+    expect(crash.fs.readdir('/data')).toContain('ballast-small.tmp')
     crash.fs.freeBytes = 0
     const restarted = await store(DEFAULTS, crash.fs)
     expect((await restarted.log.load()).lastIndex).toBeGreaterThanOrEqual(crash.acknowledged)

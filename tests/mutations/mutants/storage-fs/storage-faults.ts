@@ -133,8 +133,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-start-keeps-reserve',
     file: `${src}/allocation/ballast.ts`,
-    find: 'if (!isNoSpace(error) || !fs.readdir(directory).includes(BALLAST_FILE)) throw error',
-    replace: 'if (!isNoSpace(error) || directory !== BALLAST_FILE) throw error',
+    find: 'if (name === undefined) throw error',
+    replace: 'if (name !== directory) throw error',
     breaks: 'A host that died on a full disk starts again with the reserve.',
     killedBy: [starts],
   },
@@ -366,8 +366,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-failed-close-of-the-reserve',
     file: `${src}/allocation/ballast.ts`,
-    find: 'closeQuietly(file)',
-    replace: 'file?.close()',
+    find: '      closeQuietly(file)',
+    replace: '      file?.close()',
     breaks: 'A reserve that cannot be closed does not end the process.',
     killedBy: [{ file: `${tests}/space/unfinished-files.test.ts`, name: 'for the reserve' }],
   },
