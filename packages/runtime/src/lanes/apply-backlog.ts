@@ -9,6 +9,11 @@ import type { Clock } from '@quorate/core'
 const TURN_MS = { min: 40, max: 250 }
 /** The queue is empty while groups read their next entries from disk, which must not count as having caught up. */
 const BEHIND_MS = 500
+/**
+ * A backlog that lasts longer counts as the host's normal load. Otherwise one overloaded group would block all leadership
+ * transfers to its hosts, and the moves that need them. A group that still replays its own log is checked separately.
+ */
+const BEHIND_MS_MAX = 60_000
 
 type Turns = Pick<Clock, 'now' | 'defer'>
 
@@ -24,6 +29,7 @@ export function applyBacklogOf(clock: Turns): ApplyBacklog {
 class ApplyBacklog {
   readonly #clock: Turns
   readonly #waiting: (() => void)[] = []
+  #behindSinceMs = -Infinity
   #behindUntilMs = -Infinity
   #turnMs = TURN_MS.min
 
@@ -42,7 +48,7 @@ class ApplyBacklog {
 
   /** Whether the queue takes up whole turns, so that this host responds slowly and should get no further work. */
   get isBehind(): boolean {
-    return this.#clock.now() < this.#behindUntilMs
+    return this.#clock.now() < Math.min(this.#behindUntilMs, this.#behindSinceMs + BEHIND_MS_MAX)
   }
 
   /** Calls `resume`, which must not throw, in a later turn and after the groups that already wait. */
@@ -67,7 +73,10 @@ class ApplyBacklog {
       this.#waiting.shift()
     }
     if (this.isEmpty) return
-    if (spentMs() >= TURN_MS.min / 2) this.#behindUntilMs = this.#clock.now() + BEHIND_MS
+    if (spentMs() >= TURN_MS.min / 2) {
+      if (beganMs >= this.#behindUntilMs) this.#behindSinceMs = beganMs
+      this.#behindUntilMs = this.#clock.now() + BEHIND_MS
+    }
     this.#schedule()
   }
 }

@@ -283,11 +283,14 @@ export class ProgramReplica {
    * An unused group starts with the version of the majority, so that a minority can still be rolled back.
    */
   async #findDelegate(): Promise<NodeId> {
+    const sought = this.machine.version
     const survey = await surveyMembers(
       this.#context,
-      ({ version, isBehind }) => version === this.machine.version && isBehind !== true,
+      ({ version, isBehind }) => version === sought && isBehind !== true,
     )
     await catchUp(this.#context, BACKGROUND)
+    // The survey may have ended early, with a member that runs the previous version.
+    if (sought > 0 && this.machine.version !== sought) return this.#findDelegate()
     const version = this.machine.version || majorityVersion(this.#context, survey)
     const hosts = [this.#context.host.id, ...survey.keys()]
     const found = hosts.find((id) => survey.get(id)?.version === version)

@@ -448,8 +448,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       this.#checkOpen()
       // The transfer itself reports these cases.
       if (!this.leads || !this.#membership.voters.includes(to) || signal?.aborted === true) return
-      if (leftMs() <= CATCH_UP_POLL_MS)
-        throw new Failure('TIMEOUT', `host ${to} has not caught up with its log; try again later`)
+      if (leftMs() <= CATCH_UP_POLL_MS) {
+        const problem = `host ${to} does not respond, or has not caught up with its log`
+        throw new Failure('TIMEOUT', `${problem}; try again later`)
+      }
       await sleep(clock, CATCH_UP_POLL_MS, signal)
     }
     if (readiness !== 'avoids' && (readiness !== 'cramped' || this.cramped || this.isSlow)) return

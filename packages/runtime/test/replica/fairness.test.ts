@@ -171,7 +171,7 @@ describe('a host that replays logs', () => {
         commit(...Array.from({ length: 4_096 }, () => 'x'))
       }
     })
-    return { clock, leader, first, step }
+    return { clock, leader, groups, first, step }
   }
 
   it('applies the entries of one slow group in each turn, in rotation', async () => {
@@ -194,6 +194,17 @@ describe('a host that replays logs', () => {
     expect(leader.inputs('transferLeadership')).toEqual([])
     await b.open()
     await clock.advance(200)
+    expect(leader.inputs('transferLeadership')).toMatchObject([{ to: 'b' }])
+  })
+
+  it('is given leadership although another group keeps it busy permanently', async () => {
+    const { clock, leader, groups, step } = await replaying()
+    watch(leader.replica.transferLeadership('b', { timeoutMs: 120_000 }))
+    for (let turn = 0; turn < 150; turn++) {
+      step(() => groups[3]?.commit(...Array.from({ length: 1_024 }, () => 'x')))
+      step()
+      await clock.advance(350)
+    }
     expect(leader.inputs('transferLeadership')).toMatchObject([{ to: 'b' }])
   })
 
