@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
-import { isAvailable, reachesQuorum } from '@quorate/cluster/internal'
+import { reachesQuorum } from '@quorate/cluster/internal'
 import type { Metrics } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
 import type { Host, PrometheusMetrics } from '@quorate/runtime'
@@ -14,6 +14,7 @@ import type { Activity } from './activity.ts'
 import { tapActivity } from './activity.ts'
 import { peersOf } from './availability.ts'
 import { expiringTokens } from './expiry.ts'
+import { isGroupUnavailable } from './quorum-check.ts'
 import { readinessOf } from './readiness.ts'
 
 /** The measurements of a host process. */
@@ -43,7 +44,7 @@ export function hostMetrics(): HostMetrics {
   )
   const unavailable = all.gauge(
     'quorate_groups_unavailable',
-    'local replicas that have no leader or no quorum, or have failed',
+    'local replicas that have failed, or whose group has no leader or no quorum',
   )
   const unreachable = all.gauge('quorate_peers_unreachable', 'peers without a connection')
   const certExpiry = all.gauge(
@@ -86,7 +87,7 @@ export function hostMetrics(): HostMetrics {
     text(host, kv, directory) {
       const replicas = host.replicas()
       quorum.set(replicas.filter((replica) => !reachesQuorum(host, replica)).length)
-      unavailable.set(replicas.filter((replica) => !isAvailable(host, replica)).length)
+      unavailable.set(replicas.filter((replica) => isGroupUnavailable(host, replica)).length)
       unreachable.set(peersOf(host, directory).filter((id) => !host.reachable(id)).length)
       tokens.set(expiringTokens(kv.access, host.clock.wallNow()))
       ready.set(readinessOf(kv).evaluate().ready ? 1 : 0)

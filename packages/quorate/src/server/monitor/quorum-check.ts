@@ -15,12 +15,12 @@ const RESPONSE_TIMEOUT_MS = 300_000
  * - `led`: the group has a leader.
  * - `leaderless`: it has none, although a majority of its voters responds and has its data.
  * - `lost`: there is no such majority.
- * - `unknown`: a response is still on its way, or the group has just committed entries.
+ * - `unknown`: a response is still on its way, the group has just committed entries, or only a peer hears its leader.
  */
 export type GroupState = 'led' | 'leaderless' | 'lost' | 'unknown'
 
-/** What a replica contributes to its quorum; `none` if it has failed or has lost its data. */
-type QuorumRole = 'leader' | 'member' | 'none'
+/** A `follower` knows a leader, and a `member` does not. `none`: the replica has failed or has lost its data. */
+type QuorumRole = 'leader' | 'follower' | 'member' | 'none'
 
 /** A peer that was asked for its roles. */
 interface Peer {
@@ -29,6 +29,14 @@ interface Peer {
   isAwaited: boolean
   /** What it had sent by the previous observation. */
   receivedBytes: number | undefined
+}
+
+/** The replicas that knew no leader when they were last observed, although their group seemed to work. */
+const lagging = new WeakSet<Replica>()
+
+/** Whether a replica's group is unavailable, by the local state and the last responses of its voters. */
+export function isGroupUnavailable(host: Host, replica: Replica): boolean {
+  return !isAvailable(host, replica) && !lagging.has(replica)
 }
 
 /** Observes the quorums of one host's groups. It sends no request while all of them have a leader. */
@@ -70,6 +78,7 @@ export class QuorumCheck {
     const { commitIndex, membership } = replica.consensus()
     const hasCommitted = commitIndex > (this.#commitIndexes.get(replica) ?? commitIndex)
     this.#commitIndexes.set(replica, commitIndex)
+    lagging.delete(replica)
     if (isAvailable(host, replica)) return 'led'
     if (replica.status !== 'open' || !reachesQuorum(host, replica)) return 'lost'
     const quorums = [membership.voters, membership.outgoing].filter((ids) => ids.length > 0)
@@ -77,12 +86,9 @@ export class QuorumCheck {
     if (quorums.length === 0) quorums.push([host.id, ...(host.reachablePeers?.() ?? [])])
     for (const id of quorums.flat()) if (id !== host.id) toAsk.add(id)
     const roles = quorums.map((ids) => ids.map((id) => this.#roleAt(id, replica)))
-    if (roles.flat().includes('leader')) return 'led'
-    if (hasCommitted || roles.flat().includes(undefined)) return 'unknown'
-    const hasMajority = roles.every(
-      (all) => all.filter((role) => role === 'member').length >= majority(all.length),
-    )
-    return hasMajority ? 'leaderless' : 'lost'
+    const state = stateByRoles(roles, hasCommitted)
+    if (state === 'led' || state === 'unknown') lagging.add(replica)
+    return state
   }
 
   /**
@@ -114,9 +120,26 @@ export class QuorumCheck {
   }
 }
 
+/** @param quorums - the roles of each set of voters; `undefined` until a voter responds */
+function stateByRoles(
+  quorums: readonly (QuorumRole | undefined)[][],
+  hasCommitted: boolean,
+): GroupState {
+  const roles = new Set(quorums.flat())
+  if (roles.has('leader')) return 'led'
+  if (hasCommitted || roles.has(undefined)) return 'unknown'
+  const hasMajority = quorums.every(
+    (all) => all.filter((role) => role !== 'none').length >= majority(all.length),
+  )
+  if (hasMajority) return 'leaderless'
+  // Peers share this host's link, so the entries from one peer can make the leader look silent.
+  return roles.has('follower') ? 'unknown' : 'lost'
+}
+
 function roleOf(host: Host, replica: Replica): QuorumRole {
   const { role, isJoining, membership } = replica.consensus()
   if (replica.status !== 'open' || isJoining === true || membership.voters.length === 0)
     return 'none'
-  return role === 'leader' && reachesQuorum(host, replica) ? 'leader' : 'member'
+  if (!isAvailable(host, replica)) return 'member'
+  return role === 'leader' ? 'leader' : 'follower'
 }

@@ -1,5 +1,5 @@
 // What probes, metrics and the log report during an outage, with hosts of the start path on a manual clock.
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { createRandom, defined, silentLogger } from '@quorate/core'
 import type { ConsensusFactory } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
@@ -42,7 +42,10 @@ async function cluster(members: string[], shards: number, consensus: ConsensusFa
     }
     const partitioner = hashRing({ members, shards, replicas: 3 })
     const host = { clock, logger, random: createRandom(++starts), drainTimeoutMs: 0 }
-    stores.set(id, await run(openStore({ id, ...parts, partitioner, host, rejoin })))
+    const opening = openStore({ id, ...parts, partitioner, host, rejoin })
+    // The start time seeds a host, so the clock must not advance while `openStore` loads its code.
+    await vi.dynamicImportSettled()
+    stores.set(id, await run(opening))
   }
   onTestFinished(async () => {
     await run(Promise.all([...stores.values()].map((store) => store.close())))
@@ -165,8 +168,15 @@ it.each([
     lines.length = 0
     links.narrow = { to: 'a', bytesPerMs: 500 }
     network.heal()
-    await clock.advance(28_000)
-    const rebuilt = defined(stores.get('a'), 'host a').host
+    const { host: rebuilt, kv: rebuiltKv } = defined(stores.get('a'), 'host a')
+    let alerts = ''
+    for (let second = 0; second < 28; second++) {
+      await clock.advance(1_000)
+      const text = hostMetrics().text(rebuilt, rebuiltKv)
+      alerts += text.includes('\nquorate_groups_unavailable 0\n') ? '-' : '!'
+    }
+    // The host needs a moment to ask the voters.
+    expect.soft(alerts).not.toContain('!!!!!')
     for (const [group, index] of targets)
       expect.soft(rebuilt.replica(group)?.consensus().appliedIndex).toBeGreaterThanOrEqual(index)
     expect.soft(links.narrowBytes / (values * valueBytes)).toBeLessThan(1.3)
