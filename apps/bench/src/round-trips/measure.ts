@@ -89,7 +89,7 @@ export function withFarHost(
 }
 
 /** Places the leaders, and returns an existing key of each shard. */
-async function prepare(kv: KvClient, leaders: string): Promise<readonly string[]> {
+export async function prepare(kv: KvClient, leaders: string): Promise<readonly string[]> {
   const keys: string[] = []
   for (let n = 0; keys.length < SHARDS; n++) {
     const key = `key/${n}`

@@ -20,6 +20,10 @@ const STALLED_AFTER_MS = 2_000
 const DEAD_AFTER_MS = 90_000
 /** The factor by which the silence limit grows with each replacement in a row; see `Heartbeat`. */
 const LIMIT_GROWTH = 4
+/** A host that has responded this quickly is near, and needs no further measurement. */
+const NEAR_MS = 5
+/** The pause after the first ping that measures the round trip. It doubles with each ping. */
+const MEASURE_PAUSE_MS = 20
 
 interface ChannelContext<Request, Welcome> {
   readonly address: string
@@ -59,8 +63,6 @@ export class Channel<
   readonly address: string
   /** Identifies the cluster of the host; empty while unknown. */
   clusterIds: readonly string[] = []
-  /** The quickest response so far, which estimates the distance to the host: load and consensus only add to it. */
-  roundTripMs: number = Infinity
   readonly #context: ChannelContext<Request, Welcome>
   readonly #pending = new CallTable<Pending<Request>>()
   #connection: Connection | undefined
@@ -73,6 +75,9 @@ export class Channel<
   #isRetired = false
   #lastId = 0
   #lastFrameMs = 0
+  #roundTripMs = Infinity
+  #measurements = 0
+  #measureAfterMs = -Infinity
 
   constructor(context: ChannelContext<Request, Welcome>) {
     this.#context = context
@@ -99,6 +104,22 @@ export class Channel<
     return resent && this.#heartbeat ? LIMIT_GROWTH * this.#heartbeat.limitMs : SUSPECT_AFTER_MS
   }
 
+  /**
+   * Returns the quickest response so far, which estimates the distance to the host: load and consensus only add to it.
+   *
+   * The only responses may have been a slow handshake and writes, and a client that then avoids the host would never
+   * correct its estimate. So a high estimate is checked with pings, at growing intervals, for the benefit of later callers.
+   */
+  measureRoundTripMs(): number {
+    const { clock, codec } = this.#context
+    const isDue = this.#roundTripMs > NEAR_MS && clock.now() >= this.#measureAfterMs
+    if (isDue && this.open && codec.ping !== undefined) {
+      this.#measureAfterMs = clock.now() + MEASURE_PAUSE_MS * 2 ** this.#measurements++
+      this.send(codec.ping, '', () => {}, undefined)
+    }
+    return this.#roundTripMs
+  }
+
   /** Signs in. `accept` runs while the connection is known to be open, and must call `start` or `end`, or throw. */
   async shakeHands(connection: Connection, accept: (welcome: Welcome) => void): Promise<void> {
     this.#connection = connection
@@ -119,7 +140,7 @@ export class Channel<
     if (this.#connection !== connection) {
       throw new QuorateError('UNAVAILABLE', `${this.address} closed the connection`)
     }
-    this.roundTripMs = this.#lastFrameMs - sentMs
+    this.#roundTripMs = this.#lastFrameMs - sentMs
     accept(codec.readWelcome(reply.body, this.address))
   }
 
@@ -299,7 +320,8 @@ export class Channel<
     if (!pending.isSent) this.#queue?.withdraw(pending)
     const unanswered = pending.attempts?.unanswered
     unanswered?.splice(unanswered.indexOf(pending), 1)
-    if (reply.ok) this.roundTripMs = Math.min(this.roundTripMs, this.#lastFrameMs - pending.sentMs)
+    if (reply.ok)
+      this.#roundTripMs = Math.min(this.#roundTripMs, this.#lastFrameMs - pending.sentMs)
     if (reply.ok || !pending.hasFailed) pending.respond(reply)
   }
 

@@ -78,8 +78,8 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
   }
 
   /** The quickest response on the latest connection. */
-  get roundTripMs(): number | undefined {
-    return this.#current?.roundTripMs
+  measureRoundTripMs(): number | undefined {
+    return this.#current?.measureRoundTripMs()
   }
 
   /** Connects unless it is live, connecting or backing off. */

@@ -160,9 +160,9 @@ export class Pool<
     return responding.length > 0 ? responding : open
   }
 
-  /** The quickest response of a host; `undefined` if it has never been connected. */
+  /** The quickest response of a host; `undefined` if it has never been connected. It may ping the host. */
   roundTripMs(host: NodeId): number | undefined {
-    return this.#direct(host)?.roundTripMs
+    return this.#direct(host)?.measureRoundTripMs()
   }
 
   nearest(hosts: readonly NodeId[]): NodeId | undefined {

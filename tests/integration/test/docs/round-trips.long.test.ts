@@ -1,11 +1,13 @@
 // The round trips in the sizing guide, and the latency beside a distant host, in simulated time.
 import { readFileSync } from 'node:fs'
 import { connectStore, defineStore, hostStore, serveStores } from '@quorate/cluster'
+import { connect } from '@quorate/kv'
 import { serveLog } from '@quorate/log'
 import { describe, expect, test } from 'vitest'
 import {
   countTrips,
   keyTrips,
+  prepare,
   withFarHost,
 } from '../../../../apps/bench/src/round-trips/measure.ts'
 import type { Trips } from '../../../../apps/bench/src/round-trips/measure.ts'
@@ -107,4 +109,25 @@ describe.each(['raft', 'paxos'])(`%s, SOAK_SEED=${seed}`, (algorithm) => {
     expect(putMs).toBe(4)
     expect(transactionMs).toBeLessThanOrEqual(12)
   })
+})
+
+test(`a client returns to the shared coordinator after a slow handshake, SOAK_SEED=${seed}`, async () => {
+  const setup = { algorithm: 'raft', seed, managed: () => ({ balanceLeaders: false }) }
+  const responders = await Regions.run(setup, async (regions) => {
+    regions.roundTripMs = (from, to) => (from === 'client' && to === 'c' ? 60 : 1)
+    const kv = await connect(regions.client())
+    const [, x = '', y = ''] = await prepare(kv, 'cbabab')
+    const heard = new Set<string>()
+    regions.roundTripMs = (from, to) => {
+      if (from === 'client') heard.add(to)
+      return 1
+    }
+    for (let count = 0; count < 3; count++) {
+      await regions.pass(200)
+      heard.clear()
+      await kv.transact({ do: [x, y].map((key) => ({ type: 'increment', key })) })
+    }
+    return [...heard]
+  })
+  expect(responders).toEqual(['c'])
 })
