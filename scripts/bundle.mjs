@@ -78,6 +78,26 @@ async function writeModules(entries, parts) {
 }
 
 /**
+ * Writes a copy of the entry point whose imports are all static, for the export condition `module`.
+ *
+ * A bundler turns `import()` into a chunk that may import shared code from the application's entry point. If that entry
+ * point awaits `openStore` at its top level, each waits for the other, and Node exits without a message.
+ */
+function writeEntryForBundlers() {
+  /** @type {string[]} */
+  const imports = []
+  const code = readFileSync(join(dist, 'index.js'), 'utf8')
+    .replace(/\bimport\(("\.\/[^"]+")\)/g, (_, path) => {
+      const name = `loaded${imports.length}`
+      imports.push(`import * as ${name} from ${path};`)
+      return `Promise.resolve(${name})`
+    })
+    // At the end, so that the lines still match the source map.
+    .replace(/^(?=\/\/# sourceMappingURL)/m, () => `${imports.join('\n')}\n`)
+  writeFileSync(join(dist, 'for-bundlers.js'), code)
+}
+
+/**
  * Writes the declarations for `import` and for `require`.
  * @param {Record<string, string>} entries
  * @param {Record<string, string>} parts
@@ -123,6 +143,7 @@ export async function bundle() {
   const entries = entryPoints(parts)
   rmSync(dist, { recursive: true, force: true })
   await writeModules(entries, parts)
+  writeEntryForBundlers()
   writeTypes(entries, parts)
   copyLuaEngine(dist)
   writeFileSync(stamp, '')

@@ -9,7 +9,7 @@ import type {
   StoreDefinition,
 } from '@quorate/cluster'
 import type { KvClient } from '@quorate/kv'
-import { onDemand } from '../process/on-demand.ts'
+import { copyOptions, onDemand } from '../process/on-demand.ts'
 import type { ConnectStoreOptions, StoreClientOptions } from './connect-with.ts'
 import type * as Clients from './node-clients.ts'
 
@@ -40,7 +40,7 @@ export function connect(
   addresses: string | readonly string[],
   options: ConnectStoreOptions = {},
 ): Promise<KvClient> {
-  const [hosts, given] = [[addresses].flat(), copyOf(options)]
+  const [hosts, given] = [[addresses].flat(), copyOptions(options)]
   return loadClients().then(({ connectKeysWith, keysDialerOf }) =>
     connectKeysWith(hosts, given, keysDialerOf),
   )
@@ -106,7 +106,7 @@ export function connectStore<Commands, Queries>(
   addresses: string | readonly string[],
   options: StoreClientOptions = {},
 ): Promise<RemoteStore<Commands, Queries>> {
-  const [hosts, given] = [[addresses].flat(), copyOf(options)]
+  const [hosts, given] = [[addresses].flat(), copyOptions(options)]
   return loadClients().then(({ connectWith, dialerOf }) =>
     connectWith(definition, hosts, given, dialerOf),
   )
@@ -115,10 +115,4 @@ export function connectStore<Commands, Queries>(
 /** Loads the code of the clients, which importing `quorate` does not compile. */
 export function loadClients(): Promise<typeof Clients> {
   return onDemand(import('./node-clients.ts'))
-}
-
-/** The caller may change its options while the code loads. Other values are left to the checks of the client. */
-function copyOf<Options>(options: Options): Options {
-  const isPlain = Object.getPrototypeOf(options ?? 0) === Object.prototype
-  return isPlain ? { ...options } : options
 }

@@ -1,7 +1,7 @@
 // A store in one call: checks the options, starts the host, and returns the application's handle of it.
 import { abortError } from '@quorate/core'
 import { loadClients } from '../client/connect.ts'
-import { onDemand } from '../process/on-demand.ts'
+import { copyOptions, onDemand } from '../process/on-demand.ts'
 import { checkStoreOptions } from './checks.ts'
 import { checkingTimers } from './fake-timers.ts'
 import type { StoreOptions } from './options.ts'
@@ -47,7 +47,8 @@ export function openStore<const Blobs = undefined, const Topics = undefined>(
 ): Promise<OpenedStore<Blobs, Topics> & ServingStore>
 /** Opens a store whose options are known only at run time. */
 export function openStore(options: StoreOptions): Promise<ServingStore>
-export async function openStore(options: StoreOptions): Promise<ServingStore> {
+export async function openStore(given: StoreOptions): Promise<ServingStore> {
+  const options = copyOptions(given)
   checkStoreOptions(options)
   checkServiceOptions(options)
   if (options.signal?.aborted === true) throw abortError(options.signal, 'opening the store')

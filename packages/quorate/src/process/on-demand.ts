@@ -1,4 +1,4 @@
-// Explains a failed `import()` of the library's own code, whose file names differ between releases.
+// Support for calls that load their code at first use, from files whose names differ between releases.
 import { QuorateError, systemCode } from '@quorate/core'
 
 /**
@@ -16,4 +16,10 @@ export async function onDemand<Module>(loading: Promise<Module>): Promise<Module
       'a file of the package quorate is missing: restart the process if the package was upgraded since its import, and otherwise reinstall it'
     throw new QuorateError('NOT_SUPPORTED', message, { cause })
   }
+}
+
+/** The caller may change its options while the code loads. Other values are left to the checks of the call. */
+export function copyOptions<Options>(options: Options): Options {
+  const isPlain = Object.getPrototypeOf(options ?? 0) === Object.prototype
+  return isPlain ? { ...options } : options
 }

@@ -1,5 +1,5 @@
 // The public functions of quorum-loss recovery. Their code is loaded at the first call.
-import { onDemand } from '../process/on-demand.ts'
+import { copyOptions, onDemand } from '../process/on-demand.ts'
 import type { RecoverOptions, RecoveryResult } from './run-recovery.ts'
 import type { SurvivorOptions } from './survivor.ts'
 
@@ -19,8 +19,9 @@ import type { SurvivorOptions } from './survivor.ts'
  * @throws `INVALID_OPTIONS` if `data` holds no host.
  */
 export async function recoveryReport(options: SurvivorOptions): Promise<string> {
+  const given = copyOptions(options)
   const { reportSurvivors } = await onDemand(import('./run-recovery.ts'))
-  return reportSurvivors(options)
+  return reportSurvivors(given)
 }
 
 /**
@@ -51,6 +52,7 @@ export async function recoveryReport(options: SurvivorOptions): Promise<string> 
  * @throws `STORAGE_CORRUPT` if a survivor's data is damaged.
  */
 export async function recoverStore(options: RecoverOptions): Promise<RecoveryResult> {
+  const given = copyOptions(options)
   const { runRecovery } = await onDemand(import('./run-recovery.ts'))
-  return runRecovery(options)
+  return runRecovery(given)
 }

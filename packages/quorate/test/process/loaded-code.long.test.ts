@@ -24,7 +24,7 @@ const node = (args: readonly string[], cwd = HOME) =>
   promisify(execFile)(process.execPath, args, { cwd, env: { ...process.env, NODE_OPTIONS: '' } })
 
 /** The output of a program that imports its own copy of the package, and deletes that copy with `upgrade()`. */
-async function runWithUpgrade(body: string): Promise<string> {
+async function runWithUpgrade(body: string, flags: readonly string[] = []): Promise<string> {
   const copy = mkdtempSync(join(tmpdir(), 'quorate-upgrade-'))
   onTestFinished(() => rmSync(copy, { recursive: true }))
   const filter = (path: string): boolean => !/(?:\.map|\.c?ts|types|web)$/.test(path)
@@ -36,7 +36,7 @@ async function runWithUpgrade(body: string): Promise<string> {
     import { connect, openStore } from 'quorate'
     const upgrade = () => rmSync('dist', { recursive: true })
     ${body}`
-  return (await node(['--input-type=module', '-e', program], copy)).stdout.trim()
+  return (await node([...flags, '--input-type=module', '-e', program], copy)).stdout.trim()
 }
 
 it.each([
@@ -72,4 +72,29 @@ it('the first openStore asks for a restart if the package was upgraded since its
     upgrade()
     await openStore({ data: 'data' }).catch(({ code, message }) => console.log(code, message))`)
   expect(output).toMatch(/^NOT_SUPPORTED .*restart the process/)
+})
+
+it('calls ignore changes of their options while the code loads', async () => {
+  const output = await runWithUpgrade(`
+    import { recoverStore, recoveryReport } from 'quorate'
+    for (const call of [openStore, recoveryReport, recoverStore]) {
+      const options = { data: 'data' }
+      const result = call(options)
+      options.data = 7
+      console.log(await result.then((store) => store.close?.()).then(() => 'done', String))
+    }`)
+  expect(output.split('\n')).toEqual(['done', 'done', 'done'])
+})
+
+it('the entry point for bundlers loads no code after its import', async () => {
+  const body = `
+    import { recoverStore } from 'quorate'
+    upgrade()
+    const store = await openStore({ data: 'data', shards: 1, clients: 0 })
+    const client = await connect(store.clientAddress)
+    await client.put('greeting', 'hello')
+    await client.close()
+    await store.close()
+    console.log((await recoverStore({ data: 'data' })).outcome)`
+  expect(await runWithUpgrade(body, ['--conditions=module'])).toBe('unchanged')
 })

@@ -5,7 +5,6 @@ import { pathToFileURL } from 'node:url'
 import type { StoreDefinition } from '@quorate/cluster'
 import { isStoreDefinition, specOf } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
-import { loadClients } from '../../client/connect.ts'
 
 /**
  * The definitions of all files, each once.
@@ -41,7 +40,7 @@ export async function importFile(flag: string, path: string): Promise<Record<str
   })
   if (!stats.isFile()) throw invalid(flag, `${path} must be a file: name each module`)
   // The module may connect much later, after an upgrade has replaced the files.
-  await loadClients()
+  await import('../../client/node-clients.ts')
   try {
     return (await import(pathToFileURL(path).href)) as Record<string, unknown>
   } catch (cause) {

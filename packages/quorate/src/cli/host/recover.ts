@@ -6,7 +6,7 @@ import { readText } from '../../import/files/decode.ts'
 import type { Lines, OutputOptions } from '../../output/report.ts'
 import { printResult, table, writeLine } from '../../output/report.ts'
 import type { RecoveryResult } from '../../recovery/run-recovery.ts'
-import { recoverStore, recoveryReport } from '../../recovery/recover-store.ts'
+import { reportSurvivors, runRecovery } from '../../recovery/run-recovery.ts'
 import { decodeReports } from '../../recovery/report.ts'
 import { DEFAULT_DATA } from '../options/cluster-file.ts'
 import { withOutput } from '../options/options.ts'
@@ -75,9 +75,9 @@ With several, create a report on each, and then run the same command on each:
 async function recover(flags: RecoverFlags): Promise<void> {
   const { lost, dryRun, allowEmpty, probe } = flags
   const data = await currentDirectory(flags.data)
-  if (flags.report === true) return writeLine(await recoveryReport({ data, lost }))
+  if (flags.report === true) return writeLine(await reportSurvivors({ data, lost }))
   const reports = await Promise.all((flags.reports ?? []).map(readReport))
-  const result = await recoverStore({ data, lost, reports, dryRun, allowEmpty, probe })
+  const result = await runRecovery({ data, lost, reports, dryRun, allowEmpty, probe })
   printResult(flags, result, () => summary(result))
 }
 

@@ -1,12 +1,13 @@
 // What the demo buttons of the console do. Actions run one at a time, with the credentials of the user who asked.
 import { setTimeout as sleep } from 'node:timers/promises'
+import { connectStore } from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
-import { connectStore } from '../../client/connect.ts'
+import { storesAddress } from '../../client/addresses.ts'
 import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
 import { ROLLING_REPLICAS_MIN } from '../../host/storage-swap.ts'
 import { TOPICS_PATH } from '../../server/topics/names.ts'
@@ -210,7 +211,9 @@ export class DemoActions {
       : undefined
     const addresses = this.#cluster.running.map(({ clientAddress }) => clientAddress)
     const dialer = webSocketDialer({ headers: user })
-    const seats = await connectStore(sampleSeats, addresses, { dialer }).catch(() => undefined)
+    const seats = await connectStore(sampleSeats, addresses.map(storesAddress), { dialer }).catch(
+      () => undefined,
+    )
     this.#traffic = startTraffic(kv, log, seats)
     if (this.#isClosed) await this.#stopTraffic()
   }
