@@ -23,8 +23,20 @@ const REQUESTS_MAX = 512
 const RETRY_MS = 2_000
 const WITHIN: CallOptions = { timeoutMs: 2_000 }
 
-/** A host has one step in flight across all its shards, which leaves most of its time to commands. */
-const queues = new WeakMap<object, Exclusive>()
+/**
+ * A host has one step in flight across all its shards, and then pauses for twice as long as the step has taken.
+ *
+ * Without the pause, the steps of all hosts together saturate the processors. A major garbage collection then has no idle
+ * time to run in, and each hop of a command waits behind it. The pause grows by itself while any replica is slow.
+ */
+const PAUSE = { factor: 2, msMax: 1_000 }
+
+interface HostSteps {
+  readonly queue: Exclusive
+  notBeforeMs: number
+}
+
+const stepsOfHosts = new WeakMap<object, HostSteps>()
 
 type Submit = (requests: Uint8Array, options: CallOptions) => Promise<Uint8Array>
 
@@ -41,14 +53,14 @@ interface Pass {
 export class RecordSweep implements BackgroundWork {
   readonly #context: ProgramContext
   readonly #submit: Submit
-  readonly #queue: Exclusive
+  readonly #steps: HostSteps
   #pass: Pass | undefined
 
   constructor(context: ProgramContext, submit: Submit) {
     this.#context = context
     this.#submit = submit
-    this.#queue = queues.get(context.host) ?? new Exclusive()
-    queues.set(context.host, this.#queue)
+    this.#steps = stepsOfHosts.get(context.host) ?? { queue: new Exclusive(), notBeforeMs: 0 }
+    stepsOfHosts.set(context.host, this.#steps)
   }
 
   /** Call it when the leader changes. Another leader may have written records without this release's fields. */
@@ -68,17 +80,25 @@ export class RecordSweep implements BackgroundWork {
       const pass = this.#currentPass() ?? (await this.#begin())
       await this.#context.machine.applying
       this.#scan(pass)
-      const { requests } = pass
-      if (requests.length === 0) return 0
-      const message = encodeUtf8(requests.join('\n'))
-      const responses = linesOf(await this.#queue.run(() => this.#submit(message, WITHIN)))
-      pass.requests = requests.filter((_, at) => responses[at] !== MIGRATED)
-      return pass.requests.length < requests.length ? 0 : RETRY_MS
+      return pass.requests.length === 0 ? 0 : await this.#steps.queue.run(() => this.#step(pass))
     } catch (error) {
       const { host, logFields } = this.#context
       host.logger.debug({ ...logFields, error }, 'the migration of records will be retried')
       return RETRY_MS
     }
+  }
+
+  /** Submits the requests of a pass unless the host is pausing. Resolves with the time before the next attempt. */
+  async #step(pass: Pass): Promise<number> {
+    const { clock } = this.#context.host
+    const beganMs = clock.now()
+    if (beganMs < this.#steps.notBeforeMs) return this.#steps.notBeforeMs - beganMs
+    const { requests } = pass
+    const responses = linesOf(await this.#submit(encodeUtf8(requests.join('\n')), WITHIN))
+    const pauseMs = Math.min(PAUSE.msMax, PAUSE.factor * (clock.now() - beganMs))
+    this.#steps.notBeforeMs = clock.now() + pauseMs
+    pass.requests = requests.filter((_, at) => responses[at] !== MIGRATED)
+    return pass.requests.length < requests.length ? pauseMs : RETRY_MS
   }
 
   #currentPass(): Pass | undefined {

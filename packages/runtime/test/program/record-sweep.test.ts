@@ -1,0 +1,33 @@
+// The pace at which a host migrates records in the background.
+import { defaultLimits, encodeUtf8, sleep } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { BackgroundJob } from '../../src/program/background.ts'
+import type { ProgramContext } from '../../src/program/context.ts'
+import { MIGRATED } from '../../src/program/messages.ts'
+import { RecordSweep } from '../../src/program/records/record-sweep.ts'
+import { manualClock } from '../support/manual-clock.ts'
+
+test('the shards of a host pause for twice the duration of the last step, up to a second', async () => {
+  const clock = manualClock()
+  const records = { size: 1, keys: () => ['key'].values(), get: () => ({ version: 1, state: {} }) }
+  const context = {
+    host: { clock, limits: defaultLimits },
+    machine: { records, version: 2 },
+    replica: { status: 'open', readBarrier: async () => 0 },
+    isLeader: () => true,
+  } as unknown as ProgramContext
+  const durationsMs = [10, 100, 900, 10]
+  const pausesMs: number[] = []
+  let endedMs: number | undefined
+  const submit = async (): Promise<Uint8Array> => {
+    if (endedMs !== undefined) pausesMs.push(clock.now() - endedMs)
+    await sleep(clock, durationsMs.shift() as number)
+    endedMs = clock.now()
+    return encodeUtf8(MIGRATED)
+  }
+  for (let shard = 0; shard < 4; shard++)
+    new BackgroundJob(clock, new RecordSweep(context, submit)).update()
+  await clock.advance(5_000)
+  expect(pausesMs).toEqual([20, 200, 1_000])
+  expect(clock.timers).toBe(0)
+})
