@@ -1,4 +1,4 @@
-// The caller's side of an idle poll, for hosts up to release 0.2.0, which have no watch streams (ADR 69).
+// The caller's side of an idle poll, for hosts up to release 0.2.0, which have no watch streams (ADR 74).
 import type { GroupRoute, RequestSpec } from '@quorate/cluster/internal'
 import type { KvRequest } from '../protocol/wire.ts'
 

@@ -1,4 +1,4 @@
-// Parks the idle polls of clients and hosts up to release 0.2.0 (ADR 69). One ordinary poll per shard stands in
+// Parks the idle polls of clients and hosts up to release 0.2.0 (ADR 74). One ordinary poll per shard stands in
 // for all of them, and detects changes as well as a replica that is stalled or cut off.
 import { QuorateError, equalBytes } from '@quorate/core'
 import type { Clock, NodeId } from '@quorate/core'

@@ -1,4 +1,4 @@
-// All commands of a commit across shards as one request, for a host to send in order (ADR 87). The response is that of a
+// All commands of a commit across shards as one request, for a host to send in order (ADR 64). The response is that of a
 // batch, and covers the commands that the host has sent.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'

@@ -1,4 +1,4 @@
-// Sends the phases of clients' commits in shared batches (ADR 87). It hands a commit back to its client at the first
+// Sends the phases of clients' commits in shared batches (ADR 64). It hands a commit back to its client at the first
 // unexpected response. It keeps nothing that the client could not get from the shards.
 import type { Clock, NodeId, Timer } from '@quorate/core'
 import { decodeResult } from '../machine/result.ts'

@@ -1,4 +1,4 @@
-// Hands the commands of a commit to a host in one request (ADR 87). Each has its sequence number in a session of this
+// Hands the commands of a commit to a host in one request (ADR 64). Each has its sequence number in a session of this
 // client, so the client can repeat whatever the host has sent, and gets the first result.
 import type { RoutedCalls } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'

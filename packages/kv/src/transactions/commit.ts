@@ -1,5 +1,5 @@
 // The caller's side of two-phase commit (ADR 64): prepare all shards but one, decide on that one, and resolve the others.
-// A remote client first asks a host to do that (ADR 87), and continues from wherever the host has stopped.
+// A remote client first asks a host to do that, and continues from wherever the host has stopped.
 import { QuorateError, isQuorateError, sleep } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { phaseBody } from '../machine/command.ts'

@@ -1,4 +1,4 @@
-// Stalled disks: a leader steps down if its disk keeps the group waiting (ADR 14). Heartbeats need
+// Stalled disks: a leader steps down if its disk keeps the group waiting (ADR 81). Heartbeats need
 // no disk, so the followers' election timers would never notice.
 //
 // Example: a leads 1a, and its write of slot 8 hangs, while b and c accept that slot. a tries to

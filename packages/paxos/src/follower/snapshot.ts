@@ -23,7 +23,7 @@ import { tryOtherDonors } from './pull.ts'
 
 /**
  * Lets the leader's next offer replace a fetch from one of its followers. The leader is the better
- * donor, because only a leader's disk is watched for stalls (ADR 14).
+ * donor, because only a leader's disk is watched for stalls (ADR 81).
  */
 export function preferLeader(r: PaxosState, from: NodeId, { ballot }: Heartbeat): void {
   const { fetch } = r

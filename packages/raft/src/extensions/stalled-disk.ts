@@ -1,4 +1,4 @@
-// Moves leadership away from a stalled disk (ADR 14). Heartbeats need no disk, so check quorum does
+// Moves leadership away from a stalled disk (ADR 81). Heartbeats need no disk, so check quorum does
 // not detect this failure.
 //
 // Example: A's write of entry 8 hangs. B and C store the entry, so it is committed. But A applies

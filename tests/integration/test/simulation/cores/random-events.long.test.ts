@@ -42,7 +42,7 @@ function loseFollowerOfTwo(run: RandomEvents): void {
 }
 
 /**
- * Disks stall for good, fewer than half of any membership: the group has to go on completing calls. ADR 14 promises that, since
+ * Disks stall for good, fewer than half of any membership: the group has to go on completing calls. docs/internals/leadership.md promises that, since
  * the other disks answer at once, and there is no witness, no priority of 0 and no refill.
  */
 function stallMinority(run: RandomEvents, voters: number, stall: (id: NodeId) => unknown): void {
