@@ -370,7 +370,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
   const bootstrapDelayMs = bootstrapDelayOf(options)
   const { suspectAfterMs } = options.managed ?? {}
   const starting = new StartingAdministration(host.id)
-  const administration = options.managed === undefined ? placedOnce : () => starting
+  const administration = options.managed === undefined ? fixedAdministration : () => starting
   // Any map of a managed store replaces the routes from the options.
   const version = options.managed && Math.min(1, partitioner.version)
   let managed: ManagedPlacement | undefined
@@ -464,7 +464,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
 }
 
 /** The administration of a store whose shards stay where the partitioner has placed them. */
-function placedOnce(store: Store): Administration {
+function fixedAdministration(store: Store): Administration {
   return {
     answer: (payload, timeoutMs) => answerForGroup(store, decodeAdmin(payload), timeoutMs),
     refresh() {},

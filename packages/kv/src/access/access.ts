@@ -110,7 +110,7 @@ export class Access implements KvAccess {
   #version = 0
   #users: UserTable | undefined
   /** Also set from the disk, while `#users` comes only from a majority. */
-  #last: { readonly stored: StoredUsers; readonly users: UserTable } | undefined
+  #lastKnown: { readonly stored: StoredUsers; readonly users: UserTable } | undefined
   readonly #tokens = new Map<string, KvTokenOfUser>()
 
   constructor(context: AccessContext) {
@@ -129,11 +129,11 @@ export class Access implements KvAccess {
 
   /** The last known users, for this host's disk. */
   get stored(): StoredUsers | undefined {
-    return this.#last?.stored
+    return this.#lastKnown?.stored
   }
 
   get lastKnown(): KvAccess['lastKnown'] {
-    const users = this.#last?.users
+    const users = this.#lastKnown?.users
     return (
       users && {
         has: (user) => users.has(user),
@@ -145,7 +145,7 @@ export class Access implements KvAccess {
 
   /** Sets the last known users, which permit only diagnosis. */
   recall(stored: StoredUsers): void {
-    this.#last = { stored, users: new Map(stored.users) }
+    this.#lastKnown = { stored, users: new Map(stored.users) }
     this.#tokens.clear()
     for (const [user, { tokens }] of stored.users) {
       for (const token of tokens) this.#tokens.set(token.id, { ...token, user })
@@ -164,7 +164,7 @@ export class Access implements KvAccess {
     if (!this.#isOn) return
     this.#isOn = false
     this.#version = 0
-    this.#last = undefined
+    this.#lastKnown = undefined
     this.#users = undefined
     this.#tokens.clear()
     this.#changed()
@@ -175,7 +175,7 @@ export class Access implements KvAccess {
     if (version <= this.#version) return
     this.#version = version
     this.recall({ version, users })
-    this.#users = this.#last?.users
+    this.#users = this.#lastKnown?.users
     this.#isOn = true
     this.#changed()
   }
@@ -186,15 +186,15 @@ export class Access implements KvAccess {
   }
 
   has(user: string): boolean {
-    return this.#known().has(user)
+    return this.#confirmedUsers().has(user)
   }
 
   passwordOf(user: string): KvSecret | undefined {
-    return this.#known().get(user)?.password
+    return this.#confirmedUsers().get(user)?.password
   }
 
   tokenOf(id: string): KvTokenOfUser | undefined {
-    this.#known()
+    this.#confirmedUsers()
     return this.#liveToken(id)
   }
 
@@ -235,8 +235,8 @@ export class Access implements KvAccess {
     if (caller.isOperator !== true) {
       let record: UserRecord | undefined
       try {
-        if (demand.isDiagnosis === true && this.#last !== undefined)
-          record = this.#recordOf(caller, this.#last.users)
+        if (demand.isDiagnosis === true && this.#lastKnown !== undefined)
+          record = this.#recordOf(caller, this.#lastKnown.users)
         // Only confirmed users are a reason for a final refusal: the credentials may be new.
         record ??= this.#recordOf(caller)
       } catch (error) {
@@ -248,7 +248,7 @@ export class Access implements KvAccess {
       const isSelf =
         demand.self === user && password !== undefined && password.id === caller.credential
       if (missing !== undefined && !isSelf) {
-        return refuse(`user ${user} has no permission to ${wordsOf(missing)}`, missing)
+        return refuse(`user ${user} has no permission to ${describeNeed(missing)}`, missing)
       }
       if (
         demand.ofWriters === true &&
@@ -313,7 +313,7 @@ export class Access implements KvAccess {
 
   #recordOf(
     caller: KvCaller,
-    users: UserTable = this.#known(),
+    users: UserTable = this.#confirmedUsers(),
     isLive = (token: KvToken): boolean => this.#isLive(token),
   ): UserRecord | undefined {
     const { user, credential } = caller
@@ -325,7 +325,7 @@ export class Access implements KvAccess {
   }
 
   /** The users; throws where it is too long ago that they were confirmed. */
-  #known(): UserTable {
+  #confirmedUsers(): UserTable {
     if (this.#users !== undefined && this.#time.isConfirmedWithin(RIGHTS_VALID_MS))
       return this.#users
     const message =
@@ -346,7 +346,7 @@ export class Access implements KvAccess {
   }
 }
 
-function wordsOf({ right, start, end, prefixBytesMin }: KvNeed): string {
+function describeNeed({ right, start, end, prefixBytesMin }: KvNeed): string {
   const verb = right === 'admin' ? 'manage' : right
   if (start === '' && end === undefined)
     return right === 'admin' ? 'manage the cluster' : `${verb} all keys`

@@ -47,7 +47,7 @@ const NO_BYTES = new Uint8Array(0)
 const ALL: readonly KvNeed[] = [rangeNeed('admin', NO_BYTES, NO_BYTES)]
 
 /** What is done with a key: a sum shows what the key held. */
-const STEPS: Readonly<Record<Op['type'], readonly KvRight[]>> = {
+const OP_PERMISSIONS: Readonly<Record<Op['type'], readonly KvRight[]>> = {
   put: ['write'],
   delete: ['write'],
   get: ['read'],
@@ -208,7 +208,7 @@ export function demandOfTransaction(body: TransactionBody): Demand {
     return { operation: phase.type, needs: [], ofHosts: true }
   const needs = comparisons.map(({ key }) => keyNeed('read', key))
   for (const { type, key } of [...success, ...failure]) {
-    for (const right of STEPS[type]) needs.push(keyNeed(right, key))
+    for (const right of OP_PERMISSIONS[type]) needs.push(keyNeed(right, key))
   }
   for (const { start, end } of ranges) needs.push(rangeNeed('read', start, end))
   return { operation: 'transaction', needs, isLogged: true }

@@ -96,7 +96,7 @@ export class DiskShard extends Machine {
       snapshots: 'on-demand',
       appliedIndex: this.#index,
       restoresAtomically: true,
-      apply: (commands) => this.#applyInTurn(commands, []),
+      apply: (commands) => this.#applyRemaining(commands, []),
       query: (query) => this.#answer(query),
       snapshot: () => this.snapshot(),
       restore: (chunks) => this.restore(chunks),
@@ -140,7 +140,10 @@ export class DiskShard extends Machine {
     this.#isMigrating = false
     this.#isConsistent = false
     this.#switchTo(
-      await decodeSnapshot(this.#paced(chunks), (range) => this.#beginFill(range).keyspace),
+      await decodeSnapshot(
+        this.#withBackpressure(chunks),
+        (range) => this.#beginFill(range).keyspace,
+      ),
     )
   }
 
@@ -205,14 +208,14 @@ export class DiskShard extends Machine {
   }
 
   /** Applies the commands that have no result yet. They wait only for a range, or while two writes are needed. */
-  #applyInTurn(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
+  #applyRemaining(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
     this.#isConsistent = false
     for (;;) {
       this.#records.check()
       const isDone = results.length === commands.length
       const waiting =
         this.#prepare(isDone) ?? (isDone ? undefined : this.#applySome(commands, results))
-      if (waiting !== undefined) return waiting.then(() => this.#applyInTurn(commands, results))
+      if (waiting !== undefined) return waiting.then(() => this.#applyRemaining(commands, results))
       this.#isConsistent = isDone
       if (isDone) return results
     }
@@ -234,10 +237,10 @@ export class DiskShard extends Machine {
 
   #applySome(commands: readonly Command[], results: Uint8Array[]): Promise<void> | undefined {
     const keys = this.#keys
-    const isEnough = (): boolean =>
+    const shouldStop = (): boolean =>
       keys.isFull || keys.expiries.needsLoad || this.outgoing !== undefined
     const apply = (some: readonly Command[]): undefined => {
-      for (const result of this.applyUntil(some, isEnough)) {
+      for (const result of this.applyUntil(some, shouldStop)) {
         const { index, payload } = commands[results.push(result) - 1] as Command
         this.#index = index
         this.#commandsSince += commandCount(payload)
@@ -351,7 +354,7 @@ export class DiskShard extends Machine {
     return this.#next
   }
 
-  async *#paced(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async *#withBackpressure(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       yield chunk
       if (this.#next?.isFull === true) await this.#next.spill()

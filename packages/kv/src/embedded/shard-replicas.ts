@@ -35,7 +35,7 @@ export class ShardReplicas {
   readonly #store: Store
   readonly #options: ShardReplicasOptions
   readonly #identity: HostIdentity
-  readonly #first: readonly PlacedShard[]
+  readonly #initialShards: readonly PlacedShard[]
   readonly #logWindowBytes: number | undefined
   #disk: DiskShards | undefined
   #recovery: FullDiskRecovery | undefined
@@ -44,12 +44,12 @@ export class ShardReplicas {
     this.#identity = identity
     this.#store = store
     this.#options = options
-    this.#first = shardsOf(store.partitioner)
+    this.#initialShards = shardsOf(store.partitioner)
     // A limit that the caller has chosen applies to each shard, as it does to other groups.
     const isDefault = store.host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax
     const shards = store.routes.ranged
-      ? Math.max(RANGES_EXPECTED, this.#first.length)
-      : this.#first.length
+      ? Math.max(RANGES_EXPECTED, this.#initialShards.length)
+      : this.#initialShards.length
     this.#logWindowBytes = isDefault ? logWindowBytes(memoryLimits(), shards) : undefined
   }
 
@@ -165,12 +165,12 @@ export class ShardReplicas {
       members: members && { voters: members },
       // A host that rejoins is given members only where it cannot have been one, and so is any host after a split.
       isNew: isSplitOff || rejoin,
-      // The first range of a shard comes from the partitioner, and counts only when the shard is founded.
+      // The first range of a shard comes from the partitioner, and counts only when the shard is initialRange.
       snapshots: options.range === undefined ? snapshots : { ...snapshots, initial: true },
       stateBytes: () => snapshotBytes(machine.info()),
       mayGrow: writesValues,
     })
-    onDisk?.onFailure(stopper(replica, machine))
+    onDisk?.onFailure(stopOnFailure(replica, machine))
     onDisk?.claim()
     store.add(shard, replica, machine)
     if (store.routes.ranged || this.#identity.record.layout?.hashing !== undefined) return
@@ -198,8 +198,8 @@ export class ShardReplicas {
   #machineOptions(shard: ShardId, isSplitOff: boolean): ShardMachineOptions {
     const store = this.#store
     // A range that was not there at first begins with nothing, and gets its keys from another.
-    const founded = isSplitOff ? undefined : this.#first[shard]?.range
-    const range = store.routes.ranged ? (founded ?? 'none') : undefined
+    const initialRange = isSplitOff ? undefined : this.#initialShards[shard]?.range
+    const range = store.routes.ranged ? (initialRange ?? 'none') : undefined
     const now = (): number => store.replica(shard)?.nowMs ?? 0
     const { history } = this.#options
     const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
@@ -228,7 +228,7 @@ function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
 }
 
 /** Only a command stops a replica whose database has failed, and its shard may get none for a long time. */
-function stopper(replica: Replica, machine: ReplicaMachine): () => void {
+function stopOnFailure(replica: Replica, machine: ReplicaMachine): () => void {
   let hasFailed = false
   let pending = 0
   const ended = (): void => void pending--

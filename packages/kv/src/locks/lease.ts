@@ -80,7 +80,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     this.#context = context
     this.#ttlMs = ttlMs
     this.#oldest = momentOf(context.clock)
-    this.#later(ttlMs / 3)
+    this.#scheduleRenewal(ttlMs / 3)
     if (context.closed.aborted) this.#onClosed()
     else onAbort(context.closed, this.#onClosed)
   }
@@ -91,12 +91,12 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
 
   get signal(): AbortSignal {
     // After a pause of the process, a program may read this before any timer has run.
-    this.#check()
+    this.#checkExpiry()
     return this.#lost.signal
   }
 
   async put(key: KvKey, value: V, options: CallOptions = {}): Promise<WriteResult> {
-    this.#check()
+    this.#checkExpiry()
     if (this.#hasEnded) throw new QuorateError('CLOSED', 'the lease has ended: acquire another one')
     const leased = {
       key: storedKey(this.#format, key),
@@ -168,7 +168,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     for (const { sent } of this.#keys.values()) this.#oldest = earlier(this.#oldest, sent)
   }
 
-  #later(renewMs: number): void {
+  #scheduleRenewal(renewMs: number): void {
     this.#findOldest()
     this.#watchExpiry()
     this.#renewalTimer = this.#context.clock.setTimer(renewMs, () => this.#renew())
@@ -179,7 +179,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     this.#expiryTimer?.cancel()
     if (this.#hasEnded) return
     this.#expiryTimer = this.#context.clock.setTimer(Math.ceil(this.#leftMs), () => {
-      this.#check()
+      this.#checkExpiry()
       this.#watchExpiry()
     })
   }
@@ -187,22 +187,22 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
   #renew(): void {
     this.#findOldest()
     const leftMs = this.#leftMs
-    if (this.#hasEnded || leftMs <= 0) return this.#check()
+    if (this.#hasEnded || leftMs <= 0) return this.#checkExpiry()
     // Without an answer there is time for a second attempt.
     this.#writeAll('touch', { timeoutMs: leftMs / 2 }).then(
       () => {
-        if (!this.#hasEnded) this.#later(this.#ttlMs / 3)
+        if (!this.#hasEnded) this.#scheduleRenewal(this.#ttlMs / 3)
       },
       (error: unknown) => {
         this.#failure = error
         if (isQuorateError(error, 'NOT_SUPPORTED')) this.#keepsVersions = false
         if (isQuorateError(error, 'CLOSED')) return this.#onClosed()
-        if (!this.#hasEnded) this.#later(RETRY_MS)
+        if (!this.#hasEnded) this.#scheduleRenewal(RETRY_MS)
       },
     )
   }
 
-  #check(): void {
+  #checkExpiry(): void {
     if (this.#hasEnded || this.#leftMs > 0) return
     this.#findOldest()
     if (this.#leftMs <= 0) this.#lose('it was not renewed in time')
@@ -227,7 +227,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     const olderMs =
       type === 'touch' ? this.#context.clock.now() - this.#ttlMs / 6 : Number.POSITIVE_INFINITY
     const due = [...this.#keys.values()].filter(({ sent }) => sent.monotonicMs <= olderMs)
-    await allEnded(
+    await settleAll(
       this.#groups(due).map((group) => {
         const writing = this.#write(group, type, options)
         if (type === 'touch') for (const leased of group) leased.renewal = writing
@@ -264,9 +264,9 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     options: CallOptions,
   ): Promise<void> {
     const sent = momentOf(this.#context.clock)
-    const isSilent = type === 'touch' && this.#keepsVersions
+    const keepsVersion = type === 'touch' && this.#keepsVersions
     const step = ({ key }: Leased): TransactionStep => {
-      if (isSilent) return renewalStep(key, this.#ttlMs)
+      if (keepsVersion) return renewalStep(key, this.#ttlMs)
       return type === 'touch' ? { type, key, ttlMs: this.#ttlMs } : { type, key }
     }
     /** Empty until the write is sent. It always compares versions: one that arrives late then changes nothing. */
@@ -280,7 +280,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
         const inOneShard = { ...options, singleShard: true }
         const { succeeded, version } = await this.#context.store.transact(body, inOneShard)
         if (succeeded) {
-          const renewed = isSilent ? { sent } : { sent, version }
+          const renewed = keepsVersion ? { sent } : { sent, version }
           const written = type === 'touch' ? renewed : { isDeleted: true }
           for (const leased of group) Object.assign(leased, written, { isUncertain: false })
           return
@@ -288,7 +288,8 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
       }
     } catch (error) {
       if (group.length === 1 || !needsSmallerGroups(error)) {
-        if (isUncertain(error) && !isSilent) for (const leased of group) leased.isUncertain = true
+        if (isUncertain(error) && !keepsVersion)
+          for (const leased of group) leased.isUncertain = true
         throw error
       }
     }
@@ -302,7 +303,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
       }
       const mayBeOwn = type === 'touch' && (await this.#hasUnansweredValue(first, options))
       // The key may have expired instead: no timer runs for the time in which the machine was suspended.
-      this.#check()
+      this.#checkExpiry()
       const raw = rawKey(first.key)
       // The key stays without a renewal, so the lease ends before it expires, unless a put is answered by then.
       if (mayBeOwn) return
@@ -311,7 +312,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
       return
     }
     const middle = group.length >> 1
-    await allEnded([
+    await settleAll([
       this.#write(group.slice(0, middle), type, options),
       this.#write(group.slice(middle), type, options),
     ])
@@ -357,7 +358,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
  * Waits for all writes, then throws the first failure. A renewal that began while an earlier one is in flight would
  * take that for the write of another caller.
  */
-async function allEnded(writes: readonly Promise<void>[]): Promise<void> {
+async function settleAll(writes: readonly Promise<void>[]): Promise<void> {
   const failed = (await Promise.allSettled(writes)).find((outcome) => outcome.status === 'rejected')
   if (failed !== undefined) throw failed.reason
 }

@@ -16,7 +16,7 @@ const COMMAND_VERSION = 1
  * The version byte of transactions with a `rewrite` or a `touch`. Hosts of the first release
  * refuse it before they propose it, so it is in a log only where a newer leader has put it.
  */
-const LIFETIME_VERSION = 2
+const TTL_VERSION = 2
 /** The same for transactions with a value above `valueBytesMax`, whatever else they do. */
 const LONG_VALUE_VERSION = 3
 /** The same for transactions with a phase, a range check, an integer comparison, a lease renewal or an absolute expiry. */
@@ -229,8 +229,8 @@ function comparisonVersion(comparison: Comparison): number {
 function opVersion(op: Op): number {
   if (isAbsolute(op) || isRenewal(op)) return PHASE_VERSION
   if (op.type === 'put') return valueVersion(op.value)
-  if (op.type === 'rewrite') return Math.max(LIFETIME_VERSION, valueVersion(op.value))
-  return op.type === 'touch' ? LIFETIME_VERSION : COMMAND_VERSION
+  if (op.type === 'rewrite') return Math.max(TTL_VERSION, valueVersion(op.value))
+  return op.type === 'touch' ? TTL_VERSION : COMMAND_VERSION
 }
 
 function valueVersion(value: Uint8Array): number {

@@ -75,7 +75,7 @@ class PagedHistory implements History {
       open.reset(open.last)
     }
     if (this.#fits(group, bytes)) open.add(group)
-    else this.#addAlone(group)
+    else this.#addAsOwnPage(group)
     const { changesMax, bytesMax } = this.#limits
     this.#older.trim({
       changesMax: changesMax - open.changes,
@@ -90,7 +90,7 @@ class PagedHistory implements History {
   }
 
   /** One command can remove or touch gigabytes of values: what exceeds the limit is not copied first. */
-  #addAlone(group: readonly Change[]): void {
+  #addAsOwnPage(group: readonly Change[]): void {
     const older = this.#older
     const { after } = this.#open
     const [bytes, oldBytes] = [sizeOf(group), oldSizeOf(group)]
@@ -129,7 +129,7 @@ function shortHistory(limits: HistoryLimits, revision: number): History {
   let bare = revision
 
   /** Few watches ask for what keys held before: no change is dropped for its sake. */
-  const strip = (): void => {
+  const dropPreviousValues = (): void => {
     const group = groups[whole] as readonly Change[]
     oldBytes -= oldSizeOf(group)
     groups[whole++] = group.map((change) => ({ ...change, before: undefined }))
@@ -165,7 +165,7 @@ function shortHistory(limits: HistoryLimits, revision: number): History {
       changes += group.length
       bytes += sizeOf(group)
       oldBytes += oldSizeOf(group)
-      while (oldBytes > limits.bytesMax) strip()
+      while (oldBytes > limits.bytesMax) dropPreviousValues()
       while (changes > limits.changesMax || bytes > limits.bytesMax) drop()
     },
     reset(at, pages = []) {

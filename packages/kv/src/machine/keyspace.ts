@@ -122,20 +122,20 @@ export function keyspaceOf(parts: KeyspaceParts, range: KeyRange | undefined): K
 class Space implements Keyspace {
   onChange: Keyspace['onChange']
   readonly entries: EntryMap
-  readonly #due: ExpiryIndex
+  readonly #expiries: ExpiryIndex
   readonly #pool = new BytePool()
   #bytes: number
-  #mortal: number
+  #keysWithTtl: number
 
   constructor({ entries, due, bytes, mortal }: KeyspaceParts, range: KeyRange | undefined) {
     this.entries = entries
-    this.#due = due ?? expiriesInMemory(entries, range)
+    this.#expiries = due ?? expiriesInMemory(entries, range)
     this.#bytes = bytes
-    this.#mortal = mortal
+    this.#keysWithTtl = mortal
   }
 
   serve(range: KeyRange | undefined): void {
-    this.#due.serve(range, this.#mortal)
+    this.#expiries.serve(range, this.#keysWithTtl)
   }
 
   place(key: RawKey, stored: Stored | undefined): void {
@@ -151,15 +151,15 @@ class Space implements Keyspace {
   }
 
   get mortal(): number {
-    return this.#mortal
+    return this.#keysWithTtl
   }
 
   get nextExpiryMs(): number {
-    return this.#due.nextMs
+    return this.#expiries.nextMs
   }
 
   dueBy(timeMs: number, max: number): number {
-    return this.#due.countBy(timeMs, max)
+    return this.#expiries.countBy(timeMs, max)
   }
 
   get(key: RawKey): Stored | undefined {
@@ -211,7 +211,8 @@ class Space implements Keyspace {
   }
 
   expire(timeMs: number, revision: number, max: number, changes: Change[]): void {
-    for (const key of this.#due.keysBy(timeMs, max)) this.#commit(key, undefined, revision, changes)
+    for (const key of this.#expiries.keysBy(timeMs, max))
+      this.#commit(key, undefined, revision, changes)
   }
 
   /** Does one operation on top of `staged`; returns its result, or in words why it cannot be done. */
@@ -275,15 +276,15 @@ class Space implements Keyspace {
     if (before !== undefined) {
       this.#bytes -= key.length + valueLength(before)
       if (before.expiresMs > 0) {
-        this.#mortal--
-        this.#due.remove(before.expiresMs, key)
+        this.#keysWithTtl--
+        this.#expiries.remove(before.expiresMs, key)
       }
     }
     if (stored !== undefined) {
       this.#bytes += key.length + valueLength(stored)
       if (stored.expiresMs > 0) {
-        this.#mortal++
-        this.#due.add(stored.expiresMs, key)
+        this.#keysWithTtl++
+        this.#expiries.add(stored.expiresMs, key)
       }
     }
     return before

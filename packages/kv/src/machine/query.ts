@@ -177,12 +177,15 @@ export function isTimed(bytes: Uint8Array): boolean {
 }
 
 /** Reads what {@link timedQuery} made, and any other question as one without a time. */
-export function readTimed(bytes: Uint8Array): { readonly goneMs: number; readonly query: KvQuery } {
-  if (!isTimed(bytes)) return { goneMs: 0, query: decodeQuery(bytes) }
+export function readTimed(bytes: Uint8Array): {
+  readonly expiredByMs: number
+  readonly query: KvQuery
+} {
+  if (!isTimed(bytes)) return { expiredByMs: 0, query: decodeQuery(bytes) }
   const reader = new ByteReader(bytes)
   reader.uint8()
-  const goneMs = reader.uint53()
-  return { goneMs, query: decodeQuery(reader.raw(reader.remaining)) }
+  const expiredByMs = reader.uint53()
+  return { expiredByMs, query: decodeQuery(reader.raw(reader.remaining)) }
 }
 
 /** The bytes of a question. */

@@ -161,7 +161,7 @@ export class Operations<In, Out> implements KvBackups {
       options,
       'put',
     )
-    return { version: result.revision, previous: this.#found(op.key, result) }
+    return { version: result.revision, previous: this.#previousEntry(op.key, result) }
   }
 
   async get(key: KvKey, options: ReadOptions = {}): Promise<KvEntry<Out> | undefined> {
@@ -213,7 +213,7 @@ export class Operations<In, Out> implements KvBackups {
   ): Promise<readonly (KvEntry<Out> | undefined)[]> {
     const entries = new Map<Uint8Array, KvEntry<Out>>()
     const { commandBytesMax: requestBytesMax } = this.#context
-    const router = this.#steady()
+    const router = this.#snapshotRouter()
     const found = (key: Uint8Array, value: FoundValue | undefined): void => {
       if (value !== undefined) entries.set(key, entryOf(this.#format, key, value))
       // It may have existed before the keys of its shard had to be read again.
@@ -249,11 +249,11 @@ export class Operations<In, Out> implements KvBackups {
       return resultOf(result, 'delete').existed
     }
     const body = plain([{ type: 'get', key: op.key }, op])
-    return this.#found(op.key, await this.#write(op.key, body, options, 'delete'))
+    return this.#previousEntry(op.key, await this.#write(op.key, body, options, 'delete'))
   }
 
   /** What a write found that began with a read; the write is done, whether the value can be read or not. */
-  #found(key: Uint8Array, result: DoneResult): KvEntry<Out> | undefined {
+  #previousEntry(key: Uint8Array, result: DoneResult): KvEntry<Out> | undefined {
     const { found } = resultOf(result, 'get')
     try {
       return found && answeredEntry(this.#format, key, found)
@@ -322,7 +322,7 @@ export class Operations<In, Out> implements KvBackups {
       left = moved.flat()
       if (left.length > 0) throw new KeysMovedError()
     }
-    await this.#writing(keys, options, 'batch', write).catch((error: unknown) => {
+    await this.#runWrite(keys, options, 'batch', write).catch((error: unknown) => {
       // The results of earlier items show which of them were applied.
       if (!(error instanceof QuorateError) || left.length === steps.length) throw error
       for (const member of left) results[member] = error
@@ -431,11 +431,11 @@ export class Operations<In, Out> implements KvBackups {
       if (written.length > 0 || router.steady !== undefined) return logged(left)
       return transactReadOnly(this.#context, body, left, logged)
     }
-    const done = await this.#writing(keys, options, 'transaction', send, written)
+    const done = await this.#runWrite(keys, options, 'transaction', send, written)
     const { revision, succeeded, results, versions } = done
     const ran = succeeded ? body.success : body.failure
     try {
-      const shown = results.map((result, at) => this.#shown((ran[at] as Op).key, result))
+      const shown = results.map((result, at) => this.#stepResult((ran[at] as Op).key, result))
       return {
         succeeded,
         version: revision,
@@ -476,7 +476,7 @@ export class Operations<In, Out> implements KvBackups {
     this.#calls.check()
     this.#calls.enter()
     try {
-      const entries = await readRange(this.#steady(), range, options)
+      const entries = await readRange(this.#snapshotRouter(), range, options)
       // `for await` would add two promises to each entry of a list.
       if (Symbol.iterator in entries) for (const found of entries) yield shown(found)
       else for await (const found of entries) yield shown(found)
@@ -487,7 +487,7 @@ export class Operations<In, Out> implements KvBackups {
 
   async page(options: PageOptions = {}): Promise<KvPage<Out>> {
     checkCallOptions('page', options, PAGE)
-    return this.#calls.run(() => readPage(this.#steady(), this.#format, options))
+    return this.#calls.run(() => readPage(this.#snapshotRouter(), this.#format, options))
   }
 
   async storedExpiry(
@@ -517,7 +517,7 @@ export class Operations<In, Out> implements KvBackups {
   async count(options: CountOptions<KvKey> = {}): Promise<number> {
     checkCallOptions('count', options, COUNT)
     return this.#calls.run(() =>
-      countRange(this.#steady(), rangeOf(this.#format, options), options),
+      countRange(this.#snapshotRouter(), rangeOf(this.#format, options), options),
     )
   }
 
@@ -578,7 +578,7 @@ export class Operations<In, Out> implements KvBackups {
   }
 
   /** Attempts a write once earlier watches will see it, and again if its keys have moved. */
-  #writing<T>(
+  #runWrite<T>(
     keys: readonly Uint8Array[],
     options: CallOptions,
     what: string,
@@ -604,7 +604,7 @@ export class Operations<In, Out> implements KvBackups {
     this.#checkSize(body)
     const { router } = this.#context
     const shown = `${what} of ${shownKey(key)}`
-    return this.#writing([key], options, what, (left) =>
+    return this.#runWrite([key], options, what, (left) =>
       router.transact(shardOf(router, key), body, left, shown),
     )
   }
@@ -615,7 +615,7 @@ export class Operations<In, Out> implements KvBackups {
   }
 
   /** A router for reads that belong together. */
-  #steady(): Router {
+  #snapshotRouter(): Router {
     const { router } = this.#context
     return router.steady?.() ?? router
   }
@@ -624,7 +624,7 @@ export class Operations<In, Out> implements KvBackups {
     return opOf(this.#format, step)
   }
 
-  #shown(key: Uint8Array, result: OpResult): TransactionStepResult<Out> {
+  #stepResult(key: Uint8Array, result: OpResult): TransactionStepResult<Out> {
     if (result.type !== 'get') return result
     const { found } = result
     return { type: 'get', entry: found && answeredEntry(this.#format, key, found) }

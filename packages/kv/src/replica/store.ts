@@ -142,7 +142,8 @@ export class Store implements PlacedStore {
   readonly #cleanup: Unsubscribe[] = []
 
   constructor(context: StoreContext) {
-    const { host, name, partitioner, version, suspectAfterMs, administration } = context
+    const { host, name, partitioner } = context
+    const { clock, logger } = host
     this.host = host
     this.name = name
     this.hasNeverJoined = context.hasNeverJoined
@@ -152,140 +153,39 @@ export class Store implements PlacedStore {
     this.fingerprint = fingerprint(partitioner)
     this.commandBytesMax = host.limits.commandBytesMax - COMMAND_OVERHEAD_BYTES
     this.pageBytesMax = Math.floor(host.limits.frameBytesMax / 2)
-    this.events = createEmitter(host.logger)
-    const { clock, logger } = host
+    this.events = createEmitter(logger)
+
     this.access = new Access({ clock, logger, timeMs: () => this.timeMs() })
     this.level = new FeatureLevel(host, name)
     this.storedUsers = new StoredFact(host, name, 'users')
     this.passOn = withLatePolls(host, this.forward.bind(this))
-    this.streams = new WatchStreams(this)
-    this.#cleanup.push(() => this.streams.close())
-    this.idlePolls = new IdlePolls(clock, this.forward.bind(this))
-    this.#cleanup.push(() => this.idlePolls.close())
-    this.#cleanup.push(this.access.onChange(() => this.idlePolls.wakeAll()))
-    const ask = this.ask.bind(this)
-    const guard = new HostGuard({ access: this.access, host, ask })
-    this.#cleanup.push(() => guard.close())
-    this.#peers = new PeerService(this, guard, context.rejects)
-    const reached = (ids: readonly NodeId[]): readonly NodeId[] =>
-      ids.filter((id) => id !== host.id && host.reachable(id))
-    this.owners = new SessionOwners({
-      ask,
-      // A client can know of a new range before this host does.
-      others: (shard) => reached(this.routes.all[shard]?.members ?? this.#hosts),
-      all: () => reached(this.#hosts),
-    })
-    this.#administration = administration(this)
-    const shards = shardsOf(partitioner)
+    this.streams = this.#closeOnStop(new WatchStreams(this))
+    this.idlePolls = this.#createIdlePolls()
+    this.#peers = this.#createPeerService(context)
+    this.owners = this.#createSessionOwners()
+    this.#administration = context.administration(this)
     this.#hosts = hostsOf(partitioner)
-    this.routes = routeTable({
-      version: version ?? partitioner.version,
-      ranged: isRanged(partitioner),
-      shards: shards.map(({ owners, range }) => ({
-        epoch: 1,
-        leader: undefined,
-        members: owners,
-        range,
-      })),
-      addresses: new Map(),
-    })
-    this.router = createRouter({
-      clock: host.clock,
-      random: host.random.fork(`kv/${name}`),
-      exchange: new RequestBatcher({
-        clock,
-        exchange: this.#exchange(),
-        commandBytesMax: this.commandBytesMax,
-        own: host.id,
-        hasOneReplica: (shard) => this.routes.route(shard).members.length === 1,
-      }),
-      own: host.id,
-      routes: this.routes,
-      commandBytesMax: this.commandBytesMax,
-      shardOf: (key) => partitioner.shardOf(key),
-      hashTags: usesHashTags(partitioner),
-      refresh: () => {
-        this.#learnLocalLeaders()
-        this.#administration.refresh()
-      },
-    })
-    const { router, commandBytesMax } = this
-    this.coordinator = new CommitCoordinator({
-      clock,
-      commandBytesMax,
-      forward: this.forward.bind(this),
-      mapVersion: () => this.routes.version,
-    })
-    this.#cleanup.push(() => this.coordinator.flush())
-    this.#recovery = new TransactionRecovery({
-      router,
-      logger,
-      commandBytesMax,
-      served: () => this.served(),
-      hosts: () => this.#hosts,
-      ask,
-    })
-    this.#cleanup.push(() => this.#recovery.close())
-    const hosts = (): readonly NodeId[] => this.#hosts
-    const replicas = (): number => this.replicationFactor
-    const held = (): readonly Replica[] => this.replicas()
-    // This comes first, since it fails if the name is in use: nothing else has started by then.
-    this.#cleanup.push(
-      host.serve(this.service, (request, { from }) => this.#peers.serve(request, from)),
-    )
+    this.routes = initialRoutes(context)
+    this.router = this.#createRouter()
+    this.coordinator = this.#createCommitCoordinator()
+    this.#recovery = this.#createTransactionRecovery()
+
+    // Registering the service fails if the host already has a store of this name. The parts that
+    // start timers come afterwards, so that this failure leaves no timer running.
+    this.onClose(host.serve(this.service, (request, { from }) => this.#peers.serve(request, from)))
     try {
       const times = new RequestTimes(host, name)
-      this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })
-      this.#cleanup.push(() => this.#suspicion.close())
-      this.features = new HostFeatures({
-        own: FEATURES,
-        ask,
-        clock,
-        suspicion: this.#suspicion,
-        level: this.level,
-      })
-      // The prefix of its service differs from those of all stores, whatever their names.
-      this.#time = new ClusterTime({ host, store: name, service: `kvtime-${name}`, hosts })
-      this.#cleanup.push(() => this.#time.close())
-      this.#cleanup.push(serveOmittedGroups({ host, name }))
-      const parts = { shards: this.#shards, administration: this.#administration }
-      this.reports = new StoreReports({
-        ...parts,
-        store: this,
-        time: this.#time,
-        onDisk: context.onDisk === true,
-      })
-      const { routes, reports, streams } = this
-      this.#dispatcher = new Dispatcher({
-        ...parts,
-        host,
-        routes,
-        reports,
-        streams,
-        times,
-        commandBytesMax,
-      })
-      this.quota = new Quota({
-        host,
-        store: name,
-        quotaBytes: context.quotaBytes ?? Infinity,
-        routes: this.routes,
-        replicas: this.#shards,
-        hosts,
-        reportOf: (peer) => this.reports.reportOf(peer, SHORT_ANSWER_MS),
-      })
-      this.#cleanup.push(() => this.quota.close())
-      this.#cleanup.push(watchRedundancy({ host, store: name, replicas, held }))
-      this.#cleanup.push(
-        host.on('peer', ({ peer, state }) => {
-          // Clients may find it at another address since its last start.
-          if (state === 'reachable') this.reports.addresses.set(peer, undefined)
-        }),
-      )
-      const all = (): readonly NodeId[] => [...this.#hosts, ...context.unlistedHosts()]
-      this.#cleanup.push(this.features.learnEarly({ host, hosts: all }))
+      this.#suspicion = this.#startSuspicion(context)
+      this.features = this.#createFeatures()
+      this.#time = this.#startClusterTime()
+      this.onClose(serveOmittedGroups({ host, name }))
+      this.reports = this.#createReports(context)
+      this.#dispatcher = this.#createDispatcher(times)
+      this.quota = this.#startQuota(context)
+      this.#watchHosts(context)
     } catch (error) {
-      // The metrics are the caller's, and may refuse a name.
+      // These parts register metrics, and the application's registry may refuse a name. The caller
+      // then gets no store to close, so the service and the timers must end here.
       this.close()
       throw error
     }
@@ -492,6 +392,149 @@ export class Store implements PlacedStore {
     for (const cleanup of this.#cleanup.splice(0)) cleanup()
   }
 
+  /** Returns `part`, which {@link stopServices} will close. */
+  #closeOnStop<Part extends { close(): void }>(part: Part): Part {
+    this.onClose(() => part.close())
+    return part
+  }
+
+  #createIdlePolls(): IdlePolls {
+    const polls = this.#closeOnStop(new IdlePolls(this.host.clock, this.forward.bind(this)))
+    this.onClose(this.access.onChange(() => polls.wakeAll()))
+    return polls
+  }
+
+  #createPeerService({ host, rejects }: StoreContext): PeerService {
+    const guard = new HostGuard({ access: this.access, host, ask: this.ask.bind(this) })
+    return new PeerService(this, this.#closeOnStop(guard), rejects)
+  }
+
+  #createSessionOwners(): SessionOwners {
+    const reachable = (ids: readonly NodeId[]): readonly NodeId[] =>
+      ids.filter((id) => id !== this.host.id && this.host.reachable(id))
+    return new SessionOwners({
+      ask: this.ask.bind(this),
+      // After a split, a client can know of the new shard before this host does. Any host may then
+      // have one of its replicas.
+      others: (shard) => reachable(this.routes.all[shard]?.members ?? this.#hosts),
+      all: () => reachable(this.#hosts),
+    })
+  }
+
+  #createRouter(): ClusterRouter {
+    const { host, name, partitioner, routes, commandBytesMax } = this
+    return createRouter({
+      clock: host.clock,
+      random: host.random.fork(`kv/${name}`),
+      exchange: new RequestBatcher({
+        clock: host.clock,
+        exchange: this.#exchange(),
+        commandBytesMax,
+        own: host.id,
+        hasOneReplica: (shard) => routes.route(shard).members.length === 1,
+      }),
+      own: host.id,
+      routes,
+      commandBytesMax,
+      shardOf: (key) => partitioner.shardOf(key),
+      hashTags: usesHashTags(partitioner),
+      refresh: () => {
+        this.#learnLocalLeaders()
+        this.#administration.refresh()
+      },
+    })
+  }
+
+  #createCommitCoordinator(): CommitCoordinator {
+    const coordinator = new CommitCoordinator({
+      clock: this.host.clock,
+      commandBytesMax: this.commandBytesMax,
+      forward: this.forward.bind(this),
+      mapVersion: () => this.routes.version,
+    })
+    this.onClose(() => coordinator.flush())
+    return coordinator
+  }
+
+  #createTransactionRecovery(): TransactionRecovery {
+    const recovery = new TransactionRecovery({
+      router: this.router,
+      logger: this.host.logger,
+      commandBytesMax: this.commandBytesMax,
+      served: () => this.served(),
+      hosts: () => this.#hosts,
+      ask: this.ask.bind(this),
+    })
+    return this.#closeOnStop(recovery)
+  }
+
+  #startSuspicion({ host, name, suspectAfterMs }: StoreContext): Suspicion {
+    const suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts: () => this.#hosts })
+    return this.#closeOnStop(suspicion)
+  }
+
+  #createFeatures(): HostFeatures {
+    return new HostFeatures({
+      own: FEATURES,
+      ask: this.ask.bind(this),
+      clock: this.host.clock,
+      suspicion: this.#suspicion,
+      level: this.level,
+    })
+  }
+
+  #startClusterTime(): ClusterTime {
+    const { host, name } = this
+    // The name must not begin with `kv-`: `kv-time-a` is the service of a store called `time-a`.
+    const service = `kvtime-${name}`
+    const time = new ClusterTime({ host, store: name, service, hosts: () => this.#hosts })
+    return this.#closeOnStop(time)
+  }
+
+  #createReports({ onDisk }: StoreContext): StoreReports {
+    return new StoreReports({
+      shards: this.#shards,
+      administration: this.#administration,
+      store: this,
+      time: this.#time,
+      onDisk: onDisk === true,
+    })
+  }
+
+  #createDispatcher(times: RequestTimes): Dispatcher {
+    const { host, routes, reports, streams, commandBytesMax } = this
+    const parts = { shards: this.#shards, administration: this.#administration }
+    return new Dispatcher({ ...parts, host, routes, reports, streams, times, commandBytesMax })
+  }
+
+  #startQuota({ host, name, quotaBytes }: StoreContext): Quota {
+    const quota = new Quota({
+      host,
+      store: name,
+      quotaBytes: quotaBytes ?? Infinity,
+      routes: this.routes,
+      replicas: this.#shards,
+      hosts: () => this.#hosts,
+      reportOf: (peer) => this.reports.reportOf(peer, SHORT_ANSWER_MS),
+    })
+    return this.#closeOnStop(quota)
+  }
+
+  /** Tracks the redundancy of the shards, and the client addresses and features of other hosts. */
+  #watchHosts(context: StoreContext): void {
+    const { host, name } = this
+    const replicas = (): number => this.replicationFactor
+    this.onClose(watchRedundancy({ host, store: name, replicas, held: () => this.replicas() }))
+    this.onClose(
+      host.on('peer', ({ peer, state }) => {
+        // The peer may have restarted with another client address, so forget the cached address.
+        if (state === 'reachable') this.reports.addresses.set(peer, undefined)
+      }),
+    )
+    const all = (): readonly NodeId[] => [...this.#hosts, ...context.unlistedHosts()]
+    this.onClose(this.features.learnEarly({ host, hosts: all }))
+  }
+
   #exchange(): Exchange {
     const send = withLateReads(this.host, this.forward.bind(this))
     return {
@@ -525,4 +568,19 @@ export class Store implements PlacedStore {
   #learnLeader(shard: ShardId, leader: NodeId | undefined): void {
     if (leader !== undefined) this.routes.route(shard).leader = leader
   }
+}
+
+/** The routes that the partitioner gives. In a managed store, the shard map replaces them. */
+function initialRoutes({ partitioner, version }: StoreContext): RouteTable {
+  return routeTable({
+    version: version ?? partitioner.version,
+    ranged: isRanged(partitioner),
+    shards: shardsOf(partitioner).map(({ owners, range }) => ({
+      epoch: 1,
+      leader: undefined,
+      members: owners,
+      range,
+    })),
+    addresses: new Map(),
+  })
 }

@@ -208,14 +208,14 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-timer-before-taken-name',
     file: 'packages/kv/src/replica/store.ts',
-    find: '      this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })\n',
+    find: '      this.#suspicion = this.#startSuspicion(context)\n',
     replace: '',
     also: [
       {
         file: 'packages/kv/src/replica/store.ts',
-        find: '    // This comes first',
+        find: '    // Registering the service',
         replace:
-          '    this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })\n    // This comes first',
+          '    this.#suspicion = this.#startSuspicion(context)\n    // Registering the service',
       },
     ],
     breaks: 'A store whose name is taken leaves no timer.',
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-expiry-hides-handover',
     file: 'packages/kv/src/machine/shard-machine.ts',
-    find: '        if (changes.length > 0 && revision > before) this.#record(changes.splice(0))\n',
+    find: '        if (changes.length > 0 && revision > before) this.#addToHistory(changes.splice(0))\n',
     replace: '',
     breaks: 'A watch that goes on after an expiry is told of the keys that came with it.',
     killedBy: ['packages/kv/test/machine/range-transfer.test.ts'],

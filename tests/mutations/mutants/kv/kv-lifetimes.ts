@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-history-of-removed',
     file: 'packages/kv/src/machine/history.ts',
-    find: 'while (oldBytes > limits.bytesMax) strip()',
+    find: 'while (oldBytes > limits.bytesMax) dropPreviousValues()',
     replace: '',
     breaks: 'The history for watches stays within its bytes, also where large values are removed.',
     killedBy: ['packages/kv/test/watch/history.test.ts'],
@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-removals-end-watches',
     file: 'packages/kv/src/machine/history.ts',
-    find: 'while (oldBytes > limits.bytesMax) strip()',
+    find: 'while (oldBytes > limits.bytesMax) dropPreviousValues()',
     replace: 'while (oldBytes > limits.bytesMax) drop()',
     breaks: 'No watch ends because large values are removed or replaced.',
     killedBy: ['packages/kv/test/watch/history.test.ts'],
@@ -155,7 +155,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-lease-drops-expired-key',
     file: 'packages/kv/src/locks/lease.ts',
-    find: '      this.#check()\n      const raw = rawKey(first.key)',
+    find: '      this.#checkExpiry()\n      const raw = rawKey(first.key)',
     replace: '      const raw = rawKey(first.key)',
     breaks: 'A key expires during a renewal, and the signal of its lease is not aborted.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'is suspended' }],

@@ -420,8 +420,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-split-gets-range-of-options',
     file: 'packages/kv/src/embedded/shard-replicas.ts',
-    find: 'isSplitOff ? undefined : this.#first[shard]?.range',
-    replace: 'this.#first[shard]?.range',
+    find: 'isSplitOff ? undefined : this.#initialShards[shard]?.range',
+    replace: 'this.#initialShards[shard]?.range',
     breaks: 'A shard that is split off begins without keys, whatever ranges the options name.',
     killedBy: [{ file: founding, name: 'more splits than it has' }],
   },

@@ -29,7 +29,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-epoch-without-range',
     file: 'packages/kv/src/routing/router.ts',
-    find: '        ...this.#stays(route, () => []),\n',
+    find: '        ...this.#whileKeysStay(route, () => []),\n',
     replace: '',
     breaks:
       'A watch that begins after a late step of a split was refused shows the keys of the new shard.',
@@ -68,8 +68,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-split-during-its-merge',
     file: 'packages/kv/src/placement/admin.ts',
-    find: 'range.start === at ? !isHanded : isHanded',
-    replace: 'range.start === at || isHanded',
+    find: 'range.start === at ? !isInTransfer : isInTransfer',
+    replace: 'range.start === at || isInTransfer',
     breaks: 'A split does not resolve for a boundary that a merge is about to remove.',
     killedBy: [{ file: 'packages/kv/test/placement/map/admin.test.ts', name: 'about to remove' }],
   },
