@@ -371,7 +371,8 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
   const { suspectAfterMs } = options.managed ?? {}
   const starting = new StartingAdministration(host.id)
   const administration = options.managed === undefined ? fixedAdministration : () => starting
-  // Any map of a managed store replaces the routes from the options.
+  // Routes prefer the newest map. The partitioner's version is unrelated to those of the shard
+  // map, so it is capped: a partitioner at version 7 would otherwise hide the first maps.
   const version = options.managed && Math.min(1, partitioner.version)
   let managed: ManagedPlacement | undefined
   const mapHosts = options.managed ? initialMapHosts(options.managed, hostsOf(partitioner)) : []
@@ -530,7 +531,7 @@ function checkOptions(name: string, partitioner: Partitioner): void {
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   for (const [shard, { owners, range }] of shardsOf(partitioner).entries()) {
-    // Of ranges, numbers that are not in use have no hosts.
+    // With sorted ranges, a shard number without a range is unused, and needs no host.
     if (owners.length > 0 || (isRanged(partitioner) && range === undefined)) continue
     throw new QuorateError('INVALID_OPTIONS', `the partitioner places shard ${shard} on no host`)
   }
@@ -652,7 +653,7 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
   /** Closes all but the identity, which keeps reporting the reason in the host's health. */
   stopServing(error: QuorateError): Promise<void> {
     this.#store.host.logger.error({ store: this.name, code: error.code }, error.message)
-    // Closing may wait for a disk that never answers.
+    // Calls and services end first, because closing may wait for a disk that never responds.
     this.#store.stopServices(error)
     this.cluster?.stop(error)
     this.#stopping ??= this.#close()
@@ -669,7 +670,8 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
     this.#store.close()
     const closed = await Promise.allSettled([
       ...replicas.map((replica) => replica.close(options)),
-      // Their errors are known. Open logs would keep the host from starting the store again.
+      // Failed replicas still have their logs open, which would keep this host from starting the
+      // store again. Their errors have already been reported.
       ...this.#store.stopped().map((replica) => replica.close(options).catch(() => {})),
       this.#managed()?.close(options),
       this.#store.level.close(),

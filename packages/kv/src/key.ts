@@ -1,5 +1,5 @@
-// Keys are bytes, ordered as unsigned bytes. Inside a shard a key is a string with one character
-// for each byte: engines compare such strings natively, in exactly the order of the bytes.
+// Validates and converts keys, which are ordered as unsigned bytes. Inside a shard, a key is a
+// string with one character per byte, which JavaScript compares natively in the same order.
 import { QuorateError, decodeUtf8, encodeUtf8, flatPrefix, isBytes } from '@quorate/core'
 import type { ByteWriter, Key } from '@quorate/core'
 import { kvLimits } from './limits.ts'
@@ -22,9 +22,11 @@ export function keyBytes(key: Key): Uint8Array {
 }
 
 /**
- * The bytes of a prefix or bound of a range, which may be empty: a copy, since a scan or watch
- * continues to use them. A bound longer than any key orders like its first bytes, so only those are
- * kept.
+ * The bytes of a prefix or range bound, which may be empty. They are copied, because a scan or
+ * watch keeps using them while the caller may reuse its buffer.
+ *
+ * A long bound is truncated to one byte more than the longest key, which changes no comparison with
+ * a key. Without that extra byte, the bound could become equal to a key that sorts before it.
  */
 export function boundBytes(key: Key, what: string): Uint8Array {
   if (typeof key !== 'string' && !isBytes(key)) {
@@ -102,7 +104,7 @@ export function rawKeyAt(bytes: Uint8Array, start: number, end: number): RawKey 
   return String.fromCharCode.apply(null, codes)
 }
 
-/** A prefix or a bound of a range as a raw key: one that is longer than any key orders like its first bytes. */
+/** A prefix or range bound as a raw key, truncated as in {@link boundBytes}. */
 export function rawBound(bytes: Uint8Array): RawKey {
   if (bytes.length <= kvLimits.keyBytesMax) return rawKey(bytes)
   return rawKey(bytes.subarray(0, kvLimits.keyBytesMax + 1))
@@ -138,7 +140,7 @@ export function prefixEnd(prefix: KvKey): Uint8Array {
   const bytes = bytesOfKey(flatPrefix(prefix))
   let length = bytes.length
   while (length > 0 && bytes[length - 1] === 0xff) length--
-  // Not `slice`, which in Node's own kind of bytes is a view.
+  // `slice` would not copy a Node `Buffer`, and the next line would change the caller's bytes.
   const end = new Uint8Array(length < bytes.length ? bytes.subarray(0, length) : bytes)
   if (length > 0) end[length - 1] = (end[length - 1] as number) + 1
   return end

@@ -1,6 +1,10 @@
-// What a host knows of the users of its store, and the one check of their rights. It refuses everything where it
-// cannot know who may do what: after a restart, or once it has been cut off from the others for too long. Only
-// diagnosis then continues, with the last known users.
+// A host's copy of the store's users, and the permission check that every interface uses.
+//
+// The users are stored in the shard map, but each host checks its own clients (ADR 32). A host that
+// is cut off does not learn of changes, and would accept a revoked token forever. Its copy is
+// therefore valid only for `RIGHTS_VALID_MS` after a majority of the map has confirmed it. After
+// that, and after a restart, requests fail with `UNAVAILABLE`. Only diagnosis, such as `status`,
+// continues with the last known users, so that operators can examine a cluster without a quorum.
 import { decodeChangeResult } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import type { Clock, Logger, Unsubscribe } from '@quorate/core'
@@ -180,7 +184,10 @@ export class Access implements KvAccess {
     this.#changed()
   }
 
-  /** A majority had this version at a time on the monotonic clock. */
+  /**
+   * Records that a majority had `version` at `atMs` on the monotonic clock. A newer version than
+   * this host's does not extend the validity of its copy, which may lack a revocation.
+   */
   confirm(version: number, atMs: number): void {
     if (version <= this.#version) this.#time.confirm(atMs)
   }
@@ -220,7 +227,7 @@ export class Access implements KvAccess {
     return this.check(caller, { operation, needs })
   }
 
-  /** Why a user may not do what an operation demands. */
+  /** Returns the error with which to refuse an operation, or `undefined` if it is allowed. */
   check(caller: KvCaller | undefined, demand: Demand): QuorateError | undefined {
     if (!this.#isOn) return undefined
     const { operation, needs, subject } = demand
@@ -237,7 +244,9 @@ export class Access implements KvAccess {
       try {
         if (demand.isDiagnosis === true && this.#lastKnown !== undefined)
           record = this.#recordOf(caller, this.#lastKnown.users)
-        // Only confirmed users are a reason for a final refusal: the credentials may be new.
+        // The last known users can admit a caller but not reject one, whose credentials may be
+        // newer. Without confirmed users this throws `UNAVAILABLE`, so the client can try another
+        // host.
         record ??= this.#recordOf(caller)
       } catch (error) {
         return error as QuorateError
@@ -264,9 +273,9 @@ export class Access implements KvAccess {
   }
 
   /**
-   * Writes to the audit log what was allowed, where it changes users or the cluster.
+   * Writes an allowed change of users or of the cluster to the audit log.
    *
-   * @param answer - what a host has said: a change of the placement may not have applied
+   * @param answer - the response to a change of the shard map; a refused change is not logged
    */
   note(caller: KvCaller | undefined, demand: Demand, answer?: Uint8Array): void {
     const { operation, needs, rights, subject, isNoted, isChange } = demand
@@ -284,6 +293,8 @@ export class Access implements KvAccess {
   isValid(caller: KvCaller | undefined): boolean {
     if (!this.#isOn || caller?.isOperator === true) return true
     if (caller === undefined) return false
+    // `false` signs the client out, so unknown users or an uncertain time count as valid. That
+    // grants nothing, because each request still has to pass `check`.
     if (this.#users === undefined) return true
     const mayLive = ({ expiresMs }: KvToken): boolean => this.#time.hasPassed(expiresMs) !== true
     return this.#recordOf(caller, this.#users, mayLive) !== undefined
@@ -324,7 +335,7 @@ export class Access implements KvAccess {
     return token?.user === user && isLive(token) ? record : undefined
   }
 
-  /** The users; throws where it is too long ago that they were confirmed. */
+  /** Throws `UNAVAILABLE` unless a majority has confirmed the users recently. */
   #confirmedUsers(): UserTable {
     if (this.#users !== undefined && this.#time.isConfirmedWithin(RIGHTS_VALID_MS))
       return this.#users
@@ -333,7 +344,10 @@ export class Access implements KvAccess {
     throw new QuorateError('UNAVAILABLE', message)
   }
 
-  /** Throws where that depends on a clock that may be wrong: clients try again, and stay signed in. */
+  /**
+   * Whether a token is unexpired. If that depends on a clock that may be wrong, this throws
+   * `UNAVAILABLE`, so that the client retries and stays signed in.
+   */
   #isLive({ expiresMs }: KvToken): boolean {
     const hasExpired = this.#time.hasPassed(expiresMs)
     if (hasExpired !== undefined) return !hasExpired

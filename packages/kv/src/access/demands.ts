@@ -1,5 +1,6 @@
-// The one table of what each operation needs. Every interface asks it, for the requests of remote clients and for
-// the calls that a host makes on behalf of a user; an operation without a line does not compile.
+// The permissions that each operation requires. Every interface uses these tables, both for remote
+// clients and for calls that a host makes on behalf of a user. They are records over all operation
+// types, so a new operation does not compile until its permissions are decided.
 import { ByteReader } from '@quorate/core'
 import type { AdminRequest } from '../protocol/admin.ts'
 import { decodeAdmin } from '../protocol/admin.ts'
@@ -19,9 +20,9 @@ import type { KvUserChange } from '../users/users.ts'
 export interface Demand {
   /** What the audit log calls it. */
   readonly operation: string
-  /** The rights; none: any user may do it. */
+  /** The required permissions. If empty, only the flags below restrict the operation. */
   readonly needs: readonly KvNeed[]
-  /** Whether it is written to the log of a shard: a user without any right must not fill that. */
+  /** Whether it uses a shard's log, which a user without any permission must not be able to fill. */
   readonly isLogged?: boolean | undefined
   /** Whether it shows only the state of hosts and shards, so that the last known users suffice. */
   readonly isDiagnosis?: boolean | undefined
@@ -29,7 +30,7 @@ export interface Demand {
   readonly ofWriters?: boolean | undefined
   /** Whether only hosts do it among themselves. */
   readonly ofHosts?: boolean | undefined
-  /** Whether it changes the cluster or its users, which the audit log shows also where it is allowed. */
+  /** Whether the audit log records it even when it is allowed, as for changes of hosts or users. */
   readonly isNoted?: boolean | undefined
   /** Whether it is a change of the placement, whose answer says whether it was made. */
   readonly isChange?: boolean | undefined
@@ -46,7 +47,7 @@ export interface Demand {
 const NO_BYTES = new Uint8Array(0)
 const ALL: readonly KvNeed[] = [rangeNeed('admin', NO_BYTES, NO_BYTES)]
 
-/** What is done with a key: a sum shows what the key held. */
+/** An increment also needs `read`, because its result reveals the stored value. */
 const OP_PERMISSIONS: Readonly<Record<Op['type'], readonly KvRight[]>> = {
   put: ['write'],
   delete: ['write'],
@@ -56,7 +57,7 @@ const OP_PERMISSIONS: Readonly<Record<Op['type'], readonly KvRight[]>> = {
   touch: ['write'],
 }
 
-/** What questions to a shard read. */
+/** What each query reads, or who alone may send it. */
 export const QUESTIONS: Readonly<
   Record<KvQuery['type'], 'keys' | 'range' | 'reads' | 'footprint' | 'admin' | 'hosts'>
 > = {
@@ -146,7 +147,10 @@ export const ADMINISTRATION: Readonly<
   'session-owners': 'hosts',
 }
 
-/** What changes of users need: `prefix` the right `admin` for the prefix, `self` also the user itself. */
+/**
+ * Who may change users besides an admin of all keys: with `prefix`, an admin of the affected
+ * prefix; with `self`, the affected user.
+ */
 const USER_CHANGES: Readonly<Record<KvUserChange['type'], 'admin' | 'prefix' | 'self'>> = {
   add: 'admin',
   remove: 'admin',
@@ -177,7 +181,7 @@ export function demandOf(request: KvRequest): Demand {
       return { operation: 'watch', needs: [] }
     case 'admin':
       return demandOfAdmin(decodeAdmin(request.payload))
-    // They show hosts and shards, and where ranges begin: clients find their way by them.
+    // Every user may see hosts, shards and range boundaries, because clients route by them.
     case 'map':
     case 'report':
     case 'status':
@@ -201,7 +205,10 @@ function demandOfCommand(command: KvCommand): Demand {
   }
 }
 
-/** What a transaction needs: for both of its branches, and for what it compares. */
+/**
+ * The permissions for a transaction. Both branches count, because the check precedes the choice of
+ * a branch. A condition needs `read`, because its outcome reveals something about the key.
+ */
 export function demandOfTransaction(body: TransactionBody): Demand {
   const { comparisons, success, failure, ranges = [], phase } = body
   if (phase?.type === 'recover' || phase?.type === 'forget')
@@ -214,7 +221,7 @@ export function demandOfTransaction(body: TransactionBody): Demand {
   return { operation: 'transaction', needs, isLogged: true }
 }
 
-/** What a question to a shard needs. */
+/** The permissions for a query. Any type that is not handled here is reserved for hosts. */
 export function demandOfQuery(query: KvQuery): Demand {
   if (QUESTIONS[query.type] === 'admin') return { operation: query.type, needs: ALL }
   if ('footprint' in query) {

@@ -92,7 +92,8 @@ export async function* backUp(
 ): AsyncGenerator<Uint8Array> {
   const job = new BackupJob(options)
   const found = await clusterSections(router, commandBytesMax, job.call)
-  // Once the map has kinds, a host of an earlier release holds neither their data nor the users.
+  // Hosts of 0.1.0 or earlier cannot export users or services, so such a host normally limits the
+  // backup to keys. Once the map has kinds, it holds neither their data nor the users.
   const cluster =
     found && (found.outdated.length === 0 || found.kinds.length > 0) ? found : undefined
   if (cluster === undefined) {
@@ -119,6 +120,11 @@ export async function* backUp(
   yield* writeBackup(plan, job)
 }
 
+/**
+ * Streams the keys, one shard after another. A host may lose its capture midway, and bytes that
+ * were already streamed cannot be taken back. The format therefore lets a `begin` record cancel an
+ * unfinished shard, and the last `replaced` complete shards. The totals are rolled back to match.
+ */
 async function* writeKeys(
   router: Router,
   writer: BackupWriter,

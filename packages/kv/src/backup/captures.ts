@@ -1,5 +1,6 @@
-// States of shards for backups: each is kept as it was at one position of the log, while the shard
-// continues. Nothing is copied; only overwritten values are kept.
+// Captures for backups. A capture is a shard's state at one log position, which a backup reads page
+// by page while writes continue. Nothing is copied up front, but values that are overwritten must
+// be kept. Captures are therefore limited in number, and released when their reader goes away.
 import { ByteReader, ByteWriter, QuorateError, fairPool } from '@quorate/core'
 import type { Clock, FairPool, MaybePromise, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -20,7 +21,7 @@ const PAGE_BYTES = 524_288
 export interface BackupEntry {
   readonly key: Uint8Array
   readonly value: Uint8Array
-  /** The remaining lifetime of the key, in milliseconds; 0: unlimited. */
+  /** The remaining TTL in milliseconds; 0 for no TTL. */
   readonly ttlMs: number
 }
 
@@ -39,7 +40,10 @@ class Captures {
   readonly #held = new Map<number, Held>()
   readonly #slots: FairPool
   readonly #newId: () => number
-  /** States without readers, which cost nothing and stay until the shard changes. */
+  /**
+   * Captures that have timed out while the shard was unchanged. They retain no overwritten values,
+   * so they stay for a slow reader until the next command or capture.
+   */
   readonly #idle = new Set<number>()
 
   constructor(machine: ReplicaMachine, clock: Clock, newId: () => number) {
@@ -89,7 +93,7 @@ class Captures {
     let more = false
     const scanning = held.entries.scan(from, to, (key, { value, expiresMs }) => {
       const ttlMs = expiresMs === 0 ? 0 : expiresMs - held.timeMs
-      // It is gone already, but for the command that removes it.
+      // The key has expired, although no command has removed it yet.
       if (ttlMs < 0 || (ttlMs === 0 && expiresMs > 0)) return true
       if (held.expired?.has(key) === true) return true
       if (writer.length > 0 && writer.length + key.length + value.length > bytesMax) {
@@ -111,7 +115,14 @@ class Captures {
     for (const id of this.#held.keys()) this.#release(id)
   }
 
-  /** The history bounds their size. A key that it has lost stays in the backup, with the last moments of its TTL. */
+  /**
+   * The keys that were removed after revision `after`, up to `last`.
+   *
+   * Writes pause while a backup captures all shards, but keys still expire. A shard that is
+   * captured later may hold a write that depended on such an expiry, so the backup omits these
+   * keys. If the history no longer has an expiry, the key stays in the backup with its short
+   * remaining TTL.
+   */
   #removedKeys(after: number, last: number): Set<RawKey> {
     if (this.#machine.revision < last)
       throw new QuorateError('COMPACTED', 'the host of the state has fallen behind its shard')
@@ -151,9 +162,12 @@ const lastIds = new WeakMap<CaptureHost, number>()
 /** What states are held with. */
 type CaptureHost = Pick<Host, 'id' | 'clock' | 'random'>
 
-/** A number that no other state has, neither here nor, but for chance, before a restart. */
+/**
+ * Returns a capture id. Ids start at a random number: if they started at 1, a backup that continues
+ * after this host has restarted could read pages from the capture of another backup.
+ */
 function nextId(host: CaptureHost): number {
-  // The seed may be the same at each start.
+  // The label includes the time, because the host may have the same seed at each start.
   const label = `kv/captures/${host.clock.wallNow()}`
   const last = lastIds.get(host) ?? host.random.fork(label).uint32() * 2 ** 20
   lastIds.set(host, last + 1)
@@ -163,8 +177,8 @@ function nextId(host: CaptureHost): number {
 /**
  * Holds the state of a shard as it is now.
  *
- * @param start - where the caller goes on; outside of the range of the shard nothing is held, since no page of it
- * would be read
+ * @param start - the next key that the backup needs. If a split or merge has moved it to another
+ * shard, no page would be read, so the state is only described.
  */
 export function holdState(
   machine: ReplicaMachine,
@@ -207,8 +221,8 @@ export function closeCaptures(machine: ReplicaMachine): void {
 /**
  * A page of a state that this host holds.
  *
- * @param bytesMax - most bytes of it, where frames are too small for the usual ones
- * @throws QuorateError `COMPACTED` where it does not, or no longer
+ * @param bytesMax - lowers the page size for hosts with small frames
+ * @throws QuorateError `COMPACTED` if this host does not hold the capture
  */
 export function heldPage(
   machine: ReplicaMachine | undefined,
@@ -231,7 +245,8 @@ export function heldPage(
 
 /** The request for what follows the last key of a page. */
 export function afterKey(range: RangeJson, key: Uint8Array): RangeJson {
-  // No key is longer, and no bound of a range either.
+  // The successor of a key is normally the key plus a zero byte. For a key of the maximum length,
+  // that bound would be too long. No other key begins with such a key, so its prefix end serves.
   const isLongest = key.length === kvLimits.keyBytesMax
   const next = isLongest ? prefixEnd(key) : Uint8Array.of(...key, 0)
   const start = hexOf(rawKey(next))

@@ -1,5 +1,11 @@
-// The state machine of a shard whose keys are in a database. It runs the same code as one in memory and has the same
-// snapshots, so the replicas of a shard can be of both kinds. It loads the ranges that this code is about to scan.
+// The state machine of a shard whose keys are in a database. It runs the same code as a shard in
+// memory and has the same snapshots, so one shard can have replicas of both kinds.
+//
+// That code is synchronous, but the database can read only single keys synchronously. This class
+// therefore loads each range before a command or query scans it.
+//
+// Changes are buffered. A commit, in this file, writes them to the database together with the root
+// record, which has the applied index. After a crash, the replica replays its log from that index.
 import { ByteWriter, isQuorateError } from '@quorate/core'
 import type {
   ByteReader,
@@ -52,7 +58,7 @@ export class DiskShard extends Machine {
   #index: LogIndex = 0
   #commandsSince = 0
   #bytesSince = 0
-  /** Whether the root still names the pages that the state was copied from. */
+  /** Whether the stored root still points to the pages of 0.1.0 that the state was copied from. */
   #isMigrating = false
   #snapshot: CapturedBlocks | undefined
   /** Whether the state is exactly that of `#index`: no apply or restore has begun since the last complete apply. */
@@ -90,7 +96,7 @@ export class DiskShard extends Machine {
     return shard
   }
 
-  /** What its replica runs. */
+  /** The state machine for the runtime, whose calls may wait for the database. */
   durable(): DurableStateMachine {
     return {
       snapshots: 'on-demand',
@@ -104,7 +110,10 @@ export class DiskShard extends Machine {
     }
   }
 
-  /** Its replica has started with this state: other states are deleted. */
+  /**
+   * Deletes the shard's other stored states, once the replica has started with this one. Doing so
+   * in `open` would destroy the data of a shard whose root record is merely missing.
+   */
   claim(): void {
     this.#records.claim()
     this.#keys.entries.captures.deleteAbandoned()
@@ -169,7 +178,8 @@ export class DiskShard extends Machine {
   }
 
   #answer(bytes: Uint8Array): MaybePromise<Uint8Array> {
-    // The cache could answer, but keys would not expire any more.
+    // After a database failure, the cache could still serve reads. But no command can be applied
+    // any more, so the keys would never expire.
     this.#records.check()
     const query = orElse(() => readTimed(bytes).query, undefined)
     if (query?.type === 'middle') return this.#answerMiddle()
@@ -180,6 +190,7 @@ export class DiskShard extends Machine {
     return keys.entries
       .withRange(window, this.#expectedRows(query), () => {
         this.#records.check()
+        // If a snapshot has replaced the keys during the load, the query starts again.
         return keys === this.#keys ? this.query(bytes) : undefined
       })
       .then((answer) => answer ?? this.#answer(bytes))
@@ -207,7 +218,11 @@ export class DiskShard extends Machine {
     return writer.finish()
   }
 
-  /** Applies the commands that have no result yet. They wait only for a range, or while two writes are needed. */
+  /**
+   * Applies the commands that have no result yet. It waits only to load a range, or if a commit is
+   * needed while the previous commit is still being written. That second wait bounds the memory of
+   * buffered changes on a slow disk.
+   */
   #applyRemaining(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
     this.#isConsistent = false
     for (;;) {
@@ -224,7 +239,7 @@ export class DiskShard extends Machine {
   /** Loads and commits what is necessary before the next command, or before a pause. */
   #prepare(isDone: boolean): Promise<unknown> | undefined {
     const keys = this.#keys
-    // Listeners learn the exact expiry times.
+    // Applying no commands notifies the listeners, which then read the loaded expiry times.
     if (keys.expiries.needsLoad) return keys.expiries.load().then(() => this.apply([]))
     const isLarge =
       keys.isFull || this.#commandsSince >= COMMIT_COMMANDS || this.#bytesSince >= COMMIT_BYTES
@@ -235,6 +250,10 @@ export class DiskShard extends Machine {
     return writing
   }
 
+  /**
+   * Applies commands up to the next one that scans: a transaction with range checks, or a `forget`,
+   * which deletes transferred keys. Such a command runs alone, after its range is loaded.
+   */
   #applySome(commands: readonly Command[], results: Uint8Array[]): Promise<void> | undefined {
     const keys = this.#keys
     const shouldStop = (): boolean =>
@@ -270,7 +289,7 @@ export class DiskShard extends Machine {
     })
   }
 
-  /** Scans ahead of a command, which cannot wait for the database. */
+  /** Evaluates the range checks of the next command, which cannot wait for the database itself. */
   async #checkRanges({ ranges, timeMs }: RangeChecks): Promise<void> {
     const { entries } = this.#keys
     this.#rangesUntilMs = NEVER_MS
@@ -286,6 +305,7 @@ export class DiskShard extends Machine {
     return this.#rangesUntilMs
   }
 
+  /** Must not resolve before the commit is durable, because the runtime then truncates the log. */
   async #flush(index: LogIndex): Promise<void> {
     // No snapshot is read during a flush, and one that was never begun has not released itself.
     this.#snapshot?.release()

@@ -53,7 +53,11 @@ export class ShardReplicas {
     this.#logWindowBytes = isDefault ? logWindowBytes(memoryLimits(), shards) : undefined
   }
 
-  /** Opens the database, where there is one. */
+  /**
+   * Opens the database, if there is one. The log is truncated once the database has its commands,
+   * so the two are only complete together. Two markers in the log's storage pair them: one says
+   * that a database is in use, and the other names that database by a random token.
+   */
   async open(): Promise<void> {
     const store = this.#store
     const { host, name, partitioner } = store
@@ -67,7 +71,8 @@ export class ShardReplicas {
       names: (token: string) => record(token).exists,
       async create(token: string) {
         const map = initialShardMap(partitioner, [])
-        // A crash between the two must not leave a log that has a database and knows no token.
+        // The token comes first. If a crash left only the other marker, the next start would
+        // require a database, but refuse every database as that of another log.
         for (const one of [record(token), record()]) if (!one.exists) await one.create(map)
       },
       async remove(token: string) {
@@ -116,7 +121,11 @@ export class ShardReplicas {
     }
   }
 
-  /** Starts a replica: with its first members, or to join a group that exists. `isSplitOff`: a split made the shard. */
+  /**
+   * Starts a replica. With `members` it bootstraps the group; otherwise it joins an existing group.
+   *
+   * @param isSplitOff - whether a split created the shard
+   */
   readonly startReplica = (
     shard: ShardId,
     members?: readonly NodeId[],
@@ -124,9 +133,10 @@ export class ShardReplicas {
   ): Promise<void> => this.#start(this.#options.consensus, shard, members, isSplitOff)
 
   /**
-   * Starts a stored replica of which no map is known.
+   * Starts a stored replica before this host knows the shard map.
    *
-   * @throws QuorateError `UNAVAILABLE` for a range without a stored state: only the map says with which keys it begins
+   * @throws QuorateError `UNAVAILABLE` for a sorted range without a snapshot. Its log must be
+   * replayed from its initial range, and only the map tells whether that range was empty.
    */
   readonly reopenReplica = (shard: ShardId): Promise<void> => {
     const { consensus } = this.#options
@@ -163,9 +173,12 @@ export class ShardReplicas {
       stateMachine: onDisk?.durable() ?? machine,
       logWindowBytesMax: this.#logWindowBytes,
       members: members && { voters: members },
-      // A host that rejoins is given members only where it cannot have been one, and so is any host after a split.
+      // A host that may have lost data normally must not bootstrap a group, since it may have voted
+      // there before. After a split, and on a rejoining host, the caller passes `members` only if
+      // this host cannot have been a member.
       isNew: isSplitOff || rejoin,
-      // The first range of a shard comes from the partitioner, and counts only when the shard is initialRange.
+      // The initial range comes from the options, not from the log. An initial snapshot stores it,
+      // so that a restart with other options does not replay the log on a different range.
       snapshots: options.range === undefined ? snapshots : { ...snapshots, initial: true },
       stateBytes: () => snapshotBytes(machine.info()),
       mayGrow: writesValues,
@@ -173,13 +186,17 @@ export class ShardReplicas {
     onDisk?.onFailure(stopOnFailure(replica, machine))
     onDisk?.claim()
     store.add(shard, replica, machine)
+    // Data of 0.1.0 does not record its key hash, so the stored keys are checked against the hash.
     if (store.routes.ranged || this.#identity.record.layout?.hashing !== undefined) return
     await checkKeyHash(machine, replica.consensus().lastIndex, store.partitioner, (reason) =>
       this.#identity.refuseOptions(reason),
     )
   }
 
-  /** Deletes the log of a replica, and then its state: a state without a log is deleted at the next start. */
+  /**
+   * Deletes a replica's log, and then its state in the database. A crash in between leaves a state
+   * without a log, which the next start deletes.
+   */
   readonly dropReplica = (shard: ShardId): Promise<void> =>
     this.#recovery?.drop(shard, () => this.#drop(shard)) ?? this.#drop(shard)
 
@@ -197,7 +214,8 @@ export class ShardReplicas {
 
   #machineOptions(shard: ShardId, isSplitOff: boolean): ShardMachineOptions {
     const store = this.#store
-    // A range that was not there at first begins with nothing, and gets its keys from another.
+    // A shard from a split starts without a range and receives it from its source, even if the
+    // options name a range for its number.
     const initialRange = isSplitOff ? undefined : this.#initialShards[shard]?.range
     const range = store.routes.ranged ? (initialRange ?? 'none') : undefined
     const now = (): number => store.replica(shard)?.nowMs ?? 0
@@ -208,7 +226,7 @@ export class ShardReplicas {
   }
 }
 
-/** An algorithm that starts no replica whose state machine is still as it was made. */
+/** Wraps an algorithm so that it refuses to start a replica that has no restored state. */
 function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
   const { name, wireVersion, format, codec, hasOrderedEpochs, electionTimeoutMs } = consensus
   const create: ConsensusFactory['create'] = (init) => {
@@ -227,7 +245,11 @@ function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
   }
 }
 
-/** Only a command stops a replica whose database has failed, and its shard may get none for a long time. */
+/**
+ * Returns the listener for a failure of the database. A replica stops only when it fails to apply a
+ * command, and an idle shard may get none for a long time. Its leader would keep leading without
+ * being able to read. Proposing a `tick` stops the replica, so that another can take over.
+ */
 function stopOnFailure(replica: Replica, machine: ReplicaMachine): () => void {
   let hasFailed = false
   let pending = 0
@@ -238,7 +260,7 @@ function stopOnFailure(replica: Replica, machine: ReplicaMachine): () => void {
     const tick = encodeCommand({ type: 'tick', shard, epoch, timeMs: 0 })
     replica.propose(tick, { forward: true }).then(ended, ended)
   }
-  // Without a leader it is refused.
+  // A proposal fails while there is no leader, so it is repeated when the leadership changes.
   replica.on('leadership', () => hasFailed && propose())
   return () => {
     hasFailed = true

@@ -1,5 +1,15 @@
-// Keys that live as long as their owner: a lease gives them a lifetime and renews it, those of each shard
-// together. The rule over shards is that of one key: without renewals each is gone after the lifetime.
+// A lease keeps keys alive while its owner runs. It exists only in the client: each key has its own
+// TTL, which the lease renews every `ttlMs / 3`, in batches per shard. It follows two rules.
+//
+// 1. The signal aborts before any key can expire. The lease counts a TTL from when it sent the
+//    write, which is earlier than the timestamp from which the shard counts.
+// 2. A key that another client has overwritten is neither renewed nor deleted. Each renewal and
+//    delete therefore compares the key's version, and a key with a foreign version leaves the
+//    lease.
+//
+// The hard case is a write of the lease itself that got no response. It may have changed the
+// version, which then looks foreign. Dropping that key would let it expire without a signal, so the
+// lease reads the key, and recognizes its own write by the value.
 import { QuorateError, equalBytes, isQuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, ShardId, Timer } from '@quorate/core'
 import { rawKey } from '../key.ts'
@@ -41,7 +51,7 @@ interface Leased {
   version: number
   /** Whether a write without an answer may have made another version, or may still do so. */
   isUncertain: boolean
-  /** When the last write that was answered was sent. */
+  /** When the last acknowledged write was sent. The lease counts the TTL from here. */
   sent: Moment
   /** The last renewal, which may still be in flight. */
   renewal?: Promise<unknown>
@@ -59,14 +69,14 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
   readonly #failed = new FailedPuts()
   readonly #lost = new AbortController()
   readonly #onClosed = (): void => this.#lose('the store was closed')
-  /** No key was last written before it: a put need not look at all of them. */
+  /** A lower bound on `sent` of all keys, cached so that a put need not visit every key. */
   #oldest: Moment
   #expiryTimer: Timer | undefined
   #renewalTimer: Timer | undefined
   #hasEnded = false
   #failure: unknown
   #releasing: Promise<void> | undefined
-  /** Whether renewals keep the version. On engines and older hosts each one is a write. */
+  /** Whether renewals keep the version. They change it on engines and on hosts before 0.2.0. */
   #keepsVersions: boolean
 
   constructor(
@@ -157,7 +167,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     this.#keys.clear()
   }
 
-  /** How long all keys are certainly there. */
+  /** The time until the oldest key may expire. */
   get #leftMs(): number {
     return remainingMs(this.#ttlMs, this.#oldest, momentOf(this.#context.clock))
   }
@@ -188,7 +198,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     this.#findOldest()
     const leftMs = this.#leftMs
     if (this.#hasEnded || leftMs <= 0) return this.#checkExpiry()
-    // Without an answer there is time for a second attempt.
+    // Half of the remaining time, so that a lost response leaves time for a second attempt.
     this.#writeAll('touch', { timeoutMs: leftMs / 2 }).then(
       () => {
         if (!this.#hasEnded) this.#scheduleRenewal(this.#ttlMs / 3)
@@ -223,7 +233,8 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
   }
 
   async #writeAll(type: 'touch' | 'delete', options: CallOptions): Promise<void> {
-    // After a failure the keys of other shards need no other renewal.
+    // Skip recently written keys. While one shard fails, renewals are retried every `RETRY_MS`, and
+    // would otherwise rewrite the keys of all healthy shards each time.
     const olderMs =
       type === 'touch' ? this.#context.clock.now() - this.#ttlMs / 6 : Number.POSITIVE_INFINITY
     const due = [...this.#keys.values()].filter(({ sent }) => sent.monotonicMs <= olderMs)
@@ -257,7 +268,13 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     return groups
   }
 
-  /** Renews or removes keys of one shard. Those that another caller has written since leave the lease. */
+  /**
+   * Renews or deletes keys of one shard in a transaction that compares all their versions.
+   *
+   * A failed comparison does not tell which key has changed. The group is therefore halved until
+   * that key is alone, and the other keys succeed on the way. The same halving handles a group that
+   * is too large for a command, or that a split has spread over two shards.
+   */
   async #write(
     group: readonly Leased[],
     type: 'touch' | 'delete',
@@ -276,7 +293,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
       if (uncertain.length === 0 || (await this.#readVersions(uncertain, options))) {
         conditions = group.map(({ key, version }) => ({ key, version }))
         const body = { if: conditions, do: group.map(step) }
-        // The keys must get one version.
+        // The result's `version` is recorded for every key, which is right only within one shard.
         const inOneShard = { ...options, singleShard: true }
         const { succeeded, version } = await this.#context.store.transact(body, inOneShard)
         if (succeeded) {
@@ -302,12 +319,14 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
         return this.#write(group, type, options)
       }
       const mayBeOwn = type === 'touch' && (await this.#hasUnansweredValue(first, options))
-      // The key may have expired instead: no timer runs for the time in which the machine was suspended.
+      // The comparison also fails if the key has expired, as while the machine was suspended and no
+      // timer ran. Check before dropping the key, or its expiry would never abort the signal.
       this.#checkExpiry()
       const raw = rawKey(first.key)
-      // The key stays without a renewal, so the lease ends before it expires, unless a put is answered by then.
+      // Keep the key although it cannot be renewed. Unless a put of it succeeds in time, the lease
+      // then ends before the key expires.
       if (mayBeOwn) return
-      // Unless it was written again by this owner.
+      // Another client has written the key. Drop it, unless this lease has put it again since.
       if (this.#keys.get(raw) === first) this.#keys.delete(raw)
       return
     }
@@ -318,7 +337,7 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
     ])
   }
 
-  /** Whether a key has the value of a put of this lease without an answer: its version looks like that of another caller. */
+  /** Whether a key holds the value of one of this lease's puts that is in flight or has failed. */
   async #hasUnansweredValue(leased: Leased, options: CallOptions): Promise<boolean> {
     const { key } = leased
     const raw = rawKey(key)
@@ -333,8 +352,10 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
   }
 
   /**
-   * Learns the versions of keys of one shard; `false`: one has another value, is no longer of this put, or may have
-   * expired, so that the next owner may have written the same value.
+   * Adopts the current versions of keys after a write with an unknown outcome. Returns `false`
+   * unless every key still has its value, has not been put again, and cannot have expired. The
+   * value alone is no proof after an expiry, because the next owner may have written the same
+   * value.
    */
   async #readVersions(group: readonly Leased[], options: CallOptions): Promise<boolean> {
     const keys = group.map(({ key }) => key)
@@ -355,8 +376,8 @@ export class KeptKeys<V = KvValue> implements Lease<V> {
 }
 
 /**
- * Waits for all writes, then throws the first failure. A renewal that began while an earlier one is in flight would
- * take that for the write of another caller.
+ * Waits for all writes, then throws the first failure. With `Promise.all`, the retry could start
+ * while a renewal is still in flight, and mistake its new version for another client's write.
  */
 async function settleAll(writes: readonly Promise<void>[]): Promise<void> {
   const failed = (await Promise.allSettled(writes)).find((outcome) => outcome.status === 'rejected')
@@ -364,8 +385,12 @@ async function settleAll(writes: readonly Promise<void>[]): Promise<void> {
 }
 
 /**
- * What is known of a key after a put. An uncertain renewal recognises the key by its value, so it may have taken over
- * the version of this put. A renewal in flight then succeeds, and only the record before the put learns its version.
+ * The version to record when the response to a put arrives.
+ *
+ * Example: a key is put again with the same value, at version 8. Before the response arrives, a
+ * renewal reads the key, recognizes the value, adopts version 8 and writes version 9. Only the
+ * key's old record learns that. The new record is therefore marked uncertain, so that the next
+ * renewal reads the version again.
  */
 function afterPut(
   before: Leased | undefined,

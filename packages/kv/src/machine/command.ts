@@ -1,5 +1,10 @@
-// The commands of a shard, as stored in its log. A client encodes them once; every hop forwards the
-// same bytes, and only the fixed field with the time is filled in by the proposing host.
+// The commands of a shard, as stored in its log. A client encodes a command once, and every hop
+// forwards the same bytes. The proposing host only fills in the timestamp, at a fixed offset.
+//
+// During a rolling upgrade, replicas of two releases apply one log, and would diverge if only some
+// understood a command. Each command therefore carries the lowest version that can express it. An
+// older leader refuses an unknown version before proposing it, and a newer leader proposes it only
+// once every host has reported the feature (ADR 31).
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
 import type { Ttl } from './expiry-time.ts'
@@ -12,14 +17,14 @@ import type { Phase } from './phase.ts'
 
 /** The version byte of commands that every release knows. */
 const COMMAND_VERSION = 1
-/**
- * The version byte of transactions with a `rewrite` or a `touch`. Hosts of the first release
- * refuse it before they propose it, so it is in a log only where a newer leader has put it.
- */
+/** Transactions with a `rewrite` or a `touch`. Only a98b7fd (before 0.1.0) refuses them. */
 const TTL_VERSION = 2
-/** The same for transactions with a value above `valueBytesMax`, whatever else they do. */
+/** Since 0.1.0: transactions with a value above `valueBytesMax`. */
 const LONG_VALUE_VERSION = 3
-/** The same for transactions with a phase, a range check, an integer comparison, a lease renewal or an absolute expiry. */
+/**
+ * Since 0.2.0: transactions with a phase, a range check, an integer comparison, a lease renewal or
+ * an absolute expiry.
+ */
 const PHASE_VERSION = 4
 /** The offset of the version in every command. */
 const VERSION_AT = 0
@@ -121,13 +126,16 @@ export function phaseBody(phase: Phase): TransactionBody {
   return { comparisons: [], success: [], failure: [], phase }
 }
 
-/** Which command of which session. */
+/** Identifies a write, so that a shard can recognize its retries. */
 export interface SessionStep {
   /** The session: the revision of the command that opened it. */
   readonly session: number
   /** Counts the session's commands, from 1. */
   readonly seq: number
-  /** The lowest `seq` of the session whose answer its owner still waits for. */
+  /**
+   * The lowest `seq` for which the client still awaits a result. The shard drops the stored results
+   * below it, and refuses commands below it, which can only be delayed messages.
+   */
   readonly floor: number
 }
 
@@ -210,7 +218,7 @@ function versionOf(command: KvCommand): number {
   return command.type === 'transaction' ? transactionVersion(command) : COMMAND_VERSION
 }
 
-/** The lowest version of commands that has all of a transaction; 1 for those that every release knows. */
+/** The lowest command version that can express a transaction. */
 export function transactionVersion(body: TransactionBody): number {
   const { phase, ranges, comparisons, success, failure } = body
   if (phase !== undefined || (ranges?.length ?? 0) > 0) return PHASE_VERSION
@@ -271,7 +279,7 @@ function longestOf(items: readonly (Op | Comparison)[]): number {
   return bytes
 }
 
-/** Whether hosts of the first release refuse the bytes of a command. */
+/** Whether an encoded command is above version 1, so that a98b7fd (before 0.1.0) refuses it. */
 export function hasNewerVersion(bytes: Uint8Array): boolean {
   return bytes[VERSION_AT] !== COMMAND_VERSION
 }
@@ -324,7 +332,8 @@ export function decodeCommand(bytes: Uint8Array): KvCommand {
   const header = { timeMs: reader.uint53(), shard: reader.varint(), epoch: reader.varint() }
   const command = readRest(reader, type, header, version)
   reader.end()
-  // Replicas of the first release refuse all others, and all replicas must do the same.
+  // The version byte must match the content. A `touch` marked as version 1 would be refused by
+  // replicas of a98b7fd (before 0.1.0). If this replica applied it, their states would diverge.
   if (version !== versionOf(command)) throw malformed('the version of another command')
   return command
 }
@@ -389,8 +398,12 @@ function readTransaction(reader: ByteReader): TransactionBody {
 }
 
 /**
- * The shard and epoch that a command is for, without reading the rest. A `yield` that names no epoch is for the one that it
- * gives the shard: replicas apply it with any, so the leader has to refuse a late copy.
+ * Reads the shard and shard version of a command, for the leader's check before it proposes.
+ *
+ * Until all hosts report `outdated-yields`, which a98b7fd (before 0.1.0) lacks, a `yield` names no
+ * shard version. Its field holds the maximum, and replicas apply it at any version. A delayed copy
+ * could then give keys to a shard that no longer exists. Reporting the version that the `yield`
+ * would set lets the leader refuse such a copy.
  */
 export function peekHeader(bytes: Uint8Array): CommandHeader {
   const reader = new ByteReader(bytes)
@@ -405,7 +418,10 @@ export function peekHeader(bytes: Uint8Array): CommandHeader {
 export interface CommandOutline {
   /** The TTLs that either branch sets. */
   readonly ttls: readonly Ttl[]
-  /** Whether it may share a log entry: a transaction without range checks, for which a shard on disk reads ahead. */
+  /**
+   * Whether it may share a log entry with other transactions. One with range checks may not,
+   * because a shard on disk must scan those ranges before it applies the entry.
+   */
   readonly isBatchable: boolean
 }
 
@@ -441,8 +457,8 @@ function readVersion(reader: ByteReader): number {
 }
 
 /**
- * Writes the time into a command, in place. The caller owns the bytes and no log holds them yet. Steps
- * of a range transfer get none: what a shard receives is due no earlier than it serves it.
+ * Writes the timestamp into a command, in place. The caller must own the bytes, and no log may hold
+ * them yet. Steps of a range transfer get 0, which leaves the log time unchanged.
  */
 export function stampCommand(bytes: Uint8Array, timeMs: number): void {
   if (bytes.length < TIME_AT + 8) throw malformed('a command that is too short')

@@ -1,12 +1,15 @@
-// The recent changes of a shard, for watches. Each replica has them in memory, within a limit; they
-// are not part of the replicated state. A request for older changes is refused.
+// The recent changes of a shard, for watches. Each replica keeps them in memory within its own
+// limits, so they are not part of the replicated state. A request for older changes is refused.
+//
+// The changes of one revision form a group, which is read and evicted as a whole. A watch resumes
+// after a revision, so it would never get the rest of a partial group.
 import type { Change } from './change.ts'
 import { OpenPage } from './open-page.ts'
 import { PackedHistory, groupsOf, pageOf, withoutBefore } from './packed-history.ts'
 import type { HistoryPage } from './packed-history.ts'
 import { valueLength } from './stored.ts'
 
-/** A history within one of these limits drops single commands, a longer one whole pages. */
+/** A history within either limit evicts single commands. A longer history evicts whole pages. */
 const SHORT = { changesMax: 256, bytesMax: 1_048_576 }
 const PAGE_BYTES = 65_536
 
@@ -33,7 +36,7 @@ export interface History {
    */
   reset(revision: number, pages?: readonly HistoryPage[]): void
   /**
-   * All that is held now, without what keys held before; later changes do not show in it.
+   * The current history, without previous values. Later changes are not visible in the result.
    *
    * @param isKnown - whether the caller already has a page; such a page is returned unchanged
    * @internal
@@ -89,7 +92,11 @@ class PagedHistory implements History {
     return length + bytes <= PAGE_BYTES && changes + group.length <= SHORT.changesMax
   }
 
-  /** One command can remove or touch gigabytes of values: what exceeds the limit is not copied first. */
+  /**
+   * Adds a group that exceeds a page. One command can delete or touch gigabytes of values, so the
+   * sizes are checked before anything is copied. If the group or its previous values cannot be
+   * kept, the older ones go too: `compacted` and `bare` promise that nothing after them is missing.
+   */
   #addAsOwnPage(group: readonly Change[]): void {
     const older = this.#older
     const { after } = this.#open
@@ -123,12 +130,15 @@ function shortHistory(limits: HistoryLimits, revision: number): History {
   let compacted = revision
   let changes = 0
   let bytes = 0
-  /** Bytes of what keys held before, in the groups from `whole` on: the others are without it. */
+  /** The size of the previous values. Only the groups from index `whole` on still have them. */
   let oldBytes = 0
   let whole = 0
   let bare = revision
 
-  /** Few watches ask for what keys held before: no change is dropped for its sake. */
+  /**
+   * Previous values have their own budget, because few watches request them. With a shared budget,
+   * deleting a few large values would evict changes, and end watches that never needed the values.
+   */
   const dropPreviousValues = (): void => {
     const group = groups[whole] as readonly Change[]
     oldBytes -= oldSizeOf(group)

@@ -1,5 +1,8 @@
-// The keys of one shard with their values, and which of them are due to expire. All changes of one
-// command go in together, or none of them does.
+// The keys and values of one shard, with an index of their expiry times.
+//
+// A transaction is atomic without an undo log: its operations are first staged in a separate map,
+// and written only if all succeed. If a put is followed by an increment of a value that is not an
+// integer, the put is discarded too.
 import { BytePool } from '@quorate/core'
 import type { MaybePromise } from '@quorate/core'
 import { rawKey } from '../key.ts'
@@ -34,7 +37,7 @@ export interface EntryMap extends Omit<OrderedMap<Stored>, 'capture' | 'clear'> 
   capture(): CapturedEntries
 }
 
-/** What a transaction gave. */
+/** The results of a transaction, or why it was invalid. `succeeded` tells which branch ran. */
 export type TransactionOutcome =
   | { readonly ok: true; readonly succeeded: boolean; readonly results: readonly OpResult[] }
   | { readonly ok: false; readonly message: string }
@@ -56,11 +59,11 @@ export interface Keyspace {
   readonly size: number
   /** Bytes of keys and values. */
   readonly bytes: number
-  /** How many entries have a time at which they go, served or not. */
+  /** The number of entries with a TTL, including those outside the served range. */
   readonly mortal: number
   /** When the next key is due to expire, in milliseconds of log time; infinity where none is. */
   readonly nextExpiryMs: number
-  /** How many keys are due by a time; beyond `max` they are not counted. */
+  /** Counts the keys that have expired by a log time, up to `max`. */
   dueBy(timeMs: number, max: number): number
   /** What a key holds. The value may be a view that is valid only until the next change. */
   get(key: RawKey): Stored | undefined
@@ -79,7 +82,7 @@ export interface Keyspace {
   stage(ops: readonly Op[], revision: number, timeMs: number): StagedBranch
   /** Applies staged writes. */
   write(writes: Writes, revision: number, changes: Change[]): void
-  /** Removes at most `max` keys that are due, the ones due first before others. */
+  /** Removes at most `max` expired keys, in order of expiry. */
   expire(timeMs: number, revision: number, max: number, changes: Change[]): void
   /**
    * Sets the served keys: only those expire.
@@ -215,7 +218,10 @@ class Space implements Keyspace {
       this.#commit(key, undefined, revision, changes)
   }
 
-  /** Does one operation on top of `staged`; returns its result, or in words why it cannot be done. */
+  /**
+   * Stages one operation, and returns its result or an error message. It sees the earlier
+   * operations of its transaction: in `staged`, the value `undefined` marks a deleted key.
+   */
   #stage(
     op: Op,
     revision: number,
@@ -265,7 +271,7 @@ class Space implements Keyspace {
     this.onChange?.(key, valueLength(stored))
     // A key that a transaction created and removed again was never visible to others.
     if (before === undefined && stored === undefined) return
-    // A lease renewal.
+    // Only a lease renewal keeps an older version. Watches get no event for it.
     if (stored !== undefined && stored.version !== revision) return
     if (stored instanceof StoredOnDisk) changes.push(new TouchOnDisk(revision, key, stored, before))
     else changes.push({ revision, key, value: stored?.value, before })

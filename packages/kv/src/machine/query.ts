@@ -1,5 +1,5 @@
-// Queries to a shard and their answers: reads that change nothing and are not in the log. An answer
-// has the revision of its state.
+// Encodes the queries to a shard and their responses. Queries change no keys and bypass the log.
+// Each response carries the revision of the state that it was read from.
 import { BytePool, ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
 import { transientBytes } from '../transient-bytes.ts'
@@ -21,8 +21,8 @@ const QUERY_VERSION = 1
 /** The version of a query with a time; hosts use it only for their own replicas. */
 const TIMED_VERSION = 2
 /**
- * By their codes; the codes of the answers `malformed` and `elsewhere` are between those of the
- * first queries and later ones.
+ * The position in this list is the code on the wire, so new kinds must be appended. `malformed`,
+ * `elsewhere` and `counted` occur only in responses.
  */
 const KINDS = [
   'get',
@@ -68,18 +68,21 @@ export interface RangeQuery {
   readonly bytesMax: number
 }
 
-/** A question to a shard. */
+/** A read request to a shard. */
 export type KvQuery =
   | { readonly type: 'get'; readonly keys: readonly Uint8Array[] }
   | ({ readonly type: 'range' } & RangeQuery)
   | { readonly type: 'info' }
-  /** A page as it is sent to another shard, of keys that the shard holds, served or not. */
+  /**
+   * A page for a range transfer. It has absolute expiry times, and includes keys that the shard no
+   * longer serves, because the last changes are copied after the `yield`.
+   */
   | ({ readonly type: 'sent' } & RangeQuery)
-  /** The key that parts what the shard serves into halves of about the same number of bytes. */
+  /** The key at which to split the shard's range into halves of similar size. */
   | { readonly type: 'middle' }
-  /** A page like one of `range`, with the remaining lifetimes of keys. */
+  /** Like `range`, with the remaining TTLs. */
   | ({ readonly type: 'lasting' } & RangeQuery)
-  /** Keys like those of `get`, with their remaining lifetimes. */
+  /** Like `get`, with the remaining TTLs. */
   | { readonly type: 'lasting-get'; readonly keys: readonly Uint8Array[] }
   /** The outcome of a transaction, if this shard has recorded one as its primary. */
   | { readonly type: 'outcome'; readonly id: string }
@@ -121,7 +124,7 @@ export interface ShardInfo {
   readonly ownership: OwnershipState
 }
 
-/** The answer to a question. */
+/** The response to a {@link KvQuery}. */
 export type KvAnswer = { readonly revision: number } &
   /** One answer for each of the first keys; the others need another query. */
   (
@@ -162,7 +165,10 @@ export type KvAnswer = { readonly revision: number } &
     | { readonly type: 'elsewhere' }
   )
 
-/** The bytes of a question to which keys that are due by a time are gone. */
+/**
+ * Wraps a query so that its response omits keys that have expired by `timeMs`. Only a command
+ * removes expired keys, so a read that does not wait for that command must hide them.
+ */
 export function timedQuery(query: Uint8Array, timeMs: number): Uint8Array {
   const timed = new ByteWriter(query.length + 9)
   timed.uint8(TIMED_VERSION)
@@ -176,7 +182,7 @@ export function isTimed(bytes: Uint8Array): boolean {
   return bytes[0] === TIMED_VERSION
 }
 
-/** Reads what {@link timedQuery} made, and any other question as one without a time. */
+/** Decodes a query with the time from {@link timedQuery}, or with 0, which hides no key. */
 export function readTimed(bytes: Uint8Array): {
   readonly expiredByMs: number
   readonly query: KvQuery
@@ -188,7 +194,7 @@ export function readTimed(bytes: Uint8Array): {
   return { expiredByMs, query: decodeQuery(reader.raw(reader.remaining)) }
 }
 
-/** The bytes of a question. */
+/** Encodes a query for {@link decodeQuery}. */
 export function encodeQuery(query: KvQuery): Uint8Array {
   writer.reset()
   writer.uint8(QUERY_VERSION)
@@ -218,7 +224,7 @@ export function encodeQuery(query: KvQuery): Uint8Array {
 }
 
 /**
- * Reads a question.
+ * Decodes a query that has no time.
  *
  * @throws QuorateError `MALFORMED`
  */
@@ -303,7 +309,7 @@ function readQuery(reader: ByteReader, type: QueryKind): KvQuery {
   return (flags & 4) > 0 ? { type, ...range, countOnly: true } : { type, ...range }
 }
 
-/** Appends a value that was found, or that none was; with its lifetime where that is given. */
+/** Appends a value or its absence, and its TTL if one is given. */
 export function writeFound(to: ByteWriter, found: FoundValue | undefined, ttlMs?: number): void {
   // Versions begin at 1, so 0 means that there is none.
   to.varint(found?.version ?? 0)
@@ -312,7 +318,10 @@ export function writeFound(to: ByteWriter, found: FoundValue | undefined, ttlMs?
   to.bytes(found.value)
 }
 
-/** Starts an answer, in a writer that the next question or answer uses again. */
+/**
+ * Starts a response in this module's shared writer. The caller must finish it synchronously,
+ * because the next query or response resets the writer.
+ */
 export function beginAnswer(type: (typeof KINDS)[number], revision: number): ByteWriter {
   writer.reset()
   writer.uint8(QUERY_VERSION)
@@ -362,8 +371,8 @@ export function decodeAnswer(bytes: Uint8Array): KvAnswer {
 }
 
 /**
- * The beginning of an answer, within so many bytes: the first values, or a page with more after it. Returns `undefined`
- * if it has no parts, or its first one is too long.
+ * Truncates a response to `bytesMax`, at a whole value or entry. The client requests the rest.
+ * Returns `undefined` if the response cannot be divided, or its first item is already too long.
  */
 export function shortAnswer(bytes: Uint8Array, bytesMax: number): Uint8Array | undefined {
   const answer = decodeAnswer(bytes)

@@ -216,7 +216,7 @@ export class Operations<In, Out> implements KvBackups {
     const router = this.#snapshotRouter()
     const found = (key: Uint8Array, value: FoundValue | undefined): void => {
       if (value !== undefined) entries.set(key, entryOf(this.#format, key, value))
-      // It may have existed before the keys of its shard had to be read again.
+      // A split can make this a second read of the key. Discard what the first read found.
       else entries.delete(key)
     }
     let left: readonly number[] = [...bytes.keys()]
@@ -252,7 +252,7 @@ export class Operations<In, Out> implements KvBackups {
     return this.#previousEntry(op.key, await this.#write(op.key, body, options, 'delete'))
   }
 
-  /** What a write found that began with a read; the write is done, whether the value can be read or not. */
+  /** Decodes the previous value that a put or delete has returned. See {@link unreadable}. */
   #previousEntry(key: Uint8Array, result: DoneResult): KvEntry<Out> | undefined {
     const { found } = resultOf(result, 'get')
     try {
@@ -323,7 +323,8 @@ export class Operations<In, Out> implements KvBackups {
       if (left.length > 0) throw new KeysMovedError()
     }
     await this.#runWrite(keys, options, 'batch', write).catch((error: unknown) => {
-      // The results of earlier items show which of them were applied.
+      // Some shards have already responded. Report the error per item, so that the caller can tell
+      // which writes were applied.
       if (!(error instanceof QuorateError) || left.length === steps.length) throw error
       for (const member of left) results[member] = error
     })
@@ -348,7 +349,9 @@ export class Operations<In, Out> implements KvBackups {
       await this.#writePart(shard, part, body, results, options)
       const cause = results[part[0] as number]
       if (!(cause instanceof QuorateError)) continue
-      // The failed part may yet be applied, or be repeated: either would overwrite later items.
+      // The failed part may still be applied, or the caller may retry it. Either would overwrite
+      // later writes of the same keys, so those are not sent. Their outcome is thus certain, even
+      // if that of the failed part is not.
       const message = 'the write was not sent: an earlier part of the batch got no answer'
       const unsent = isUncertain(cause)
         ? new QuorateError('UNAVAILABLE', message, { cause, retryable: true })
@@ -546,6 +549,9 @@ export class Operations<In, Out> implements KvBackups {
   ): Promise<BackupProgress> {
     checkCallOptions('restore', options, RESTORE)
     const { router, commandBytesMax } = this.#context
+    // A restore has its own sessions. A shard refuses a delayed batch once the session's floor has
+    // passed it. In a shared session, an older pending call would hold the floor back, and a batch
+    // that had timed out could still overwrite later writes.
     const store = new Operations(
       { ...this.#context, calls: undefined, sessions: new Map() },
       plainValues,
@@ -577,7 +583,14 @@ export class Operations<In, Out> implements KvBackups {
     return this.#format
   }
 
-  /** Attempts a write once earlier watches will see it, and again if its keys have moved. */
+  /**
+   * The steps around every write, from the outside in:
+   *
+   * 1. Count the call, so that a closing store can finish it.
+   * 2. Detect a transaction function that writes its own keys through the store instead of `tx`.
+   * 3. Wait until this client's earlier watches have their start revision, or they could miss it.
+   * 4. Repeat the attempt if a split or merge has moved its keys.
+   */
   #runWrite<T>(
     keys: readonly Uint8Array[],
     options: CallOptions,
@@ -614,7 +627,7 @@ export class Operations<In, Out> implements KvBackups {
     return new Operations({ ...this.#context, calls: undefined }, this.#format)
   }
 
-  /** A router for reads that belong together. */
+  /** On an engine that keeps old revisions, a router whose reads all see the same revision. */
   #snapshotRouter(): Router {
     const { router } = this.#context
     return router.steady?.() ?? router
@@ -655,7 +668,10 @@ function resultOf<Type extends OpResult['type']>(
   throw new QuorateError('MALFORMED', `the response to a ${type} has the wrong type`)
 }
 
-/** The error for a write that was applied, and found what a codec cannot read. */
+/**
+ * The error for a write that was applied, but returned a value that the codec cannot decode. The
+ * codec's own error would suggest that nothing was written, and invite the caller to write again.
+ */
 function unreadable(cause: unknown, details: Readonly<Record<string, unknown>>): QuorateError {
   const message = `it was applied, but a value that it found cannot be read: ${String(cause)}`
   return new QuorateError('OUTCOME_UNKNOWN', message, { cause, details })
@@ -672,7 +688,10 @@ function crossShard(shards: number): QuorateError {
   return new QuorateError('CROSS_SHARD', message, { details: { shards } })
 }
 
-/** The shard of a key for results: during a transfer, the previous one. */
+/**
+ * The result of `kv.shardOf`. While a key is between two shards it has no route, so this returns
+ * the shard of the preceding range.
+ */
 export function shownShard(router: Router, key: KvKey): ShardId {
   const bytes = keyBytes(flatKey(key))
   const shard = router.shardOf(bytes)

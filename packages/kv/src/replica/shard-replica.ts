@@ -128,12 +128,17 @@ export class ShardReplica {
   ): void {
     this.#stats.count('command', payload)
     const call = { epoch, timeoutMs, respond, isBatched }
+    // During a split or merge, writes wait while the copy is behind, so that it can catch up.
     if (this.feed.isBehind && !isTransferStep(payload))
       this.feed.delay(() => this.#commands.submitDelayed(payload, call))
     else this.#commands.submit(payload, call, nowMs)
   }
 
-  /** Proposes a command of this host that carries a time. It must not overtake commands with an earlier one. */
+  /**
+   * Proposes a timestamped command of this host, such as a `tick`. Commands that wait in the
+   * batcher have earlier timestamps, so they go first. Log time never goes back: if they were
+   * overtaken, they would run at a later time than they were stamped with.
+   */
   proposeTimed(payload: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
     this.#batcher.flush()
     return this.replica.propose(payload, options)

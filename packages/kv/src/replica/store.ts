@@ -123,11 +123,11 @@ export class Store implements PlacedStore {
   readonly commandBytesMax: number
   /** The maximum size of a page of entries that always fits into a frame. */
   readonly pageBytesMax: number
-  /** Where this host serves clients in other ways, by name. */
+  /** The addresses at which this host serves other protocols, such as Redis, by name. */
   readonly services: Map<string, string> = new Map()
   /** When this host's certificate expires, for the status. */
   certificateExpiresMs: number | undefined
-  /** Hosts of the store that have sent requests here: they may know more of it than this host was given. */
+  /** The peers that have sent requests here. They may know more of the store than the options do. */
   readonly callers: Set<NodeId> = new Set()
   readonly #shards = new Map<ShardId, ShardReplica>()
   /** The shards whose replica here has stopped, until it is removed or restarted. */
@@ -230,6 +230,7 @@ export class Store implements PlacedStore {
     return this.#failed.has(shard)
   }
 
+  /** Serves requests from a started replica, and keeps the shard's route in step with it. */
   add(shard: ShardId, replica: Replica, machine: ReplicaMachine): void {
     const { clock } = this.host
     const served = new ShardReplica({
@@ -247,7 +248,10 @@ export class Store implements PlacedStore {
       mayBatch: () => this.allHave('batches'),
       featureOf: (payload) => neededFeature(payload, this.commandBytesMax),
       refusal: async (feature, timeoutMs) => {
-        // All hosts knew such commands when a shard has applied the first one.
+        // A leader proposes a new kind of command only once every host supports it. If a local
+        // shard has applied such a command, that check has passed before, so a host that is down
+        // and cannot report its features need not block it now. This proves nothing about other
+        // features.
         const isKnown = this.served().some((other) => other.machine.hasNewerCommands)
         if (isKnown && feature === 'lifetimes') return undefined
         const hasPhases = this.served().some((other) => other.machine.transactions.isUsed)
@@ -264,7 +268,8 @@ export class Store implements PlacedStore {
       this.markFailed(shard, replica)
       this.events.emit('replicaFailed', { shard, error })
     }
-    // It may have stopped while it replayed its log, before anything could listen. Each call then has the reason.
+    // The replica may have failed while it replayed its log, before the listener below existed.
+    // Every call then rejects with the cause, so a local read barrier retrieves it.
     if (replica.status !== 'open') replica.readBarrier('local').catch(onFailed)
     served.onClose(
       replica.on('leadership', ({ leader, epoch }) => {
@@ -294,7 +299,7 @@ export class Store implements PlacedStore {
     return this.#suspicion.awayFor(ms)
   }
 
-  /** The median time of all hosts; 0, which changes no log time, until it is known. */
+  /** Cluster time: the median of the hosts' clocks. Until it is known 0, which advances no log time. */
   timeMs(): number {
     return this.#time.now() ?? 0
   }

@@ -137,7 +137,8 @@ class Server implements KvServer {
     const context = {
       store,
       inFlightMax: limits.inFlightMax,
-      // Sign-ins differ in length, so that a client does not lose all of its hosts at once.
+      // A client connects to all hosts at about the same time. Without jitter, all its sign-ins
+      // would expire together, and leave it without a connection.
       signInMs: () => (options.signInTtlMs ?? SIGN_IN_TTL_MS) * (1 - random.fraction() / 10),
     }
     this.#store = store

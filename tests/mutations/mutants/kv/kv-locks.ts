@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-locks-lease-overlapping-renewals',
     file: lease,
-    find: 'await allEnded([',
+    find: 'await settleAll([',
     replace: 'await Promise.all([',
     breaks: 'No key of a lease expires unless its signal was aborted.',
     killedBy: [{ file: leases, name: 'another part of its group' }],
@@ -72,8 +72,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-locks-lease-adopts-same-value',
     file: lease,
-    find: 'if (isUncertain(error) && !isSilent) for',
-    replace: 'if (!isSilent) for',
+    find: 'if (isUncertain(error) && !keepsVersion)',
+    replace: 'if (!keepsVersion)',
     breaks: 'A lease does not remove a key that another owner has written with the same value.',
     killedBy: [{ file: leases, name: 'another owner of the same value' }],
   },

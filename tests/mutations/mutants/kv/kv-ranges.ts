@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-merge-outcome-before-map',
     file: 'packages/kv/src/placement/admin.ts',
-    find: '    const now = await this.placement(options)\n    // Asked second: the placement may show the result of an earlier attempt with this key.\n    if (await this.#wasDone(options)) return\n    const { shard: before',
+    find: '    const now = await this.placement(options)\n    // The outcome is read after the map. In the other order, an earlier attempt could complete\n    // between the two reads, and this retry would take the merged range for its starting point.\n    if (await this.#wasDone(options)) return\n    const { shard: before',
     replace:
       '    if (await this.#wasDone(options)) return\n    const now = await this.placement(options)\n    const { shard: before',
     breaks: 'A repeated merge does not fail because its first attempt has made the last range.',
