@@ -1,15 +1,9 @@
-// Reads of the shard map from its leader. A large map does not cross a slow line within a short attempt, so the leader
-// answers with a tag instead, and a host reads the whole map only where it does not have the one of that tag.
-import {
-  QuorateError,
-  abortError,
-  crc32c,
-  decodeUtf8,
-  isQuorateError,
-  offAbort,
-  onAbort,
-} from '@quorate/core'
+// Reads the shard map from its leader. A large map cannot cross a slow link within a short attempt,
+// so the leader responds with a tag that identifies it. A host reads the whole map only if it does
+// not have the map with that tag.
+import { QuorateError, abortError, crc32c, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
+import { within } from '@quorate/runtime/internal'
 import { decodeShardMap } from '../map/map-machine.ts'
 import type { MapMachine } from '../map/map-machine.ts'
 import { memoized } from '../memoized.ts'
@@ -21,7 +15,7 @@ import type { AdminCallOptions } from '../rpc/call-spec.ts'
 import { LONG_ANSWER_MS } from '../rpc/slow-line.ts'
 import { addedSets, knownSets } from './known-sets.ts'
 
-/** So many bytes take a fifth of a second on a line of 4 Mbit/s; a host may make several reads at a time. */
+/** This takes 200 ms on a link of 4 Mbit/s, and a host may make several reads at a time. */
 const BRIEF_BYTES_MAX = 100_000
 /** One attempt. */
 const WHOLE_READ: AdminCallOptions = { timeoutMs: LONG_ANSWER_MS, isLong: true }
@@ -71,10 +65,10 @@ export class MapReader {
   }
 
   /**
-   * The same as a copy, and within the time limit of the call. The transfer of a large map goes on
-   * after that limit, so that a later call finds it.
+   * Like `read`, but returns a copy, within the time limit of the call. The transfer of a large map
+   * continues after that limit, so that a later call finds it.
    *
-   * @param ask - sends a request with the rights of the caller
+   * @param ask - sends a request with the caller's permissions
    */
   async readFor(ask: AskLeader, options: CallOptions, clock: Clock): Promise<ShardMap> {
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
@@ -84,7 +78,8 @@ export class MapReader {
     const leftMs = (): number => Math.max(0, untilMs - clock.now())
     let map: ShardMap | undefined
     try {
-      map = await within(this.#tagged(answer), clock, leftMs(), signal)
+      const read = this.#tagged(answer).then((result) => (map = result))
+      await within(clock, read, leftMs(), { signal })
     } catch (error) {
       if (!isQuorateError(error, 'TIMEOUT')) throw error
       // The caller has more time than the transfer had.
@@ -114,26 +109,6 @@ export class MapReader {
     this.#last = { tag: tagOf(map.version, bytes), map }
     return map
   }
-}
-
-/** The result of a read, or `undefined` after a time or an abort. */
-function within(
-  read: Promise<ShardMap>,
-  clock: Clock,
-  timeoutMs: number,
-  signal: AbortSignal | undefined,
-): Promise<ShardMap | undefined> {
-  let end = (): void => {}
-  const over = new Promise<undefined>((resolve) => {
-    end = () => resolve(undefined)
-  })
-  const timer = clock.setTimer(timeoutMs, end)
-  if (signal?.aborted === true) end()
-  else if (signal !== undefined) onAbort(signal, end)
-  return Promise.race([read, over]).finally(() => {
-    timer.cancel()
-    if (signal !== undefined) offAbort(signal, end)
-  })
 }
 
 /** Every host asks for the tag at every interval. */
