@@ -1,5 +1,13 @@
-// All durable state of one host in one directory: opens it in the order that makes every crash
-// harmless, and gives each group its log over the one journal.
+// All durable state of one host in one directory. Each group gets its own log, and all logs write
+// through one journal.
+//
+// Opening takes the directory lock, recovers the log, checks the snapshots and starts the journal.
+// The lock comes first because recovery writes: in a second process, it would truncate the first
+// process's write in flight as if a crash had torn it.
+//
+// The log says which snapshot files are in use. So a change is recorded in the log first, and files
+// are renamed or deleted afterwards. A crash in between leaves only unused files, which the next
+// start removes.
 import type {
   AbortOptions,
   Clock,
@@ -58,8 +66,8 @@ import {
 } from './snapshots/snapshot-sweep.ts'
 import { StorageMeters } from './metrics/storage-meters.ts'
 
-/** Most ranges of damaged entries in one line of the log. */
-const FAULTS_TOLD = 16
+/** Most ranges of damaged entries in one message to the logger. */
+const LOGGED_FAULTS_MAX = 16
 /** A transfer without a writer for this long counts as abandoned; also the least time between two checks for that. */
 const ABANDONED_MS = 120_000
 
@@ -82,7 +90,7 @@ export interface FsStorage extends HostStorage {
 /** The platform of a storage: the system, or a replacement in tests. */
 export interface FsPlatform {
   readonly fs: Fs
-  /** Makes the way to the disk. */
+  /** Creates the pipe, which writes and syncs the journal's frames. */
   readonly pipe: (ringBytes: number) => LogPipe
   /** 16 random bytes. */
   readonly newStore: () => Uint8Array
@@ -232,7 +240,7 @@ class DirectoryStorage implements FsStorage {
     const sizes = this.#sizes
     const recovery = { fs, directory, cluster, host, sizes, onDamage, strictTail, newStore }
     // On a nearly full disk, partial snapshots go first, because recovery may need their space for a new segment.
-    this.#tidy(() => removeParts(fs, directory, lowWaterBytes + segmentBytes))
+    this.#tryRemove(() => removeParts(fs, directory, lowWaterBytes + segmentBytes))
     const log = recoverWithRoom(recovery)
     try {
       this.#store = log.store
@@ -319,6 +327,7 @@ class DirectoryStorage implements FsStorage {
       log,
     )
     this.#journal = journal
+    // `close` was called before there was a journal whose waits it could end.
     if (this.#status === 'closing') journal.room.close()
     for (const image of log.groups.byNumber.values()) {
       if (image.identity !== undefined) this.#images.set(image.identity.id, image)
@@ -326,7 +335,7 @@ class DirectoryStorage implements FsStorage {
     await journal.start()
     meters.measureSpace()
     await this.#recordFallbacks(journal)
-    this.#tidy(() => sweepSnapshots(fs, this.directory, journal.groups.byNumber))
+    this.#tryRemove(() => sweepSnapshots(fs, this.directory, journal.groups.byNumber))
     const lostSnapshots = new LostSnapshots({
       fs,
       directory: this.directory,
@@ -351,7 +360,7 @@ class DirectoryStorage implements FsStorage {
       found: (finding) => this.#onDamage(meters, finding),
       snapshotFound: (image, meta, reason) => lostSnapshots.found(image, meta, reason),
     })
-    this.#tellFaults(context.logger, meters)
+    this.#logFaults(context.logger, meters)
     this.#scrubber.start()
   }
 
@@ -363,26 +372,29 @@ class DirectoryStorage implements FsStorage {
     return this.#sizes.wanted(usedBytes, freeBytes)
   }
 
-  /** On a nearly full disk, removes the parts of transfers that are not continued: a group may catch up from a log instead. */
+  /**
+   * On a nearly full disk, removes the partial snapshots of abandoned transfers. They are kept so
+   * that a fetch can resume, but a group that has caught up from a log instead never resumes it.
+   */
   #removeAbandoned(freeBytes: number, now: number): void {
     const { lowWaterBytes, segmentBytes } = this.#options
-    // A full quota shows only in refused writes.
+    // A full file system quota shows only in refused writes, while the disk reports free space.
     const freeBytesMin = this.spaceLow ? Number.POSITIVE_INFINITY : lowWaterBytes + segmentBytes
     const since = now - ABANDONED_MS
     if (freeBytes >= freeBytesMin || this.#partsCheckedAt > since) return
     this.#partsCheckedAt = now
     const fetching = new Set([...this.#logs.values()].map((log) => log.numberIfFetching(since)))
-    // One without an id is a snapshot of this host's own state, in progress.
+    // A partial file without an id is a snapshot that this host is taking of its own state.
     const isAbandoned = ({ group, id }: SnapshotName): boolean => id !== '' && !fetching.has(group)
-    this.#tidy(() => removeParts(this.#platform.fs, this.directory, freeBytesMin, isAbandoned))
+    this.#tryRemove(() => removeParts(this.#platform.fs, this.directory, freeBytesMin, isAbandoned))
   }
 
   /** Reports unreadable entries at once if the storage is opened with `repair`. */
-  #tellFaults(logger: Logger, meters: StorageMeters): void {
+  #logFaults(logger: Logger, meters: StorageMeters): void {
     const entries = this.#faultyCount()
     meters.setFaulty(entries)
     if (entries === 0) return
-    const fields = { entries, faults: this.faults.slice(0, FAULTS_TOLD) }
+    const fields = { entries, faults: this.faults.slice(0, LOGGED_FAULTS_MAX) }
     logger.error(
       fields,
       'entries are damaged: their groups get them from other hosts, and elect no leader from what is left',
@@ -392,11 +404,11 @@ class DirectoryStorage implements FsStorage {
   #onDamage(meters: StorageMeters, finding: ScrubFinding): void {
     const entries = this.#faultyCount()
     meters.setFaulty(entries)
-    const faults = this.faults.slice(0, FAULTS_TOLD)
+    const faults = this.faults.slice(0, LOGGED_FAULTS_MAX)
     meters.damaged({ ...finding, entries, faults }, 'the log is damaged')
   }
 
-  #onMended({ identity }: GroupImage): void {
+  #onEntriesRepaired({ identity }: GroupImage): void {
     // The damaged entries have blocked the collection of their segment, and so of all later segments.
     this.#journal?.expectGarbage()
     this.#meters?.setFaulty(this.#faultyCount())
@@ -484,12 +496,12 @@ class DirectoryStorage implements FsStorage {
       known: (image) => {
         if (image.identity !== undefined) this.#images.set(image.identity.id, image)
       },
-      mended: (image) => this.#onMended(image),
+      mended: (image) => this.#onEntriesRepaired(image),
       release: (log) => {
         if (this.#logs.get(log.id) === log) this.#logs.delete(log.id)
       },
       removeSnapshot: ({ number }, id) =>
-        this.#tidy(() => {
+        this.#tryRemove(() => {
           this.#assertOpen()
           fs.unlink(snapshotPath(this.directory, number, id))
         }),
@@ -498,15 +510,20 @@ class DirectoryStorage implements FsStorage {
       snapshotRewritten: (image) => this.#lostSnapshots?.replaced(image),
       snapshotReplaced: (image, finished, transfer) => {
         const { number, snapshot, previous } = image
+        // The previous snapshot is the fallback if the newest is damaged. A finished snapshot that
+        // the log does not name yet may be about to be recorded.
         const kept = [snapshot?.id, previous?.id, ...finished]
-        this.#tidy(() => pruneSnapshots(fs, this.directory, number, kept, transfer))
+        this.#tryRemove(() => pruneSnapshots(fs, this.directory, number, kept, transfer))
         this.#lostSnapshots?.replaced(image)
       },
     }
   }
 
-  /** Removes files that nothing refers to. One that cannot be removed only takes room: a later attempt follows. */
-  #tidy(remove: () => void): void {
+  /**
+   * Removes files that nothing refers to. A failure is only logged: the file wastes space until a
+   * later attempt, but the operation that made it unnecessary has succeeded.
+   */
+  #tryRemove(remove: () => void): void {
     try {
       remove()
     } catch (error) {
@@ -539,7 +556,7 @@ class DirectoryStorage implements FsStorage {
         this.#lostSnapshots?.replaced(image)
         journal.expectGarbage()
       })
-      this.#tidy(() => removeSnapshots(this.#platform.fs, this.directory, image.number))
+      this.#tryRemove(() => removeSnapshots(this.#platform.fs, this.directory, image.number))
     } finally {
       this.#dropping.delete(id)
     }
@@ -597,8 +614,15 @@ class DirectoryStorage implements FsStorage {
 }
 
 /**
- * Recovers the log; without the reserve if it finds no room, then without the parts of transfers, as in a full quota,
- * and at last without another segment. Each attempt reads the directory again: a failed one may have named a segment.
+ * Recovers the log, even on a full disk. Recovery after a crash may need a new segment, and a host
+ * that cannot start cannot compact its log either. After each failure for lack of space, it goes
+ * one step further:
+ *
+ * 1. It deletes the ballast.
+ * 2. It deletes all partial snapshots. The earlier check of free space cannot see a full quota.
+ * 3. It rewrites the end of the log in place, without a new segment.
+ *
+ * Each attempt reads the directory again, because a failed attempt may have added a segment.
  */
 function recoverWithRoom(recovery: RecoveryContext): RecoveredLog {
   const { fs, directory } = recovery

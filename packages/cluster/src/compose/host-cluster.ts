@@ -1,4 +1,5 @@
-// The public face of a managed placement on one host, for a key-value store and for `createCluster` alike.
+// Implements `Cluster` on one host, for both a key-value store and `createCluster`: the host's view
+// of the shard map, its readiness, and the registration of kinds and services.
 import {
   ByteReader,
   QuorateError,
@@ -104,7 +105,7 @@ export class HostCluster implements Cluster {
     const { store, sets, members } = this.#parts
     const zones = zonesOf(sets.placement, this.#parts.zones)
     const { version, hosts, paused, replicationFactor } = sets.placement
-    const [suspects, dead] = [store.suspects(), this.#dead()]
+    const [suspects, dead] = [store.suspects(), this.#deadHosts()]
     const listed = Object.entries(hosts)
     const states = listed.length > 0 ? listed : members.map((id) => [id, 'active'] as const)
     return {
@@ -124,7 +125,7 @@ export class HostCluster implements Cluster {
   }
 
   async refresh(options: CallOptions = {}): Promise<ClusterView> {
-    await (await this.#started(options)).follower.fetch(options, false)
+    await (await this.#awaitReconciler(options)).follower.fetch(options, false)
     return this.view()
   }
 
@@ -141,12 +142,16 @@ export class HostCluster implements Cluster {
     return isStrictlyReady(this.readiness.evaluate())
   }
 
+  /**
+   * Release 0.1.0 does not know sets, so the first set must wait until the hosts have that feature.
+   * Only a confirmed map says which hosts those are. A map that has kinds has passed this check.
+   */
   supportsSets(): boolean {
     const { store, sets } = this.#parts
     if (store.alwaysHasSets === true || sets.placement.kinds !== undefined) return true
     return (
       sets.isConfirmed &&
-      store.features.allHave('sets', hostsForResizing(sets.placement, this.#dead()))
+      store.features.allHave('sets', hostsForResizing(sets.placement, this.#deadHosts()))
     )
   }
 
@@ -160,11 +165,11 @@ export class HostCluster implements Cluster {
       mapVersion: () => store.routes.version,
       refresh: () => managed()?.reconciler.refresh(),
       rejects: (peer) => identity.rejects(peer),
-      answer: (payload, timeoutMs) => this.#answer(payload, timeoutMs),
+      answer: (payload, timeoutMs) => this.#handleShardRequest(payload, timeoutMs),
     })
     sets.kinds.set(kind.name, kind)
     managed()?.reconciler.reconcileSets()
-    const started = this.#started.bind(this)
+    const started = this.#awaitReconciler.bind(this)
     return new RegisteredKind(
       { ...this.#parts, channel: this.#channel, operation: this.#operation, started },
       kind.name,
@@ -188,8 +193,8 @@ export class HostCluster implements Cluster {
   }
 
   async status(options: CallOptions = {}): Promise<ClusterStatus> {
-    const { follower } = await this.#started(options)
-    // Without a quorum, this host's copy of the map has to do.
+    const { follower } = await this.#awaitReconciler(options)
+    // Status must also work without a quorum, so it soon falls back to this host's copy of the map.
     await follower
       .fetch(
         { ...options, timeoutMs: Math.min(options.timeoutMs ?? Infinity, STATUS_MAP_MS) },
@@ -220,7 +225,7 @@ export class HostCluster implements Cluster {
     this.#parts.sets.events.clear()
   }
 
-  #dead(): ReadonlySet<NodeId> {
+  #deadHosts(): ReadonlySet<NodeId> {
     return this.#parts.store.awayFor(this.#parts.options.replaceAfterMs ?? REPLACE_AFTER_MS)
   }
 
@@ -236,7 +241,11 @@ export class HostCluster implements Cluster {
     }
   }
 
-  #answer(payload: Uint8Array, timeoutMs: number): MaybePromise<Uint8Array> {
+  /**
+   * Passes a peer's request to the local replica of a set's shard. Without a running replica, as
+   * during a move, `NOT_LEADER` makes the caller try another host.
+   */
+  #handleShardRequest(payload: Uint8Array, timeoutMs: number): MaybePromise<Uint8Array> {
     const { sets, managed } = this.#parts
     const reader = new ByteReader(payload)
     const shard = reader.varint()
@@ -245,11 +254,18 @@ export class HostCluster implements Cluster {
     const name = shardName(sets.placement, shard)
     if (opened !== undefined)
       throw new QuorateError('NOT_SUPPORTED', `${name} has no answer method`)
+    // The caller knows a set that this host does not, so this host's map may be outdated.
     if (setOf(sets.placement, shard) === undefined) managed()?.reconciler.refresh()
     throw new QuorateError('NOT_LEADER', `host ${this.host.id} has no running replica of ${name}`)
   }
 
-  async #started({ signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): Promise<Reconciler> {
+  /**
+   * Waits until the host has decided how to start, for which it may need to hear from its peers.
+   */
+  async #awaitReconciler({
+    signal,
+    timeoutMs = DEFAULT_TIMEOUT_MS,
+  }: CallOptions): Promise<Reconciler> {
     checkTimeout(timeoutMs)
     const { clock, id } = this.host
     for (const untilMs = clock.now() + timeoutMs; ; await sleep(clock, START_POLL_MS, signal)) {

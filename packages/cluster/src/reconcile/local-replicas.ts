@@ -1,5 +1,19 @@
-// Starts and drops this host's shard replicas to match the map. Each shard has one state, which decides the next action.
-// No replica is dropped before a quorum has confirmed the map.
+// Starts and drops this host's shard replicas to match the map. Each shard has one state, which
+// decides the next action.
+//
+// The map places a shard here if it lists this host as a voter or as the target of a move. While a
+// replica moves from c to d, both hosts therefore keep one:
+//
+//   shard map            host c                      host d
+//   abc                  running                     absent
+//   abc, moving to abd   running                     starts empty; the shard's leader fills it
+//   abd                  drops its replica and data  running
+//
+// If the move is cancelled, the map returns to abc, and d drops its replica by the same rule.
+//
+// No replica is dropped before a quorum has confirmed the map. If d restarts after the move with
+// the old map abc, it would otherwise delete a voter's log, with writes that it has acknowledged.
+// `store-replicas.ts` and `set-replicas.ts` decide when a start or a drop is safe.
 import { isQuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { isHolder, isSetShard, placementOf, shardName } from '../map/shards.ts'
@@ -89,7 +103,11 @@ export abstract class LocalReplicas {
     return done
   }
 
-  /** Queues a pass over all shards, unless one is waiting: that pass will see the newest map. */
+  /**
+   * Queues a pass over all shards, unless one is waiting: that pass will see the newest map.
+   * Otherwise a replica that takes long to fail to open would make passes pile up, and delay other
+   * shards' moves.
+   */
   reconcile(): void {
     if (this.#isPassQueued) return
     this.#isPassQueued = true
@@ -144,7 +162,7 @@ export abstract class LocalReplicas {
     }
   }
 
-  /** The shards that this object looks after. */
+  /** All shards of this type in the map, wherever they are placed. */
   protected abstract shards(placement: ShardMap): readonly ShardId[]
   /** The state that overrides the result of the last action: replicas also stop by themselves, and open without a map. */
   protected abstract observed(shard: ShardId): ReplicaState | undefined

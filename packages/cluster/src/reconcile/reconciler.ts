@@ -1,5 +1,12 @@
-// A host's part in a managed placement: connects the map follower, the local replicas, the store's hooks and the
-// request handler, and polls them.
+// A host's part in a managed placement: connects the map follower, the local replicas, the store's
+// hooks and the request handler, and polls them.
+//
+// The leader of the shard map drives a move (`rebalance/shard-mover.ts`). Each host follows the map
+// (`map-follower.ts`), and opens and drops its own replicas to match (`local-replicas.ts`). That
+// compares states instead of processing events, so a host that was down needs only the newest map.
+//
+// A map is installed when this host learns of it, perhaps from a replica that lags. It is confirmed
+// when it was read from a quorum.
 import type { CallOptions, NodeId, Timer } from '@quorate/core'
 import type { ClusterStatus, LeaderZoneStatus } from '../api/status.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
@@ -22,8 +29,10 @@ import { SetRequests } from './set-requests.ts'
 import { StoreReplicas } from './store-replicas.ts'
 import { ZoneRecord } from './zone-record.ts'
 
-/** After this many checks a host of the map also asks a quorum. */
-const ASK_ANYWAY_EVERY = 8
+/**
+ * Even a host whose replica of the map has a leader reads from a quorum once in this many polls.
+ */
+const POLLS_PER_QUORUM_READ = 8
 
 /** What the reconciler lends to a store. */
 export interface ReconcilerTools {
@@ -189,8 +198,9 @@ export class Reconciler implements Administration {
     const { store, intervalMs } = this.#context
     this.#timer = store.host.clock.setTimer(intervalMs, () => {
       const isWanted = this.#hooks.poll?.() === true
-      // Hosts of the map get its changes; others must ask, and so must one without a leader.
-      const isDue = count % ASK_ANYWAY_EVERY === 0 || isWanted
+      // A replica of the map gets changes through its log. A host without a replica, or whose
+      // replica has no leader, must ask for them.
+      const isDue = count % POLLS_PER_QUORUM_READ === 0 || isWanted
       if (isDue || this.#replicas.awaitsMap || !this.#mapReplica.isFollowing) this.refresh()
       this.#replicas.poll()
       this.setReplicas.poll()

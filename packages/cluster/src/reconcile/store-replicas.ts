@@ -56,15 +56,25 @@ export class StoreReplicas extends LocalReplicas {
     return store.replica(shard) === undefined ? undefined : 'running'
   }
 
+  /**
+   * Opens a replica. Without stored data, it either bootstraps its group with the initial members,
+   * or joins without members and waits for the leader, as the target of a move does.
+   *
+   * Bootstrapping needs a confirmed map. Example: a shard began on a, b and c, and has moved to d,
+   * e and f. If a and b acted on the first map, they would form a majority of a second, empty
+   * group, and report existing keys as missing. A host that may have lost its replica never
+   * bootstraps either, because it has forgotten its votes; see `loss.ts`.
+   */
   protected async start(shard: ShardId): Promise<ReplicaState> {
     const { store, loss, waitsForMap, startReplica } = this.context
     const isStored = store.host.stores(store.group(shard))
-    // The next start may open the replica without a map, and has to know then whether clients are checked.
+    // The next start may open the replica without a map, and must know then whether clients have to
+    // sign in.
     if (!isStored) await this.#hooks.beforeCreate?.()
     // A newer map may have come meanwhile.
     if (!this.wants(shard)) return this.stateOf(shard)
     const { placement, isConfirmed } = this.follower
-    const founders = this.#founders(shard)
+    const founders = this.#initialMembers(shard)
     const wouldCreate = founders !== undefined && !isStored
     if (!isConfirmed && (wouldCreate || waitsForMap)) return 'awaiting-map'
     const members = loss.mayHaveHeld(shard, placement) ? undefined : founders
@@ -73,10 +83,11 @@ export class StoreReplicas extends LocalReplicas {
   }
 
   /**
-   * The founding members of a shard's group, if this host is one of them and has been a member ever
-   * since: the others accept it even if it was down when they began.
+   * The initial members of a shard's group, if this host is one of them and has been a member ever
+   * since: the others accept it even if it was down when they began. A host that left the shard and
+   * has returned must join instead, because it deleted its votes with its first replica.
    */
-  #founders(shard: ShardId): readonly NodeId[] | undefined {
+  #initialMembers(shard: ShardId): readonly NodeId[] | undefined {
     const { initial, store } = this.context
     const held = this.follower.placement.shards[shard]
     const { id } = store.host
@@ -86,6 +97,16 @@ export class StoreReplicas extends LocalReplicas {
     return first.includes(id) && held.left?.includes(id) !== true ? first : undefined
   }
 
+  /**
+   * Deletes a replica that has moved away. That cannot be undone, so it takes three steps:
+   *
+   * 1. Read the map from a quorum again, because a newer move may have brought the shard back.
+   * 2. If this host has a replica of the map, require that it has applied that version, and take a
+   *    snapshot of it. A restart then cannot begin with a map that still has the shard here.
+   * 3. Stop serving the shard, and delete its data.
+   *
+   * If a check fails, the state stays as it is, and a later pass tries again.
+   */
   protected async drop(shard: ShardId): Promise<ReplicaState> {
     // An unconfirmed map may be older than the replica.
     if (!this.follower.isConfirmed) return this.stateOf(shard)

@@ -117,8 +117,8 @@ const REPLICA_OPTIONS: readonly (keyof ReplicaOptions)[] = [
   'mayGrow',
 ]
 const TICK_GRID_MS = 10
-/** What each step of closing gets even where those before it used up the time. */
-const LAST_CHANCE_MS = 100
+/** The time that each step of closing gets even if earlier steps have used up `closeTimeoutMs`. */
+const CLOSE_STEP_MS_MIN = 100
 
 /**
  * Creates a host, opens its storage and starts its transport.
@@ -184,7 +184,7 @@ class RunningHost implements Host {
   readonly #snapshots: SnapshotServer
   readonly #context: ReplicaContext
   readonly #replicas = new Map<GroupId, HostedReplica>()
-  /** Groups that are being opened or dropped, and the end of that. */
+  /** The groups that are being opened or dropped, each with the promise of that work. */
   readonly #busy = new Map<GroupId, Promise<unknown>>()
   readonly #reachable = new Set<NodeId>()
   readonly #receivedBytes = new Map<NodeId, number>()
@@ -195,7 +195,7 @@ class RunningHost implements Host {
   /** All calls share one drain, and the signal of any of them ends it. */
   readonly #drainEnd = new AbortController()
   #closing: Promise<void> | undefined
-  /** Whether frames are still handled: also while the host transfers leadership. */
+  /** Whether frames are handled. A closing host still needs them to transfer its leaderships. */
   #listening = true
 
   constructor(options: HostOptions) {
@@ -213,7 +213,8 @@ class RunningHost implements Host {
     this.logger = readableErrors(options.logger ?? silentLogger)
     this.metrics = options.metrics ?? noMetrics
     const { id, clock, limits, logger, random } = this
-    // The same seed at the next start must not give the same identities again.
+    // A restart with the same seed must not repeat identities. A replica recognizes its proposals
+    // by a random origin, and could otherwise take an entry of the last run for a new proposal.
     const start = random.fork(`start/${clock.wallNow()}/${clock.now()}`)
     this.#meters = createMeters(this.metrics, id)
     this.#events = createEmitter<HostEvents>(logger)
@@ -295,7 +296,7 @@ class RunningHost implements Host {
       sendNoticesSoon: () => this.#outbox.sendNoticesSoon(),
       send: messageSender(this.#outbox, clock, limits, logger),
       onFailed: (group, error) => this.#events.emit('replicaFailed', { group, error }),
-      onClosed: (replica) => this.#forget(replica),
+      onClosed: (replica) => this.#onReplicaClosed(replica),
     }
   }
 
@@ -385,6 +386,9 @@ class RunningHost implements Host {
         throw new Failure('INVALID_OPTIONS', `createReplica: ${name} must be a function`)
     }
     const group = checkId(options.group, "a group's id")
+    // With `members`, an empty replica bootstraps the group and votes at once. After the loss of a
+    // disk, that could be its second vote in an epoch, or elect a leader that lacks committed
+    // entries.
     if (this.#options.rejoin && options.members && options.isNew !== true) {
       throw new Failure(
         'INVALID_OPTIONS',
@@ -395,8 +399,12 @@ class RunningHost implements Host {
       throw new Failure('CONFLICT', `host ${this.id} already has a replica of group "${group}"`)
     }
     const members = this.#guards.enter(options)
-    const opened = this.#occupy(group, () => this.#openReplica(group, { ...options, members }))
-    return this.#options.rejoin && options.isNew !== true ? rejoined(await opened) : opened
+    const opened = this.#withGroupBusy(group, () =>
+      this.#openReplica(group, { ...options, members }),
+    )
+    return this.#options.rejoin && options.isNew !== true
+      ? awaitRejoinRecorded(await opened)
+      : opened
   }
 
   guard(guard: GroupGuard): GuardHandle {
@@ -432,7 +440,7 @@ class RunningHost implements Host {
     this.#checkOpen()
     if (this.#busy.has(group))
       throw new Failure('CONFLICT', `group "${group}" is being opened or dropped`)
-    await this.#occupy(group, async () => {
+    await this.#withGroupBusy(group, async () => {
       await this.#replicas.get(group)?.close()
       // A close with an aborted signal ends before the log is released.
       await this.#replicas.get(group)?.release()
@@ -440,8 +448,8 @@ class RunningHost implements Host {
     })
   }
 
-  /** A closed replica makes room for another one of its group. */
-  #forget(replica: HostedReplica): void {
+  /** Unregisters a replica, so that its group can be opened again. */
+  #onReplicaClosed(replica: HostedReplica): void {
     if (this.#replicas.get(replica.group) !== replica) return
     this.#replicas.delete(replica.group)
     this.#guards.leave(replica.group)
@@ -527,7 +535,7 @@ class RunningHost implements Host {
   }
 
   close(options: AbortOptions = {}): Promise<void> {
-    this.#closing ??= this.#closeOrderly(options)
+    this.#closing ??= this.#drainAndClose(options)
     return this.#closing
   }
 
@@ -535,7 +543,7 @@ class RunningHost implements Host {
     return this.close()
   }
 
-  async #closeOrderly(options: AbortOptions): Promise<void> {
+  async #drainAndClose(options: AbortOptions): Promise<void> {
     const wasOpen = this.#status === 'open'
     this.#status = 'closing'
     this.#context.compactor.close()
@@ -555,7 +563,11 @@ class RunningHost implements Host {
     }
   }
 
-  /** Replicas first, then the snapshots that others read, the network and the disk; all in bounded time. */
+  /**
+   * Closes the replicas, the snapshots that peers are reading, the transport and the storage, so
+   * that each part closes before the parts that it uses. A step that fails or hangs does not stop
+   * the later steps: a stuck state machine must not keep the port and the directory lock.
+   */
   async #release(options: AbortOptions): Promise<void> {
     const { storage, transport } = this.#options
     const { clock, closeTimeoutMs } = this.#context
@@ -564,7 +576,7 @@ class RunningHost implements Host {
     const failures: unknown[] = []
     const step = async (what: string, work: () => Promise<unknown>): Promise<void> => {
       try {
-        const left = Math.max(LAST_CHANCE_MS, until - clock.now())
+        const left = Math.max(CLOSE_STEP_MS_MIN, until - clock.now())
         const onLate = (error: unknown): void =>
           this.logger.warn({ error }, `${what} failed to close after the deadline`)
         if ((await within(clock, work(), left, options, onLate)) === 'late') {
@@ -585,14 +597,14 @@ class RunningHost implements Host {
 
   async #releaseReplicas(): Promise<void> {
     const ends = [...this.#replicas.values()].map((replica) => replica.release())
-    // Those that are being opened find the host closed, and undo what they did.
+    // Replicas that are still being opened find the host closed, and release themselves.
     const opening = [...this.#busy.values()].map((busy) => busy.catch(ignore))
     const ended = await Promise.allSettled([...ends, ...opening])
     const failed = ended.find((end) => end.status === 'rejected')
     if (failed !== undefined) throw failed.reason
   }
 
-  async #occupy<T>(group: GroupId, work: () => Promise<T>): Promise<T> {
+  async #withGroupBusy<T>(group: GroupId, work: () => Promise<T>): Promise<T> {
     const done = work()
     this.#busy.set(group, done)
     try {
@@ -621,6 +633,7 @@ class RunningHost implements Host {
     this.#addresses.onMembers(replica)
     const onOpen = Reflect.get(options.stateMachine, ON_OPEN) as OpenHook | undefined
     onOpen?.(this, replica)
+    // A drain covers only the replicas that were open when it began. This one must not lead either.
     if (this.#draining !== undefined) replica.drain({ signal: this.#drainEnd.signal }).catch(ignore)
     return replica
   }
@@ -643,7 +656,8 @@ class RunningHost implements Host {
     if (!this.#listening) return
     if (state === 'reachable') this.#reachable.add(peer)
     else this.#reachable.delete(peer)
-    // A new connection also ends the one that it replaces, and calls that were made without any.
+    // Pending calls also fail when the peer becomes reachable. They were sent on the connection
+    // that this one replaces, or without any, and would otherwise wait until their deadlines.
     this.#calls.peerLost(peer)
     for (const replica of this.#replicas.values()) replica.peer(peer, state)
     this.#addresses.onPeer(peer)
@@ -661,7 +675,8 @@ class RunningHost implements Host {
       if (version !== FRAME_VERSION) throw new Failure('MALFORMED', `a frame of version ${version}`)
       while (reader.remaining > 0) this.#onRecord(from, readRecord(reader))
     } catch (error) {
-      // A peer's bytes must never end this host. What follows in the frame cannot be found again.
+      // A peer's bytes must never crash this host. The rest of the frame is dropped, because the
+      // start of the next record is unknown.
       this.#meters.malformed.add()
       this.#onMalformed(from, error)
     }
@@ -670,6 +685,7 @@ class RunningHost implements Host {
   #onRecord(from: NodeId, record: FrameRecord): void {
     if (record.type !== 'message') return this.#calls.receive(from, record)
     const replica = this.#replicas.get(record.group)
+    // The tag names the algorithm. Another algorithm's bytes might decode as a valid message.
     if (replica === undefined || replica.tag !== record.tag) return this.#meters.strays.add()
     if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
     let message: unknown
@@ -691,8 +707,12 @@ class RunningHost implements Host {
   }
 }
 
-/** The next start may lack `rejoin` and be given members: only the replica's first write then records the loss. */
-async function rejoined(replica: HostedReplica): Promise<HostedReplica> {
+/**
+ * Waits until a replica's first write, which records that it has lost its state, is durable. The
+ * next start may have `members` and no `rejoin`. Without that record, the replica would then look
+ * new, and would vote although it has forgotten its earlier votes.
+ */
+async function awaitRejoinRecorded(replica: HostedReplica): Promise<HostedReplica> {
   try {
     await replica.firstWrites()
     return replica

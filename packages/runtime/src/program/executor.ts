@@ -1,5 +1,12 @@
-// Runs the commands and timers of a group on this host, one batch at a time. If another entry changes the state first, the
-// batch is ignored and runs again. Any replica can therefore be the executor, and two at once are only slow.
+// Runs the commands and timers of a group on this host, one batch at a time.
+//
+// The executor runs a batch on the applied state, undoes it, and proposes its effects. The state
+// changes only when that entry is applied, here as on every other replica. If another entry has
+// changed the revision first, the batch is ignored and its requests run again. Safety therefore
+// depends neither on leadership nor on a fresh state: two executors at once only waste work.
+// `machine.ts` has the whole argument.
+//
+// Only one batch is in flight, because the next must read the state that this batch produces.
 import { QuorateError } from '@quorate/core'
 import { ignore } from '../time/waiting.ts'
 import { Batch } from './batch.ts'
@@ -15,7 +22,7 @@ import type { Work } from './slow-commands.ts'
 import type { TimerId } from './timers.ts'
 
 const BATCH_TIMERS_MAX = 256
-/** Slow commands leave time for other groups. */
+/** A batch blocks the event loop, so it takes no more requests after this time. */
 const BATCH_MS_MAX = 20
 const PROPOSAL_MS_MIN = 1_000
 
@@ -41,9 +48,11 @@ interface Round {
   readonly batch: Batch
   /** The results that count once the batch is applied. */
   readonly pending: Map<Job, Result[]>
-  /** What has started last. */
+  /**
+   * The function that started last. If the time limit stops the batch, the stop counts against it.
+   */
   running?: Work | undefined
-  /** What must run alone, instead of the batch. */
+  /** A slow function that must run alone, instead of the batch; see `slow-commands.ts`. */
   alone?: { readonly work: Work; readonly job?: Job }
 }
 
@@ -71,7 +80,8 @@ export class Executor {
       this.#requests / limits.pendingCallsMax,
       this.#bytes / limits.uncommittedBytesMax,
     )
-    // A full queue still admits one job of each other user.
+    // A full queue still admits one job of each other user, so that one user cannot lock out the
+    // rest. Twice the limit bounds the queue, however many users there are.
     if (load >= 2 || (load >= 1 && this.#jobs.some((job) => job.user === user)))
       throw new QuorateError('LIMIT_EXCEEDED', 'too many commands are pending', { retryable: true })
     this.#requests += requests.length
@@ -100,7 +110,7 @@ export class Executor {
         if (machine.applying !== undefined) await machine.applying
         else if (permits.resting !== undefined) await permits.resting
         else if (machine.fitsProgram) await this.#runBatch()
-        else await this.#prepare()
+        else await this.#declareProgram()
       } catch (error) {
         for (const job of this.#jobs.splice(0)) this.#finish(job, notRun(error as Error))
       }
@@ -108,7 +118,11 @@ export class Executor {
     this.#isRunning = false
   }
 
-  async #prepare(): Promise<void> {
+  /**
+   * Makes the state fit this host's program, or throws if their versions differ. It catches up
+   * first, because the state may only seem unfit on a replica that lags.
+   */
+  async #declareProgram(): Promise<void> {
     const { machine, name, host } = this.#context
     await catchUp(this.#context)
     const { version, ledger, program } = machine
@@ -118,6 +132,18 @@ export class Executor {
     throw new QuorateError('UNAVAILABLE', message)
   }
 
+  /**
+   * Runs and proposes one batch. The proposal has three possible outcomes:
+   *
+   * - `true`: the batch was applied, and its responses are final.
+   * - `false`: the batch was ignored. Its responses are discarded, and its requests stay queued.
+   * - An error: its requests fail with that error. After `OUTCOME_UNKNOWN` the batch may still be
+   *   applied, so the clients retry in the same sessions.
+   *
+   * No response leaves earlier, not even that of a command that has thrown or changed nothing. A
+   * deposed leader could otherwise respond "seat taken" from its old state, after the seat was
+   * released. A batch with requests is therefore proposed even if it has no effects.
+   */
   async #runBatch(): Promise<void> {
     const { machine, host } = this.#context
     checkNoSlowClaim(this.#context)
@@ -145,15 +171,22 @@ export class Executor {
     this.#endTurnOf(pending.keys().next().value?.user)
     if (outcome === true) reportOutcomes(this.#context, batch)
     else if (outcome !== false) throw outcome
-    // A follower gets the result before it has applied the entry.
+    // A follower gets the result from the leader before it has applied the entry itself. Without
+    // this wait, its next batch would read the old revision and be ignored.
     if (!isEmpty && machine.ledger?.revision === base) await catchUp(this.#context, { timeoutMs })
   }
 
-  /** Fills a batch under the short limit, and undoes it. A batch that was stopped may be incomplete, and is discarded. */
+  /**
+   * Fills a batch under the short time limit of `permits.ts`, and undoes it. Nothing is awaited in
+   * between, so no query or snapshot sees the uncommitted changes.
+   *
+   * Returns `undefined` if the limit has stopped the batch, whose effects may then be incomplete.
+   */
   #execute(beganMs: number): Round | undefined {
     const { machine, permits, timeMs } = this.#context
     const nowMs = machine.program.hasContext ? timeMs?.() : undefined
-    // This reorders the timer queue, so it must not be stopped.
+    // This reorders the timer queue, so it runs outside the time limit, which could stop it
+    // halfway.
     const due = nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX)
     const round: Round = { batch: new Batch(this.#context, nowMs), pending: new Map() }
     round.batch.shareComparisons()
@@ -219,6 +252,8 @@ export class Executor {
       if (request.type !== 'call' && request.type !== 'migrate') return round.batch.run(request)
       round.running = request
       if (!this.slow.isSlow(request)) return round.batch.run(request)
+      // The retry of a slow call that has been applied only reads its response, and needs no
+      // permit.
       if (request.type === 'call' && round.batch.appliedResponseTo(request) !== undefined)
         return round.batch.run(request)
       if (this.#context.permits.seemsFree) return undefined
@@ -259,7 +294,11 @@ export class Executor {
   }
 }
 
-/** Drops a response that will not fit the job's message, or one job could hold hundreds of megabytes until it ends. */
+/**
+ * Adds a final result, but drops a response that will not fit the job's message. Otherwise one job
+ * could hold hundreds of megabytes until it ends. The session has stored the response, so the
+ * client gets it by a retry.
+ */
 function addResult(job: Job, result: Result): void {
   const isResponse = typeof result === 'string'
   if (isResponse) job.length += result.length
@@ -269,7 +308,10 @@ function addResult(job: Job, result: Result): void {
   )
 }
 
-/** The unknown outcome of another entry says nothing about the requests that were waiting behind it. */
+/**
+ * The error for requests that were waiting behind a failed proposal. They were not in its entry, so
+ * they have certainly not run, even if the outcome of that entry is unknown.
+ */
 export function notRun(cause: Error): Error {
   if ((cause as QuorateError).code !== 'OUTCOME_UNKNOWN') return cause
   return new QuorateError('PROPOSAL_DROPPED', `the command has not run: ${cause.message}`, {

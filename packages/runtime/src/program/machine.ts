@@ -1,5 +1,34 @@
-// The state machine of a program: a JSON state with its timers and client sessions. It applies the effects of commands
-// without running them (ADR 76). Until a `declare` entry, it replays commands as release 0.2.0 did.
+// The state machine of a program: a JSON state with its timers and client sessions. It applies the
+// effects of commands without running them (ADR 76). Until a `declare` entry, it replays commands
+// as release 0.2.0 did.
+//
+// A command's function may run several times, but its effects are applied only once:
+//
+// 1. `session-client.ts` names the call by a session and a sequence number, which its retries
+//    repeat.
+// 2. `program-replica.ts` routes the request to an executor, normally on the leader.
+// 3. `executor.ts` runs a batch of requests on its applied state, and undoes them. A call whose
+//    response is already stored does not run, and gets that response (`batch.ts`, `sessions.ts`).
+// 4. `proposer.ts` logs the batch's effects, which are its changes and its responses, together with
+//    the revision of the state that the batch has read.
+// 5. Every replica applies the effects here, but only if the state still has that revision.
+// 6. The executor responds if the batch was applied, and returns to step 3 if it was ignored.
+//
+// Changes and response are applied together, so a state that has a call's changes also knows that
+// the call has run. The revision check ensures that the lookup of step 3 still holds at step 5.
+// Neither rule is enough alone. Example: call 7 adds 1 to a counter, which is 0 at revision 40. The
+// client times out on host A and retries on host B. Neither finds a response, so both run it.
+//
+//   index  entry                                    result
+//   41     A: base 40, counter = 1, response to 7   applied; the revision is now 41
+//   42     B: base 40, counter = 1, response to 7   ignored
+//
+// B takes the request again at revision 41, finds the stored response, and returns it. Without the
+// session, B would now count to 2. Without the revision check, entry 42 would overwrite whatever
+// the rest of A's batch had added to the counter.
+//
+// A snapshot holds the state, the sessions and the revision of one moment, so both rules survive
+// restarts and moves. For a restore from a backup, see `revise`.
 import { QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
 import type {
   Clock,
@@ -57,17 +86,23 @@ const NO_TIMERS = Object.freeze(emptyLike({})) as StoredTimers
 export interface Ledger {
   /** The version of the program that the state belongs to. */
   readonly version: number
-  /** The index of the entry that made the current state. */
+  /**
+   * The index of the entry that made the current state. A log never repeats an index, so two
+   * replicas with the same revision have the same state, timers and sessions.
+   */
   readonly revision: LogIndex
   /** The fields that `initial` has had in this version. */
   readonly initial: Container
   /** The host that is migrating the state, or the claim of a slow command; see `claims.ts`. */
   readonly migrator?: NodeId
-  /** The first pages of a batch. */
+  /** The pages of a large batch that wait for its last page. They have no effect until then. */
   readonly staged?: { readonly upload: string; readonly pages: readonly string[] }
 }
 
-/** A snapshot. Format 2 adds `ledger` and `timers`. In format 3, `state` holds records. */
+/**
+ * A snapshot. Format 1 is that of release 0.2.0. Format 2 adds `ledger` and `timers`. In format 3,
+ * `state` holds records.
+ */
 interface Saved {
   readonly format: number
   readonly sessions: SavedSessions
@@ -125,7 +160,7 @@ export class ProgramMachine implements StateMachine {
     return this.tree.root['state'] as Container
   }
 
-  /** The version of the state; 0 while the group is unused. */
+  /** The version of the state: 0 while the group is unused, and 1 while it replays commands. */
   get version(): number {
     return this.ledger?.version ?? Math.min(1, this.sessions.opened)
   }
@@ -231,6 +266,10 @@ export class ProgramMachine implements StateMachine {
     return [...new Tree().captured((capture) => encodeTree(capture, saved))]
   }
 
+  /**
+   * Replaces the state, timers, sessions and ledger in one step, after all have been decoded. Until
+   * then queries see the old state, and a snapshot that is refused changes nothing.
+   */
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const tree = await decodeTree(inTurns(this.#clock, chunks))
     const { root } = tree
@@ -247,7 +286,18 @@ export class ProgramMachine implements StateMachine {
     this.onChange()
   }
 
-  /** Gives the state a new revision, which ends any migration or upload. A state from a backup needs one of this log. */
+  /**
+   * Gives the state a new revision. That invalidates all batches in flight, and ends any claim or
+   * upload.
+   *
+   * A restore from a backup must call this with the index of its own log entry. The revision in a
+   * backup may be an index of another cluster's log. If it is 40, and a batch in flight has read
+   * revision 40 of this log, that batch would otherwise be applied to a state that it never saw.
+   *
+   * The restore also replaces the sessions, so a call made after the backup loses its response
+   * together with its changes. Its retry is applied once to the restored state or, if that state
+   * lacks its session, is refused as expired.
+   */
   revise(revision: LogIndex): void {
     if (this.ledger === undefined) return
     this.ledger = { version: this.ledger.version, revision, initial: this.ledger.initial }
@@ -311,19 +361,31 @@ export class ProgramMachine implements StateMachine {
         return this.#claim(header, index)
       case 'open':
       case 'call':
+        // Requests are logged only for replay, as in release 0.2.0. A request that arrives after
+        // the switch must not run: it would change the state without changing the revision.
         return encodeUtf8(this.ledger === undefined ? this.#replay(header) : NOT_REPLAYED)
       default:
         throw unknownFormat('log entry')
     }
   }
 
+  /**
+   * Stages a page of a batch, or applies the whole batch at its last page. The result depends only
+   * on replicated state, so all replicas apply and ignore the same batches.
+   *
+   * Applying a batch changes the revision. Of all batches that have read one revision, therefore,
+   * only the first to be complete in the log takes effect, and a duplicate of it is ignored too.
+   */
   #applyPage(header: Page, text: string, index: LogIndex): MaybePromise<Uint8Array> {
     const { base, upload = '', page = 0, more } = header
     const { ledger } = this
     if (ledger?.revision !== base) return STALE
+    // Only one upload is staged. The first page of another executor's upload replaces it, and its
+    // later pages then find their predecessors missing. Pages of two batches are thus never mixed.
     const pages = ledger.staged?.upload === upload ? ledger.staged.pages : []
     if (page > pages.length) return STALE
     if (more === true) {
+      // A page whose result was lost is proposed again, and must not be staged twice.
       if (page === pages.length)
         this.ledger = { ...ledger, staged: { upload, pages: [...pages, text] } }
       return APPLIED
@@ -337,6 +399,7 @@ export class ProgramMachine implements StateMachine {
     return this.applying.then(() => APPLIED)
   }
 
+  /** Applies one page per turn, so that a large batch does not block the host's other groups. */
   async #applyInTurns(pages: readonly string[]): Promise<void> {
     let rest = ''
     for (const page of pages) {
@@ -388,6 +451,11 @@ export class ProgramMachine implements StateMachine {
     else this.tree.apply(change)
   }
 
+  /**
+   * Switches the group to effects, or adds the fields that are new in a host's `initial`. The
+   * values come from the entry, because replicas may run programs with different defaults. A
+   * declaration that adds nothing keeps the revision, and so invalidates no batch.
+   */
   #declare(declaration: Declaration, revision: LogIndex): Uint8Array {
     const { version } = declaration
     if (this.ledger === undefined) return this.#switchToEffects(declaration, revision)
@@ -403,7 +471,10 @@ export class ProgramMachine implements StateMachine {
     return APPLIED
   }
 
-  /** A new revision would discard the work of a slow command, so its claim comes first. */
+  /**
+   * Raises the version of a shard with records. This is refused while a slow command has a claim,
+   * because the new revision would discard that command's work.
+   */
   #raise({ version, initial }: Raise, revision: LogIndex): Uint8Array {
     if (version <= this.version || this.ledger?.migrator !== undefined) return STALE
     this.revise(revision)
@@ -411,6 +482,10 @@ export class ProgramMachine implements StateMachine {
     return APPLIED
   }
 
+  /**
+   * Creates the ledger. A state that was made by replay, as in release 0.2.0, is kept as version 1.
+   * An unused group takes the version and the initial state of the first declaration in its log.
+   */
   #switchToEffects(declared: Declaration, revision: LogIndex): Uint8Array {
     const isUsed = this.version > 0
     const version = isUsed ? 1 : declared.version
@@ -434,6 +509,13 @@ export class ProgramMachine implements StateMachine {
     return APPLIED
   }
 
+  /**
+   * Records a claim, which pauses other commands. A migration or slow command needs that pause: on
+   * a busy shard, the revision would always have changed before its batch was ready.
+   *
+   * A claim replaces another only if its host has seen that claim, which `base` shows. Of two hosts
+   * that claim at the same time, the second therefore loses instead of displacing the first.
+   */
   #claim({ host, version, base }: Claim, revision: LogIndex): Uint8Array {
     const { ledger } = this
     if (ledger?.version !== version) return STALE
@@ -442,6 +524,7 @@ export class ProgramMachine implements StateMachine {
     return APPLIED
   }
 
+  /** Runs a logged request on this replica, as every replica of release 0.2.0 does. */
   #replay(request: Request): string {
     const { sessions, tree } = this
     this.#checkForm(false)

@@ -1,5 +1,10 @@
-// One replica of a program. It passes commands and queries to a host that runs the version of the state, and starts
-// timers, migrations and the upgrade from release 0.2.0 when they are due.
+// One replica of a program. It passes commands and queries to a host that runs the version of the
+// state, and starts timers, migrations and the upgrade from release 0.2.0 when they are due.
+//
+// Commands go through the leader, so that a group normally has one executor. If the leader's
+// program has another version than the state, as during a deployment, the leader forwards them to a
+// member with that version, its delegate. An outdated route cannot apply a command twice, because
+// replicas check each batch against the revision; see `machine.ts`.
 import { ByteReader, QuorateError, decodeUtf8, encodeUtf8, isMember } from '@quorate/core'
 import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
 import { releaseOf } from '../compat/releases.ts'
@@ -126,7 +131,7 @@ export class ProgramReplica {
     return surveyMembers(this.#context)
   }
 
-  /** A host whose release cannot apply effects. */
+  /** A host that may still run release 0.2.0, which cannot apply effects. */
   blockingHost(): Promise<NodeId | undefined> {
     return blockingHost(this.#context)
   }
@@ -149,16 +154,17 @@ export class ProgramReplica {
   /** Like {@link ProgramReplica.submit} on any replica, and within `timeoutMs`. */
   async submitToLeader(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const { host, machine, replica } = this.#context
-    // This throws the reason.
+    // On a closed or failed replica, the barrier throws the error that explains why.
     if (replica.status !== 'open') await replica.readBarrier('local')
     const leader = this.#leader
     if (leader === undefined) throw this.#notLeader()
+    // A leader of release 0.2.0 has no executor, but accepts forwarded proposals.
     if (machine.ledger === undefined && (await releaseOf(host, leader)) === 'old')
       return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
     try {
       return await askPeer(this.#context, leader, 'submit', requests, options)
     } catch (error) {
-      this.#checkLeader()
+      this.#wakeGroup()
       if (!lacksService(error)) throw error
     }
     // The leader only applies entries: it is a `commandMachine` of release 0.3.0, or one inside another state machine.
@@ -249,10 +255,15 @@ export class ProgramReplica {
     return response === undefined ? undefined : encodeUtf8(response)
   }
 
+  /**
+   * Whether requests must be logged for replay, because a host may still run release 0.2.0. If no
+   * host does, a group that has replayed commands first switches to effects.
+   */
   async #mustReplay(options: CallOptions): Promise<boolean> {
     const { machine } = this
     if (machine.version === 0) await catchUp(this.#context, options)
     const isBlocked = (await this.blockingHost()) !== undefined
+    // Another replica may have switched the group during these waits.
     if (machine.ledger !== undefined) return false
     if (!isBlocked && machine.version > 0)
       await declare(this.#context, options).catch((error: Error) => Promise.reject(notRun(error)))
@@ -304,15 +315,19 @@ export class ProgramReplica {
       ? 'does not lead'
       : 'is not a member of'
     const details = this.#leader === undefined ? {} : { leader: this.#leader }
-    this.#checkLeader()
+    this.#wakeGroup()
     return new QuorateError('NOT_LEADER', `host ${host.id} ${problem} ${name}`, { details })
   }
 
   /** A hibernating group notices the loss of its leader only when it gets a request. */
-  #checkLeader(): void {
+  #wakeGroup(): void {
     this.#context.replica.readBarrier('quorum', BACKGROUND).catch(ignore)
   }
 
+  /**
+   * Only the leader fires timers. A follower tries once a timer is overdue: its `submit` fails, but
+   * wakes a hibernating group, which would otherwise not replace a dead leader.
+   */
   #timerDueInMs(): number {
     const { nextAt } = this.machine.timers
     if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
@@ -321,7 +336,10 @@ export class ProgramReplica {
     return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
   }
 
-  /** Every batch runs the timers that are due, so an empty message is enough. */
+  /**
+   * Every batch runs the timers that are due, so an empty message is enough. A timer needs no
+   * session: one batch both deletes it and holds its command's effects, so they are applied once.
+   */
   async #fireTimers(): Promise<void> {
     const { ledger } = this.machine
     await this.submit(new Uint8Array(0), BACKGROUND)

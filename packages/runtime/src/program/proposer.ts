@@ -46,7 +46,13 @@ export async function proposeLines(
   return upload.commit(options)
 }
 
-/** The effects of one batch or migration on their way into the log. */
+/**
+ * The effects of one batch or migration on their way into the log.
+ *
+ * Replicas only stage the pages before the last, and the last page applies them all. An executor
+ * that crashes halfway thus changes nothing, and the next batch discards its pages. Replicas
+ * recognize a staged page by its upload and number, so it is safe to retry.
+ */
 export class Upload {
   readonly #context: ProgramContext
   readonly #base: LogIndex
@@ -62,10 +68,14 @@ export class Upload {
     this.#pageLength = pageLength(context.host.limits.commandBytesMax)
   }
 
-  /** Adds lines, and proposes the pages that are full. Resolves with `false` if the revision has changed. */
+  /**
+   * Adds lines, and proposes the pages that are full. Resolves with `false` if the revision has
+   * changed, or another upload has replaced this one.
+   */
   async write(lines: string): Promise<boolean> {
     const { id, clock } = this.#context.host
     for (this.#text += lines; this.#text.length > this.#pageLength; this.#page++) {
+      // Each page is encoded as UTF-8 by itself, which would corrupt half of a surrogate pair.
       const splitsPair = (this.#text.codePointAt(this.#pageLength - 1) as number) > 0xffff
       const text = this.#text.slice(0, this.#pageLength - (splitsPair ? 1 : 0))
       this.#text = this.#text.slice(text.length)
@@ -79,7 +89,12 @@ export class Upload {
     return true
   }
 
-  /** Proposes the last page once, and resolves with whether the effects were applied. */
+  /**
+   * Proposes the last page, and resolves with whether the effects were applied.
+   *
+   * Retries are left to the caller. They cannot apply the effects twice, but their `false` is
+   * ambiguous: an earlier attempt whose result was lost may itself have changed the revision.
+   */
   commit(options: CallOptions): Promise<boolean> {
     return propose(this.#context, this.#header(), this.#text, options)
   }

@@ -1,4 +1,5 @@
-// The caller's side of a program: numbers the calls of a session and retries them, so that each runs once.
+// The caller's side of a program: numbers the calls of a session and retries them, so that each
+// takes effect only once. `machine.ts` describes the whole path of a command.
 import { QuorateError, decodeUtf8, encodeUtf8, exactJson, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { timeoutOf, within } from '../time/waiting.ts'
@@ -14,7 +15,7 @@ const CALLS_MAX = 65_536
 export interface SessionChannel {
   readonly clock: Clock
   readonly random: Random
-  /** The initial state, for a group that replays commands. */
+  /** The initial state, for a group that replays commands as release 0.2.0 did. */
   readonly initial: object
   /** Whether the caller is in a host's process. It then gets stacks, and may call internal commands. */
   readonly isFromHost?: boolean | undefined
@@ -25,7 +26,7 @@ export interface SessionChannel {
 
 /** Calls the functions of one group. Its session opens with the first command. */
 export class SessionClient {
-  readonly #group: SessionChannel
+  readonly #channel: SessionChannel
   /** The numbers of the calls in flight, ascending. */
   readonly #pending = new Set<number>()
   #seq = 0
@@ -33,9 +34,18 @@ export class SessionClient {
   #opening: Promise<void> | undefined
 
   constructor(channel: SessionChannel) {
-    this.#group = channel
+    this.#channel = channel
   }
 
+  /**
+   * Calls a command, and retries until the deadline. If it resolves, the command's effects were
+   * applied exactly once. After `OUTCOME_UNKNOWN` they are applied once or not at all.
+   *
+   * An attempt that may have run pins the call to its session, because only that session can
+   * recognize the retry. Example: call 7 is applied, its response is lost, and the session is
+   * evicted. In a new session, call 7 would be applied again, so it fails with `OUTCOME_UNKNOWN`
+   * instead. If no attempt can have run, the call moves to a new session unnoticed.
+   */
   async call(
     name: string,
     args: readonly unknown[],
@@ -49,13 +59,15 @@ export class SessionClient {
     }
     const invocation = this.#invocationOf(name, args, key)
     const seq = ++this.#seq
-    // Only this session can tell whether an attempt without a response has run.
-    let uncertainIn: string | undefined
+    // Set by the first attempt with an unknown outcome.
+    let pinnedSession: string | undefined
     const attempt = async (left: CallOptions): Promise<Response> => {
-      const { clock } = this.#group
+      const { clock } = this.#channel
       const deadline = clock.now() + timeoutOf(left)
-      const known = uncertainIn ?? this.#session
+      const known = pinnedSession ?? this.#session
       const session = known ?? (await this.#open(left))
+      // The floor lets the group drop earlier responses. It is the oldest call in flight, not this
+      // call: call 8 must not release the response that a retry of call 7 still needs.
       const [floor = seq] = this.#pending
       const rest =
         known !== undefined
@@ -64,23 +76,24 @@ export class SessionClient {
       const request = `{"type":"call","session":${JSON.stringify(session)},"seq":${seq},"floor":${floor},${invocation}}`
       let response: Response
       try {
-        response = JSON.parse(await this.#group.send(request, rest)) as Response
+        response = JSON.parse(await this.#channel.send(request, rest)) as Response
       } catch (error) {
-        if (isQuorateError(error, 'OUTCOME_UNKNOWN')) uncertainIn = session
+        if (isQuorateError(error, 'OUTCOME_UNKNOWN')) pinnedSession = session
         throw error
       }
       if (response.expired !== true) return response
       if (this.#session === session) this.#session = undefined
       throw new QuorateError('SESSION_EXPIRED', 'the session was evicted', {
-        retryable: uncertainIn === undefined,
+        retryable: pinnedSession === undefined,
       })
     }
     this.#pending.add(seq)
     let response: Response
     try {
-      response = await retry(this.#group.clock, name, options, attempt)
+      response = await retry(this.#channel.clock, name, options, attempt)
     } catch (cause) {
-      if (uncertainIn === undefined) throw cause
+      if (pinnedSession === undefined) throw cause
+      // The last error describes only the last attempt. An earlier attempt may still take effect.
       const message = `${name} may have run: ${(cause as Error).message}`
       throw new QuorateError('OUTCOME_UNKNOWN', message, { cause })
     } finally {
@@ -95,10 +108,10 @@ export class SessionClient {
     options: CallOptions = {},
     key?: string,
   ): Promise<unknown> {
-    const { query } = this.#group
+    const { query } = this.#channel
     if (query === undefined) throw new TypeError('commandClient needs the option query for this')
     const bytes = encodeUtf8(`{${this.#invocationOf(name, args, key)}}`)
-    const response = await retry(this.#group.clock, name, options, async (left) =>
+    const response = await retry(this.#channel.clock, name, options, async (left) =>
       unlessPostponed(decodeUtf8(await query(bytes, left))),
     )
     return valueOf(JSON.parse(response) as Response)
@@ -106,13 +119,17 @@ export class SessionClient {
 
   #invocationOf(name: string, args: readonly unknown[], key?: string): string {
     return (
-      invocationOf(name, args, key) + (this.#group.isFromHost === true ? ',"isFromHost":true' : '')
+      invocationOf(name, args, key) +
+      (this.#channel.isFromHost === true ? ',"isFromHost":true' : '')
     )
   }
 
-  /** Concurrent calls share one request, which none of their signals may abort. */
+  /**
+   * Opens a session. Concurrent calls share one request, which none of their signals may abort. The
+   * request needs no deduplication: a retry at worst leaves an unused session for eviction.
+   */
   async #open(options: CallOptions): Promise<string> {
-    const { clock, random, initial } = this.#group
+    const { clock, random, initial } = this.#channel
     const timeoutMs = timeoutOf(options)
     this.#opening ??= this.#send(
       JSON.stringify({ type: 'open', nonce: random.below(2 ** 30), initial } satisfies Request),
@@ -126,7 +143,7 @@ export class SessionClient {
   }
 
   async #send(request: string, options: CallOptions): Promise<Response> {
-    return JSON.parse(await this.#group.send(request, options)) as Response
+    return JSON.parse(await this.#channel.send(request, options)) as Response
   }
 }
 

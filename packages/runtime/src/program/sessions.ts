@@ -1,5 +1,18 @@
-// Client sessions with the responses that their clients may still ask for, so that a retried command runs once
-// (Raft dissertation, section 6.3). The limits are constants, because every replica must evict the same sessions.
+// Client sessions, which store responses so that a retried command takes effect only once (Raft
+// dissertation, section 6.3).
+//
+// Each call carries a sequence number and a floor: the lowest number that its client still waits
+// for. Responses below the floor are dropped. For a session with floor 5 and a response to call 6:
+//
+//   call 4   refused: a delayed duplicate, which may have run although no response is stored
+//   call 5   runs: calls of one session are concurrent, and may arrive in any order
+//   call 6   gets the stored response
+//
+// A call of an unknown session is refused too, and never opens it. The session may have been
+// evicted with the response to that very call, which would then take effect twice.
+//
+// Sessions are replicated state, and every replica must evict the same ones. So the limits are
+// constants, eviction uses no clock, and the executor's lookups do not count as use.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 
 const SESSIONS_MAX = 4_096
@@ -50,7 +63,11 @@ export class Sessions {
     }
   }
 
-  /** Returns a new id. The nonce keeps ids apart if a restore from a backup sets the counter back. */
+  /**
+   * Opens a session, and returns its id. A restore from a backup rewinds the counter. Without the
+   * nonce, a new client could then get the id of a client that is still running, and receive the
+   * responses to that client's calls.
+   */
   open(nonce: number | string): string {
     const id = `${++this.opened}-${nonce}`
     this.#sessions.set(id, { floor: 0, responses: new Map() })
@@ -69,7 +86,10 @@ export class Sessions {
     return textOf(this.#sessions.get(id)?.responses.get(seq))
   }
 
-  /** The response to a call, which runs unless it has run before; `undefined` if the session or the call has ended. */
+  /**
+   * Returns the stored response to a call, or else stores and returns the result of `run`. Returns
+   * `undefined` if the session is unknown or the call is below its floor.
+   */
   once(id: string, seq: number, floor: number, run: () => string): string | undefined {
     const session = this.#sessions.get(id)
     if (session === undefined || seq < session.floor) return undefined
@@ -79,7 +99,7 @@ export class Sessions {
       this.#newest = session
     }
     session.floor = Math.max(session.floor, floor)
-    this.#forget(session, session.floor)
+    this.#dropResponses(session, session.floor)
     let response = textOf(session.responses.get(seq))
     if (response === undefined) {
       response = run()
@@ -91,7 +111,7 @@ export class Sessions {
     return response
   }
 
-  /** Stores the response to a call that another replica may have run. */
+  /** Stores the response to a call, when the batch with that call's changes is applied. */
   record(id: string, seq: number, floor: number, response: string): void {
     this.once(id, seq, floor, () => response)
     // A client that never acknowledges responses loses its own session first.
@@ -113,6 +133,10 @@ export class Sessions {
     return own.slice(0, last + 1).map(([id]) => id)
   }
 
+  /**
+   * Keeps the order of use, so that a replica that starts from the snapshot evicts as the others
+   * do.
+   */
   save(): SavedSessions {
     const list: SavedSessions['list'] = [...this.#sessions].map(([id, { floor, responses }]) => [
       id,
@@ -122,8 +146,12 @@ export class Sessions {
     return { opened: this.opened, list }
   }
 
-  /** Responses are nearly in order; one that is out of order goes with those before it. */
-  #forget({ responses }: Session, below: number): void {
+  /**
+   * Drops the responses to calls before `below`. Responses are stored nearly in the order of their
+   * numbers, so the scan stops at the first that is still needed. Any that it misses are dropped
+   * once the floor has passed that response too.
+   */
+  #dropResponses({ responses }: Session, below: number): void {
     for (const [seq, response] of responses) {
       if (seq >= below) return
       responses.delete(seq)
@@ -137,7 +165,7 @@ export class Sessions {
   }
 
   #end(id: string = this.#sessions.keys().next().value as string): void {
-    this.#forget(this.#sessions.get(id) as Session, Infinity)
+    this.#dropResponses(this.#sessions.get(id) as Session, Infinity)
     this.#sessions.delete(id)
   }
 }

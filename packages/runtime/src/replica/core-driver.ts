@@ -59,9 +59,12 @@ function confirmedReadIndex(input: Input, { reads }: Effects): LogIndex | undefi
 
 /** The replica around a core: it answers its callers with what the core and the lanes report. */
 export interface CoreDriverOwner extends HostedReplica {
-  /** Whether it should lead only where no other can: its host is leaving, its disk has no room, or it has stalled. */
+  /**
+   * Whether it should lead only if no other voter can: its host is draining, its disk is full or
+   * slow, or it has stalled.
+   */
   readonly avoidsLeading: boolean
-  /** Whether it leads, and still takes part. */
+  /** Whether it is the leader, and has not stopped. */
   readonly leads: boolean
   /** One of this replica's own commands has been applied. */
   onResult(sequence: number, result: Uint8Array): void
@@ -73,16 +76,16 @@ export interface CoreDriverOwner extends HostedReplica {
   onStatusChanged(): void
   /** The core has stopped its last timer, as when it hibernates, or has a timer again. */
   onDormant(isDormant: boolean): void
-  /** The disk is full, or has room again. */
+  /** The disk is full, or has space again. */
   onFull(full: boolean): void
   /** A snapshot was taken or installed. */
   onSnapshot(event: ReplicaEvents['snapshot']): void
-  /** Core, storage or state machine failed: the replica must stop for good. */
+  /** Core, storage or state machine failed: the replica must stop permanently. */
   onFailed(error: QuorateError): void
 }
 
-// A host may have thousands of these, most of them idle: what only a busy one needs is made when it
-// is needed first, and lanes call this object instead of functions made for them.
+// A host may have thousands of drivers, most of them idle. To save memory, parts that only a busy
+// driver needs are created on first use, and the lanes call its methods instead of closures.
 export class CoreDriver
   implements Sleeper, ApplyLaneHandlers, StorageLaneHandlers, CheckpointerContext, GroupSpaceOwner
 {
@@ -112,18 +115,24 @@ export class CoreDriver
   readonly #storage: StorageLane
   readonly #taker: SnapshotTaker
   #fetcher: SnapshotFetcher | undefined
-  /** Counts towards the next snapshot, or the log of a host that restarts often would never be truncated. */
+  /**
+   * The entries after the newest snapshot that the state machine already contained at the start.
+   * They count towards the next snapshot, or the log of a host that restarts often would never be
+   * truncated.
+   */
   #contained: ReplicaStart['contained']
-  /** Until then no snapshot is taken for a peer. */
-  #pausedUntil: number | undefined
+  /** Set when a snapshot for a peer has not fitted on the disk. */
+  #peerSnapshotsPausedUntil: number | undefined
   /** When the current restore has begun, or has last read a chunk. */
   #chunkAtMs = 0
   #inputs: Input[] = []
   #driving = false
   #isDormant = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
-  #avoids = false
-  /** How much later it is for the core than by the clock. */
+  #avoidsLeading = false
+  /**
+   * The core's time minus the clock's: how long the machine was suspended while this replica led.
+   */
   #aheadMs = 0
   /** For how long the machine had been suspended at the last step. */
   #suspendedMs: number
@@ -195,7 +204,7 @@ export class CoreDriver
     return this.#taker.problem
   }
 
-  /** How many restores have begun that a query could see a part of. */
+  /** How many non-atomic restores have begun. A query that overlaps one must run again. */
   get restores(): number {
     return this.stateMachine.restoresAtomically === true ? 0 : this.#apply.restores
   }
@@ -209,7 +218,11 @@ export class CoreDriver
     return this.#core.status()
   }
 
-  /** Feeds one input to the core, and all inputs that its effects cause at once. */
+  /**
+   * Feeds one input to the core. An effect may cause another input synchronously, as when the state
+   * machine applies entries at once. That input is queued, so that all effects of one step are
+   * performed before those of the next.
+   */
   drive(input: Input): void {
     if (!this.running) return
     this.#inputs.push(input)
@@ -241,8 +254,13 @@ export class CoreDriver
   }
 
   /**
-   * The time of the core. A leader's lease has gone on while the machine was suspended. What a follower has
-   * promised ends by the clock alone: a wall clock that was set must not end it early.
+   * The time of the core (ADR 30). The monotonic clock stops while the machine is suspended. A
+   * leader that resumes after a minute would take its lease for valid, and serve stale reads
+   * although the others have elected a successor. So a leader adds the suspension to its time.
+   *
+   * A follower does not. Suspensions are inferred from the wall clock, so setting that clock
+   * forward looks the same. The follower's promise not to vote would then end early, while its
+   * leader's lease still relies on it.
    */
   #now(): number {
     const suspendedMs = this.#context.suspensions.totalMs()
@@ -253,11 +271,14 @@ export class CoreDriver
     return this.#context.clock.now() + this.#aheadMs
   }
 
-  /** A disk fills up, and a state machine stalls, without an event, so this is looked at before each input. */
+  /**
+   * Tells the core whether to avoid leading. No event reports that a disk is filling up or a state
+   * machine has stalled, so this is checked before each input.
+   */
   #noteAvoidance(): void {
     const avoid = this.#owner.avoidsLeading
-    if (avoid === this.#avoids) return
-    this.#avoids = avoid
+    if (avoid === this.#avoidsLeading) return
+    this.#avoidsLeading = avoid
     this.#core.avoidLeading?.(avoid)
     if (!this.isOverdue) return
     const message = 'applies, or a read of the log or of a snapshot, are overdue; check the storage'
@@ -265,13 +286,13 @@ export class CoreDriver
   }
 
   /**
-   * Takes a snapshot; resolves with its index once the log refers to it: before that a crash loses
-   * it.
+   * Takes a snapshot of at least everything applied so far. Resolves with its index only once the
+   * log's record of it is durable, because until then a crash would lose the snapshot.
    */
   async takeSnapshot(options: AbortOptions): Promise<LogIndex> {
     const { appliedIndex } = this
     let index = await this.#taker.take(options)
-    // It was captured before this call.
+    // The call has joined a snapshot that was already in progress, and that has an older state.
     if (index < appliedIndex) index = await this.#taker.take(options)
     // The state machine is ahead of a damaged log, so the core has no position for it.
     if (index < appliedIndex) throw beingRestored()
@@ -293,7 +314,7 @@ export class CoreDriver
     await this.durable().catch(ignore)
   }
 
-  /** Resolves once all writes so far are durable; does not wait for room on a full disk. */
+  /** Resolves once all writes so far are durable. It does not wait for space on a full disk. */
   durable(): Promise<void> {
     return this.#storage.durable({}, false)
   }
@@ -302,7 +323,7 @@ export class CoreDriver
   orderSnapshot(): void {
     const { clock, compactor } = this.#context
     const orderedAt = clock.now()
-    if (orderedAt < (this.#pausedUntil ?? orderedAt)) return
+    if (orderedAt < (this.#peerSnapshotsPausedUntil ?? orderedAt)) return
     const replacesCheckpoint = !this.#taker.isTaking && this.checkpointer?.isCurrent === true
     const take = (): Promise<unknown> =>
       replacesCheckpoint ? this.#taker.retake() : this.#taker.take()
@@ -310,10 +331,11 @@ export class CoreDriver
     if (bytes > 0 && !compactor.fits(bytes)) return this.checkpointer?.orderStream()
     const taken = bytes > 0 ? compactor.copy(bytes, take) : take()
     taken.catch((error: unknown) => {
-      // Each attempt fills the disk, on which the logs of all groups need room.
+      // Each attempt fills the disk that the logs of all groups share, and the peer keeps asking.
+      // The pause is longer than the attempt, so that the logs have space most of the time.
       if (isQuorateError(error, 'NO_SPACE')) {
         const until = clock.now() + FULL_PAUSE_MS + (clock.now() - orderedAt)
-        this.#pausedUntil = Math.max(this.#pausedUntil ?? until, until)
+        this.#peerSnapshotsPausedUntil = Math.max(this.#peerSnapshotsPausedUntil ?? until, until)
       }
       this.onSnapshotFailed(error)
     })
@@ -359,7 +381,7 @@ export class CoreDriver
     if (!this.running) return
     if (effects.persist !== undefined) this.#storage.write(effects.persist)
     if (effects.send.length > 0) this.#send(effects.send)
-    if (effects.sendAfterPersist.length > 0) this.#gate(effects.sendAfterPersist)
+    if (effects.sendAfterPersist.length > 0) this.#sendWhenDurable(effects.sendAfterPersist)
     if (effects.persist?.snapshot !== undefined) {
       this.space.recorded(effects.persist.snapshot)
       this.#taker.recorded(effects.persist.snapshot)
@@ -369,7 +391,8 @@ export class CoreDriver
     if (effects.apply.some(isLargeBatch) && this.#owner.leads) this.#context.sendNoticesSoon()
     if (effects.apply.length > 0) this.observer?.committed(effects.apply)
     this.#apply.apply(effects.apply)
-    // The state machine may have thrown: nothing would end what the rest of the step begins.
+    // The state machine may have thrown, which stops the replica. Nothing would then cancel a
+    // snapshot fetch or other work that the rest of the step begins.
     if (!this.running) return
     const { reads, completed, rejected, readEntries } = effects
     // Most steps have none, and a loop over an empty list allocates.
@@ -384,8 +407,12 @@ export class CoreDriver
     for (const { to, message } of envelopes) this.#context.send(this.#owner, to, message)
   }
 
-  /** Holds messages until everything handed to storage so far is durable. */
-  #gate(envelopes: readonly Envelope[]): void {
+  /**
+   * Holds messages until everything handed to storage so far is durable. Votes and acknowledgements
+   * are promises that must survive a crash. Writes of earlier steps count too: the response to a
+   * duplicated append writes nothing, but acknowledges entries that may not be synced yet.
+   */
+  #sendWhenDurable(envelopes: readonly Envelope[]): void {
     const seq = this.#storage.lastSeq
     if (this.#storage.durableSeq >= seq) this.#send(envelopes)
     else this.#gates.hold(seq, envelopes, this.#context.clock.now())
@@ -396,11 +423,12 @@ export class CoreDriver
     this.space.restoringBytes = this.space.restoreCost(snapshot.sizeBytes)
     this.#apply.install(snapshot, this.#storage.lastSeq, () => {
       this.#chunkAtMs = this.#context.clock.now()
-      return this.#timed(this.log.readSnapshot(snapshot.id))
+      return this.#trackRestore(this.log.readSnapshot(snapshot.id))
     })
   }
 
-  async *#timed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  /** Notes the time of each chunk, which tells a long restore from one that hangs. */
+  async *#trackRestore(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
       this.#chunkAtMs = this.#context.clock.now()
       yield chunk
@@ -431,7 +459,8 @@ export class CoreDriver
       exclusive: (job) => this.exclusive(job),
       onFetched: (snapshot) => {
         this.drive({ type: 'snapshotFetched', snapshot })
-        // A core may still name one that is not overtaken.
+        // A core may still adopt a snapshot beyond its commit index in a later step, so that is
+        // kept.
         if (snapshot.index <= this.#core.status().commitIndex) this.#discardIgnored(snapshot)
       },
       onUnwanted: (snapshot) => this.#discardIgnored(snapshot),
@@ -440,7 +469,7 @@ export class CoreDriver
     return this.#fetcher
   }
 
-  /** Deletes a finished snapshot that the core does not use: it would take the room of the group's next one. */
+  /** Deletes a finished snapshot that the core does not use, to free space for the group's next. */
   #discardIgnored(snapshot: SnapshotMeta): void {
     if (!this.#storage.names(snapshot)) this.log.discardSnapshot?.(snapshot.id)
   }
@@ -452,7 +481,7 @@ export class CoreDriver
     this.drive({ type: 'persisted', seq })
   }
 
-  /** The storage lane: the disk is full, or has room again. */
+  /** The storage lane: the disk is full, or has space again. */
   onFull(full: boolean): void {
     this.#owner.onFull(full)
   }
@@ -487,7 +516,11 @@ export class CoreDriver
     this.#owner.onSnapshot({ index, cause: 'installed' })
   }
 
-  /** The snapshot taker: runs a job when state machine and core agree on what has been applied. */
+  /**
+   * The snapshot taker: runs a job when state machine and core agree on what has been applied. A
+   * snapshot gets its content from the first and its index from the second. If they differed, a
+   * replica that starts from the snapshot would apply some entries twice or skip them.
+   */
   between(job: () => void): void {
     this.#apply.run(() => {
       if (!this.#driving) return job()
@@ -507,7 +540,7 @@ export class CoreDriver
     const compactTo = this.space.compactionIndex(snapshot.index)
     this.drive({ type: 'snapshotTaken', snapshot, compactTo })
     this.#discardIgnored(snapshot)
-    // The core ignores one that is overtaken, or of a state that is being replaced.
+    // The core ignores a snapshot if it has a newer one, or if the state is being replaced.
     if (this.#taker.lastId !== snapshot.id) return
     this.#owner.onSnapshot({ index: snapshot.index, cause: 'taken' })
   }

@@ -56,14 +56,14 @@ import { ignore, isPromise, timeoutOf, within } from '../time/waiting.ts'
 import { ResultPacer } from './result-pacer.ts'
 
 /** How long a host may take to answer whether it can lead. */
-const ASK_MS = 1_000
+const READINESS_TIMEOUT_MS = 1_000
 /** How often a transfer asks whether its target has caught up. */
 const CATCH_UP_POLL_MS = 100
 /** A write of this age explains a slow request. */
 const LATE_WRITE_MS = 100
 
-// A host may have thousands of these, most of them idle: what only a busy one needs is made when it
-// is needed first.
+// A host may have thousands of replicas, most of them idle. To save memory, parts that only a busy
+// replica needs are created on first use.
 export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly group: GroupId
   readonly consensusFactory: ConsensusFactory
@@ -206,6 +206,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#driver.drive({ type: state === 'reachable' ? 'peerReachable' : 'peerUnreachable', peer })
   }
 
+  /**
+   * A hibernating core has no timer with which to notice a silent peer, so the host watches for it:
+   * a follower's leader, or a leader's other voters. The host then calls `peerSilent`.
+   */
   onDormant(isDormant: boolean): void {
     const { electionTimeoutMs } = this.consensusFactory
     if (electionTimeoutMs === undefined) return
@@ -259,7 +263,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
         isMember: (host) => membersOf(this.#membership).includes(host),
         here: (payload, how) => this.#propose(payload, how),
         ask: (to, service, request, how) => calls.call(to, service, request, how),
-        doubt: (peer) => this.#doubt(peer),
+        doubt: (peer) => this.#suspectLeader(peer),
       },
       command,
       options,
@@ -268,6 +272,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   async #propose(command: Uint8Array, options: ProposeOptions): Promise<Uint8Array> {
     this.#checkOpen()
+    // A follower must respond with `NOT_LEADER` even if its disk is full: the leader may have
+    // space.
     if (this.#role === 'leader') this.#checkSpace(command)
     if (this.#leaving?.draining && this.#role === 'leader') {
       this.#context.meters.proposals.add('proposal_dropped')
@@ -298,6 +304,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   async readBarrier(mode: ReadMode, options: CallOptions = {}): Promise<LogIndex> {
     this.#checkOpen()
     if (mode === 'local' || (options.signal?.aborted !== true && this.#isLastBarrierValid())) {
+      // These reads wait for no I/O, so a loop of them would starve timers and sockets.
       const { readBudget } = this.#context
       if (!readBudget.take()) {
         await readBudget.renewed
@@ -305,7 +312,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       }
       return this.#driver.appliedIndex
     }
-    // A core would take a name that it does not know, such as a store's `linearizable`, for `lease`.
+    // A core would take an unknown mode, such as a store's `linearizable`, for `lease`. A read may
+    // depend on clocks only if its caller has asked for that.
     const isKnown = mode === 'lease' || (typeof mode === 'object' && mode !== null)
     return this.#barriersOf().add(isKnown ? mode : 'quorum', options)
   }
@@ -365,6 +373,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { clock } = this.#context
     const deadline = clock.now() + timeoutOf(options)
     await this.readBarrier(mode, options)
+    // Many reads can share one barrier, and would otherwise all hold their results in memory at
+    // once.
     const pacer = (this.#pacer ??= new ResultPacer(clock))
     if (pacer.isPaused) {
       await pacer.turn()
@@ -382,7 +392,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
         const leftMs = Math.max(1, deadline - clock.now())
         await this.#barriersOf().add('local', { signal, timeoutMs: leftMs })
       }
-      // It may have thrown since the barrier was passed.
+      // The state machine may have thrown since the barrier, and left a command half applied.
       if (this.failure !== undefined) throw this.failure
       const { restores } = driver
       const answer = driver.stateMachine.query(asked)
@@ -390,7 +400,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       await answer.then((result) => pacer.count(result), ignore)
       // The state of a stopped replica may be unknown, or closed and deleted by its owner.
       if (!driver.running) this.#checkOpen()
-      // Otherwise its answer or its error may come from a part of a snapshot.
+      // If a restore has begun meanwhile, the result or error may come from a partly restored
+      // state, so the query runs again.
       if (driver.restores === restores) return answer
     }
   }
@@ -417,7 +428,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { signal } = options
     const timeoutMs = timeoutOf(options)
     const begunAt = clock.now()
-    await this.#checkWilling(to, { signal, timeoutMs })
+    await this.#awaitTransferTarget(to, { signal, timeoutMs })
     // A driver that has stopped would never answer.
     this.#checkOpen()
     const passedMs = clock.now() - begunAt
@@ -432,15 +443,18 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
    * calls would wait for that. Such a host may also be silent, or not have opened its replica yet, so only a definite
    * response ends the wait. A host that should not lead would transfer leadership at once, perhaps back to the sender.
    */
-  async #checkWilling(to: NodeId, options: CallOptions): Promise<void> {
+  async #awaitTransferTarget(to: NodeId, options: CallOptions): Promise<void> {
     const { calls, clock, reachable } = this.#context
     if (!reachable(to)) return
     const { signal } = options
     const beganMs = clock.now()
     const leftMs = (): number => beganMs + timeoutOf(options) - clock.now()
     const ask = (): Promise<Readiness> => {
-      // Each question may take longer than the last, for a distant host.
-      const timeoutMs = Math.max(1, Math.min(leftMs(), ASK_MS + clock.now() - beganMs))
+      // Each request gets more time than the last, so that a distant host can respond.
+      const timeoutMs = Math.max(
+        1,
+        Math.min(leftMs(), READINESS_TIMEOUT_MS + clock.now() - beganMs),
+      )
       return readinessOf(to, this.group, calls.call.bind(calls), { signal, timeoutMs })
     }
     let readiness = await ask()
@@ -454,6 +468,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       }
       await sleep(clock, CATCH_UP_POLL_MS, signal)
     }
+    // A target with a nearly full or slow disk is acceptable only if this host is no better off.
     if (readiness !== 'avoids' && (readiness !== 'cramped' || this.cramped || this.isSlow)) return
     throw new Failure(
       'CONFLICT',
@@ -495,8 +510,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (this.full || this.#driver.stalls.isStalled || this.#driver.stalls.wasSlow) return true
     if (this.isSlow) return true
     if (!this.cramped && this.#leaving?.draining !== true) return false
-    // The core may transfer leadership at once, and pending calls would then end without an
-    // outcome.
+    // The core may transfer leadership at once, which would fail pending proposals with
+    // `OUTCOME_UNKNOWN`. This leader can still commit them, so it does that first.
     return !this.leads || (this.#proposals?.size ?? 0) === 0
   }
 
@@ -553,7 +568,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   close(options: AbortOptions = {}): Promise<void> {
-    this.#closing ??= this.#closeOrderly(options)
+    this.#closing ??= this.#drainAndClose(options)
     return this.#closing
   }
 
@@ -566,7 +581,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return this.close()
   }
 
-  async #closeOrderly(options: AbortOptions): Promise<void> {
+  async #drainAndClose(options: AbortOptions): Promise<void> {
     if (this.#status === 'open') this.#status = 'closing'
     await this.drain(options)
     const { clock, closeTimeoutMs, logger } = this.#context
@@ -656,17 +671,21 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const error = new Failure(code, reason, { details: leader === undefined ? {} : { leader } })
     if (this.#proposals?.rejectBatch(id, error) || this.#barriers?.rejectRound(id, error)) return
     this.#calls?.reject(id, error)
-    if (code === 'NOT_LEADER') this.#doubt(leader)
+    if (code === 'NOT_LEADER') this.#suspectLeader(leader)
   }
 
-  /** A request for the leader arrived here: in a hibernating group, the leader may be down. */
-  #doubt(peer: NodeId | undefined): void {
+  /**
+   * Makes the core check its leader, after a request for the leader has arrived here. A hibernating
+   * group sends no heartbeats, so this replica might otherwise keep redirecting to a dead host.
+   */
+  #suspectLeader(peer: NodeId | undefined): void {
     if (peer !== undefined) this.#driver.drive({ type: 'peerUnreachable', peer })
   }
 
   /**
-   * Hands proposals and reads of this turn to the core, once for all of them; what exceeds one batch
-   * waits for the next turn, so that other groups have theirs.
+   * Hands the proposals and reads of this turn to the core together, so that they share a write and
+   * a round of messages. Proposals beyond one batch wait for the next turn, so that a busy group
+   * cannot starve the others.
    */
   #flushSoon(): void {
     if (this.#flushing) return
@@ -713,6 +732,11 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (reshaped) this.#events?.emit('membership', membership)
   }
 
+  /**
+   * Fails all pending proposals. Those that the core has accepted may be on other replicas, and the
+   * next leader may commit them, so their outcome is unknown. Those that were still queued are in
+   * no log, and get `NOT_LEADER`, which is safe to retry.
+   */
   #onDeposed(leader: NodeId | undefined): void {
     const details = leader === undefined ? {} : { leader }
     this.#proposals?.rejectAll(
@@ -736,7 +760,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#context.onFailed(this.group, error)
   }
 
-  /** Stops the core, and ends all calls that wait for it. */
+  /**
+   * Stops the core, and ends all calls that wait for it. The other replicas may still commit a
+   * proposal or membership change that the core has accepted, so those get `OUTCOME_UNKNOWN`.
+   */
   #stop(cause: QuorateError): void {
     this.#driver.stop(cause)
     const { meters } = this.#context

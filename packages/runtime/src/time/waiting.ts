@@ -1,4 +1,4 @@
-// Waiting that can be ended: pauses and deadlines on an injected clock.
+// Waits that end at a deadline on an injected clock, or when a signal is aborted.
 import type { AbortOptions, CallOptions, Clock, QuorateError, Timer } from '@quorate/core'
 import { offAbort, onAbort } from '@quorate/core'
 import { numberOr } from './number-or.ts'
@@ -12,10 +12,11 @@ export function timeoutOf({ timeoutMs }: CallOptions): number {
 }
 
 /**
- * Waits for `work` within a time limit, or until `signal` is aborted; a later failure is passed to
- * `onLate`.
+ * Waits for `work` until `timeoutMs` has passed or `signal` is aborted. The work itself is not
+ * cancelled. If it fails after the wait has ended, its error goes to `onLate`, and so never becomes
+ * an unhandled rejection.
  *
- * @returns how the wait ended; it rejects where `work` does in time
+ * @returns how the wait ended; rejects if `work` rejects during the wait
  */
 export function within(
   clock: Clock,
@@ -48,33 +49,36 @@ export function within(
   })
 }
 
-/** Whether a value has to be waited for; not by `instanceof`, since each realm has promises of its own. */
+/** Whether a value must be awaited. `instanceof` would miss a promise of another realm. */
 export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
   return typeof (value as Partial<Promise<T>> | null | undefined)?.then === 'function'
 }
 
-/** What became of it does not matter. */
+/** Discards a result or an error, as in `promise.catch(ignore)`. */
 export function ignore(): void {}
 
-/** A caller that waits for an answer; only the first end counts. */
+/** A caller that waits for a response. Calls after the wait has ended have no effect. */
 export interface Waiter<T> {
-  /** The answer is here. */
+  /** Ends the wait with the response. */
   resolve(value: T): void
-  /** There will be none. */
+  /** Ends the wait with an error. */
   reject(error: QuorateError): void
 }
 
-/** How a wait ends where no answer ends it. */
+/** The errors for a wait that gets no response, and the clean-up after any wait. */
 export interface WaitEnds {
-  /** The error after the deadline, with its milliseconds. */
+  /** Creates the error for a wait that has timed out. */
   late(timeoutMs: number): QuorateError
-  /** The caller's signal was aborted. */
+  /** Creates the error for an aborted wait, from the reason of its signal. */
   aborted(cause: unknown): QuorateError
-  /** The wait is over, however it ended: nothing may keep the waiter. */
+  /** Called once, however the wait ends. It must drop all references to the waiter. */
   settled(error: QuorateError | undefined): void
 }
 
-/** Waits for an answer until the deadline or an abort; `begin` sends the request, in this turn. */
+/**
+ * Waits for a response until the deadline or an abort. `begin` is called synchronously, and sends
+ * the request.
+ */
 export function answered<T>(
   clock: Clock,
   options: CallOptions,

@@ -1,5 +1,10 @@
-// Gives old segments back: moves what is still needed of the oldest one, a part with each new segment,
-// and removes it once nothing is left.
+// Garbage collection of the log: copies the live records of the oldest segment to the end of the
+// log, and then deletes that segment.
+//
+// All groups share the segments, so without copying, one entry of an idle group would keep its
+// segment forever. It would keep all later segments too: only the oldest can be deleted, because
+// recovery takes a gap for data loss. The copies are durable before the segment is deleted, so a
+// crash at worst leaves a record twice.
 import type { SegmentSizes } from '../allocation/segment-sizes.ts'
 import type { DraftedMoves } from './collection.ts'
 import { applyMove, draftMoves, planCollection } from './collection.ts'
@@ -18,9 +23,14 @@ export const STEP_BYTES = 2_097_152
 const REMOVAL_COST = 1 / 32
 
 /**
- * How a collection ended: `done` for now, or with `more` to do; `cramped` where its next part does not fit the segment,
- * `full` where it does not fit the disk, and `later` where there is no memory or permission to read it. It has `paused`
- * at the end of a step.
+ * How a collection ended.
+ *
+ * - `done`: nothing more can be collected, or is worth collecting, for now.
+ * - `more`: it has reached its limit of bytes or segments, and work remains.
+ * - `paused`: it has finished a step, and lets writes through.
+ * - `cramped`: not even the first copy fits into its share of the current segment.
+ * - `full`: the copies do not fit on the disk.
+ * - `later`: the records cannot be read now, for lack of memory or permission.
  */
 export type Collected = 'done' | 'more' | 'paused' | 'cramped' | 'full' | 'later'
 
@@ -30,7 +40,7 @@ export interface QuietLog {
   readonly segments: readonly Segment[]
   readonly sizes: SegmentSizes
   readonly locate: Locate
-  /** Whether entries wait for the space, so that a move may use the room that is kept for votes. */
+  /** Whether entries wait for the collection, which may then use the space kept for votes. */
   readonly isUrgent?: boolean
   /** How many of the oldest segments are worth copying to gain one. Default: only those that are mostly dead. */
   readonly reach?: number
@@ -38,24 +48,31 @@ export interface QuietLog {
   offset(): number
   /** How many bytes that segment can hold. */
   size(): number
-  /** Whether the disk has room for no segment after it. */
+  /** Whether the disk lacks the space for another segment. */
   isLast(): Promise<boolean>
   /**
    * Continues in a segment with space for this many bytes if the current one is too full; returns
    * whether there is one.
    */
   makeRoom(bytes: number): Promise<boolean>
-  /** Writes frames; returns where they are, `undefined` where the disk was full. */
+  /** Writes and syncs frames. Returns their positions, or `undefined` if the disk was full. */
   write(frames: readonly (readonly RecordDraft[])[]): Promise<readonly number[] | undefined>
   /** Removes the oldest segment; returns whether the system let it. */
   removeOldest(): Promise<boolean>
 }
 
 /**
- * Rewrites what is still needed of the oldest segments, and removes them, while it pays. It moves as much
- * as leaves room for `waiting` bytes of a frame in turn and for what is new; the rest follows with the
- * next segments, so that no amount of it holds them back. Where none can follow, it moves all that a segment holds
- * or nothing: a part frees no space, and takes the room of votes and compactions.
+ * Collects the oldest segments, as long as that frees enough space to be worth the copying.
+ *
+ * Copies normally take at most half of the space left in the current segment, so that new writes
+ * make progress however much is live. The remaining records follow in later segments.
+ *
+ * If the disk has no space for another segment, a segment's live records are copied completely or
+ * not at all. A partial copy would free nothing, and would use up the space for the votes and
+ * compactions that let the host recover.
+ *
+ * @param waiting - the bytes to leave free for the next queued write
+ * @param stepBytes - the bytes to copy before pausing
  */
 export async function collect(
   log: QuietLog,
@@ -93,13 +110,13 @@ export async function collect(
   return 'more'
 }
 
-/** Writes what is moved; returns whether there was room for it. */
+/** Writes the copies, and points their groups to them. Returns `false` if the disk is full. */
 async function move(
   log: QuietLog,
   { frames, bytes }: DraftedMoves,
   waiting: number,
 ): Promise<boolean> {
-  // Often nothing of a segment is needed any more.
+  // Often a segment has no live records.
   if (frames.length === 0) return true
   // An entry as large as a segment gets a larger one, with space for others.
   if (!(await log.makeRoom(bytes + waiting))) return false

@@ -1,5 +1,5 @@
-// From what a crash left to a log that can be written again. It runs synchronously over the
-// port, may itself be interrupted at any call, and then gives the same result the next time.
+// Crash recovery: replays the log, truncates a torn write, and refuses a log that has lost durable
+// data. It is synchronous, and safe to repeat if it is itself interrupted at any file operation.
 import type { ClusterId, NodeId } from '@quorate/core'
 import { QuorateError, defined, systemCode } from '@quorate/core'
 import { segmentSeed, writeFrame } from '../format/frame.ts'
@@ -46,7 +46,7 @@ export interface RecoveryContext {
   readonly onDamage: 'halt' | 'repair'
   /** Whether an unfinished write at the end is refused rather than cut off. */
   readonly strictTail?: boolean | undefined
-  /** Whether unproven frames are written again where they are, for lack of room for another segment. */
+  /** Whether unproven frames are rewritten in place, for lack of space for another segment. */
   readonly inPlace?: boolean | undefined
   /** 16 random bytes, for a new store. */
   readonly newStore: () => Uint8Array
@@ -100,12 +100,14 @@ export function recoverLog(context: RecoveryContext): RecoveredLog {
   const { fs, directory } = context
   makeDirectory(fs, directory, SNAPSHOT_DIRECTORY)
   const names = fs.readdir(directory)
-  sweep(fs, directory)
+  removeTemporaryFiles(fs, directory)
   if (!names.includes(LOG_DIRECTORY)) return createLog(context)
   // An interrupted salvage leaves its files there, and starts again.
   const building = `${directory}/${LOG_DIRECTORY}.tmp`
   for (const name of namesIn(fs, building) ?? []) fs.unlink(`${building}/${name}`)
-  // A process that was killed may have left names that are there and not yet durable.
+  // A killed process may have created or renamed files without syncing their directory. They are
+  // visible now, but a power failure could still remove them, with all that this run writes to
+  // them.
   fs.syncDir(directory)
   fs.syncDir(`${directory}/${LOG_DIRECTORY}`)
   if (!names.includes(META_FILE))
@@ -125,7 +127,7 @@ export function recoverLog(context: RecoveryContext): RecoveredLog {
         `both slots of ${directory}/${META_FILE} are damaged`,
       )
     }
-    settleSlot(metaFile, meta)
+    rewriteNewestSlot(metaFile, meta)
     context.sizes.resume(segments)
     const log = replayLog(context, segments, meta, metaFile)
     for (const segment of segments) trim(segment)
@@ -141,7 +143,7 @@ export function recoverLog(context: RecoveryContext): RecoveredLog {
  * Rewrites the newest slot of `meta`. After a kill or a failed sync, that slot may exist only in the page cache. The next
  * write overwrites the other slot, and a power failure during that write would then leave no valid slot at all.
  */
-function settleSlot(file: FsFile, meta: MetaSlot): void {
+function rewriteNewestSlot(file: FsFile, meta: MetaSlot): void {
   const { bytes, position } = encodeMetaSlot(meta)
   writeAll(file, bytes, position)
   file.datasync()
@@ -154,7 +156,7 @@ function makeDirectory(fs: Fs, parent: string, name: string): void {
 }
 
 /** Removes what an interrupted run left unfinished. */
-function sweep(fs: Fs, directory: string): void {
+function removeTemporaryFiles(fs: Fs, directory: string): void {
   for (const folder of [
     directory,
     `${directory}/${LOG_DIRECTORY}`,
@@ -169,11 +171,14 @@ function sweep(fs: Fs, directory: string): void {
   }
 }
 
-/** The log directory gets its name last, so that a half-made store is simply made again. */
+/**
+ * Creates a store. The log is built in `log.tmp` and renamed last, so a crash leaves either a
+ * complete store or no log, and then the next start creates it again.
+ */
 function createLog(context: RecoveryContext): RecoveredLog {
   const { fs, directory, cluster, host, sizes } = context
   const metaPath = `${directory}/${META_FILE}`
-  refuseRemains(context)
+  refuseLostLog(context)
   refuseLogBelow(context)
   const store = context.newStore()
   const names = fs.readdir(directory)
@@ -226,8 +231,11 @@ function createLog(context: RecoveryContext): RecoveredLog {
   }
 }
 
-/** A directory without a log that was once in use has lost it: it must not start empty. */
-function refuseRemains({ fs, directory }: RecoveryContext): void {
+/**
+ * Refuses a directory that has no log, but whose snapshots or `meta` show that it had one. As a new
+ * store, the host would vote again without its earlier votes and acknowledged entries.
+ */
+function refuseLostLog({ fs, directory }: RecoveryContext): void {
   if (interruptedSalvage(fs, directory) !== undefined) {
     throw new QuorateError(
       'STORAGE_CORRUPT',
@@ -305,7 +313,7 @@ function replayLog(
       throw damaged(header.start, 'a segment does not follow the one before it')
     }
     if (segment === last) {
-      return finish(context, { segments, meta, metaFile, groups, bytes, scannedBytes })
+      return recoverTail(context, { segments, meta, metaFile, groups, bytes, scannedBytes })
     }
     const end = defined(segment.end, 'a segment that is not the last one has an end')
     before = walkFrames(bytes, end, (frame) => applyFrame(groups, bytes, frame))
@@ -319,7 +327,7 @@ function replayLog(
   throw new Error('unreachable: a log has a last segment')
 }
 
-interface Unfinished {
+interface ReplayedLog {
   readonly segments: Segment[]
   readonly meta: MetaSlot
   readonly metaFile: FsFile
@@ -328,7 +336,25 @@ interface Unfinished {
   readonly scannedBytes: number
 }
 
-function finish(context: RecoveryContext, log: Unfinished): RecoveredLog {
+/**
+ * Replays the last segment, and decides where the log ends.
+ *
+ * An invalid frame is either a torn write, which was never acknowledged and can be truncated, or
+ * damage to acknowledged data, which must be reported. To tell them apart, each frame and `meta`
+ * record how far the log was durable when they were written. The highest such position is `proven`,
+ * and the valid frames end at `cut`:
+ *
+ *     | durable frames | valid, but perhaps only in the page cache | torn write, or zeros |
+ *                    proven                                       cut
+ *
+ * Example: frame 8 is invalid and frame 9 is valid. If frame 9 records that 8 was durable, the log
+ * is corrupt. Otherwise the two may have been in flight together and reached the disk out of order,
+ * and both are truncated.
+ *
+ * The frames between `proven` and `cut` may have been acknowledged, so they are kept. They may also
+ * not be on the disk, so they are written again.
+ */
+function recoverTail(context: RecoveryContext, log: ReplayedLog): RecoveredLog {
   const { groups, bytes, segments, meta, metaFile, scannedBytes } = log
   const verdict = judgeTail(bytes, meta.durable)
   if (verdict.corrupt) {
@@ -359,7 +385,13 @@ function finish(context: RecoveryContext, log: Unfinished): RecoveredLog {
       forwardedBytes: 0,
       scannedBytes,
     }
-    return settle(context, { ...common, offset: end.offset, lsn: end.lsn, crc: end.crc, report })
+    return checkGroups(context, {
+      ...common,
+      offset: end.offset,
+      lsn: end.lsn,
+      crc: end.crc,
+      report,
+    })
   }
   const report: RecoveryReport = {
     tail: verdict.clean ? 'clean' : 'torn',
@@ -369,21 +401,22 @@ function finish(context: RecoveryContext, log: Unfinished): RecoveredLog {
     scannedBytes,
   }
   if (context.inPlace !== true)
-    return settle(context, { ...common, ...forward(context, log, verdict, end), report })
+    return checkGroups(context, { ...common, ...copyUnproven(context, log, verdict, end), report })
   // Rewriting in place is safe even if it is torn, because sectors that are already durable get the same bytes again.
   const { file } = defined(segments.at(-1), 'a log has a segment')
   writeAll(file, bytes.bytes.subarray(verdict.proven, verdict.cut), verdict.proven)
   file.datasync()
-  return settle(context, { ...common, ...end, report, hasLeftovers: !verdict.clean })
+  return checkGroups(context, { ...common, ...end, report, hasLeftovers: !verdict.clean })
 }
 
 /**
- * Writes what nothing proves to be on the disk into a new segment. A failed sync may have left
- * pages that read well and were never written; reading them back from there proves nothing.
+ * Copies the frames that are not proven durable into a new segment. After a failed sync, pages can
+ * be readable from the cache and count as clean without being on the disk. Neither reading them nor
+ * another sync proves anything, so they must be written again before a replica relies on them.
  */
-function forward(
+function copyUnproven(
   context: RecoveryContext,
-  log: Unfinished,
+  log: ReplayedLog,
   verdict: TailVerdict,
   end: WalkEnd,
 ): Pick<RecoveredLog, 'offset' | 'lsn' | 'crc'> {
@@ -409,7 +442,10 @@ function forward(
   return { offset: SEGMENT_HEADER_BYTES + length, lsn: copy.lsn, crc: copy.crc }
 }
 
-/** A segment for frames that must be written: on a full disk one with room for votes and compactions. */
+/**
+ * Creates the segment for the copied frames. If a full-sized segment does not fit, it creates a
+ * small one that still has space for votes and for the compactions that free the disk.
+ */
 function createSuccessor(
   { fs, directory, sizes }: RecoveryContext,
   header: SegmentHeader,
@@ -426,7 +462,7 @@ function createSuccessor(
   }
 }
 
-/** The frames of a stretch, with checksums for their new place. */
+/** Copies a range of frames with new checksums, since those cover the segment and the offset. */
 function resealed(from: SegmentBytes, start: number, cut: number, header: SegmentHeader) {
   const image = new Uint8Array(SEGMENT_HEADER_BYTES + cut - start)
   const view = new DataView(image.buffer)
@@ -457,8 +493,12 @@ function applyFrame(groups: Groups, segment: SegmentBytes, frame: FrameView): vo
   }
 }
 
-/** Checks that what was read is whole, and uses the second copy of a damaged hard state. */
-function settle(context: RecoveryContext, log: RecoveredLog): RecoveredLog {
+/**
+ * Checks that every group is complete, and replaces a damaged hard state by its copy in `meta`.
+ * That copy must be at least as new as the damaged record: with an older vote, the replica could
+ * vote twice in one epoch.
+ */
+function checkGroups(context: RecoveryContext, log: RecoveredLog): RecoveredLog {
   const [lost] = lostGroups(log.groups, log.meta, log.segments)
   // A repair that truncates the log can remove all records of a group. It leaves the file `repaired` to say so.
   if (lost !== undefined && !isRepaired(context.fs, context.directory)) {

@@ -1,5 +1,10 @@
 // Reads the valid parts of a damaged log: finds the next valid frame after an invalid one, and
 // determines from the following records which entries were lost in between. It only reads.
+//
+// All groups share the log, so an unreadable range may have held any group's entries, truncations
+// or votes. It puts every group in doubt, until later records settle the matter: an entry shows
+// where the group's log ended, and a hard state supersedes any lost vote. A group that is still in
+// doubt at the end is reported as uncertain.
 import type { GroupId, IndexRange, LogIndex, SnapshotMeta } from '@quorate/core'
 import { QuorateError, decode, isQuorateError, snapshotMetaCodec } from '@quorate/core'
 import type { RecordView } from '../format/frame.ts'
@@ -70,7 +75,9 @@ export interface FoundSegment extends Segment {
   readonly isGuessed: boolean
 }
 
-/** What became doubtful of a group with a stretch that cannot be read. */
+/**
+ * Which parts of a group may have changed in an unreadable range, with no later record to show it.
+ */
 interface Doubt {
   entries: boolean
   hardState: boolean
@@ -92,7 +99,7 @@ export class SalvageScan {
   readonly #meta: MetaSlot | undefined
   /** Whether both slots of `meta` can be read: a damaged one may be the newer, with a later vote. */
   readonly #hasBothSlots: boolean
-  /** Where the last stretch ends that cannot be read. */
+  /** The end of the last unreadable range. */
   #lostUntil = -1
   /** Whether a position is an estimate, so that those in `meta` cannot be compared with those of the log. */
   readonly #isGuessed: boolean
@@ -100,7 +107,10 @@ export class SalvageScan {
   #isClosed = false
   /** By group, the least position that its last readable hard state can have. */
   readonly #hardStateFrom = new Map<number, number>()
-  /** By group, its last index at the first loss since its last entry, and where that loss ends. */
+  /**
+   * For each group with an unreadable range since its last entry: the group's last index before the
+   * first such range, and the position at which that range ends.
+   */
   readonly #atLoss = new Map<number, { readonly last: LogIndex; readonly position: number }>()
 
   constructor(
@@ -125,10 +135,13 @@ export class SalvageScan {
     }
     this.nameless.push(...lostGroups(this.groups, meta, segments))
     this.#dropReplaced()
-    for (const image of this.groups.byNumber.values()) this.#conclude(image)
+    for (const image of this.groups.byNumber.values()) this.#finishGroup(image)
   }
 
-  /** Of two groups with one id the earlier one was dropped, though the record of that is lost. */
+  /**
+   * Keeps only the newest of several groups with one id. An id gets a new number only after its
+   * group was dropped, so the record of that drop must have been lost.
+   */
   #dropReplaced(): void {
     const { byNumber } = this.groups
     const ids = new Set<GroupId>()
@@ -146,7 +159,8 @@ export class SalvageScan {
     let offset = SEGMENT_HEADER_BYTES
     let isSealed: boolean | undefined
     this.#isClosed = false
-    // The least start of the segment: no frame lies before the position that it calls durable.
+    // A lower bound for the start of the segment. Each frame can raise it, because a frame never
+    // lies before the position that it records as durable.
     let startMin = isGuessed ? Number.NEGATIVE_INFINITY : segment.start
     while (offset + FRAME_HEADER_BYTES <= end) {
       const header = readFrameHeader(view, bytes, offset, end, seed, offset)
@@ -185,9 +199,15 @@ export class SalvageScan {
   }
 
   /**
-   * A seal as the last valid frame shows that a later segment is lost, also where `meta` does not reach into it. A seal
-   * is read only if the next segment has no valid header. Without both slots of `meta`, only a clean close shows where
-   * the log ended: the next write replaces that frame.
+   * Records a loss at the end of the log, unless the log is known to end here. It may have been
+   * longer in four cases:
+   *
+   * - The last valid frame is a seal, which announces another segment. A seal is read only if the
+   *   next segment has no valid header.
+   * - `meta` records a durable position beyond the end.
+   * - A segment's position is an estimate, so the comparison with `meta` proves nothing.
+   * - A slot of `meta` is damaged, and may have had a later position. Only a clean close then
+   *   proves the end, because the next write would have overwritten that frame.
    */
   #endLog(isSealed: boolean): void {
     const durable = this.#meta?.durable ?? 0
@@ -230,7 +250,7 @@ export class SalvageScan {
     const doubt = this.#doubt(record.group)
     const sound = payloadIsSound(bytes, record)
     if (type === TYPE_ENTRY) {
-      if (doubt.entries || index !== image.last + 1) this.#reconcile(image, index, epoch)
+      if (doubt.entries || index !== image.last + 1) this.#resumeAfterLoss(image, index, epoch)
       doubt.entries = false
       this.#atLoss.delete(record.group)
       if (!image.append(index, epoch, kind, payloadBytes, position)) return
@@ -241,12 +261,15 @@ export class SalvageScan {
       if (!isKept && index >= image.table.first && index <= image.last)
         image.table.markFaulty(index)
     } else if (!sound) this.#loseRecord(record, position)
-    else this.#applySmall(image, doubt, bytes, record, position)
+    else this.#applyMetadata(image, doubt, bytes, record, position)
   }
 
   /**
-   * After a copy of another epoch than the log had at its index, or at its end, entries may have been replaced in what
-   * is lost. A collection moves them in order, so the sound ones have copies too: none before the loss is reliable.
+   * Detects a lost truncation by a copy that collection has made. If the copy's epoch differs from
+   * the epoch that the log had at that index, or at its end, entries may have been replaced in an
+   * unreadable range. No entry from before that range is then reliable, and all are forgotten.
+   * Collection copies entries in order, so the earlier entries that were still valid have copies
+   * too.
    */
   #forgetReplaced(image: GroupImage, index: LogIndex, epoch: number): void {
     const { table, epochs, number } = image
@@ -258,7 +281,7 @@ export class SalvageScan {
     this.#atLoss.delete(number)
   }
 
-  #applySmall(
+  #applyMetadata(
     image: GroupImage,
     doubt: Doubt,
     bytes: Uint8Array,
@@ -271,8 +294,8 @@ export class SalvageScan {
       const state = parsed(() => decodeGroupState(payload))
       if (state === undefined) return this.#loseRecord(record, position)
       image.setState(state, position)
-      this.#note(record.group, state.previous)
-      this.#note(record.group, state.snapshot)
+      this.#noteSnapshot(record.group, state.previous)
+      this.#noteSnapshot(record.group, state.snapshot)
       doubt.hardState = false
     } else if (type === TYPE_DROP) {
       this.groups.byNumber.delete(record.group)
@@ -293,15 +316,16 @@ export class SalvageScan {
       if (meta === undefined) this.#loseRecord(record, position)
       else {
         image.setSnapshot(meta)
-        this.#note(record.group, meta)
+        this.#noteSnapshot(record.group, meta)
       }
     } else {
-      // One of a newer version is refused as at a start, unless it is optional.
+      // An unknown record of a newer release is refused as at a start, unless it is marked
+      // optional.
       applyRecord(this.groups, bytes, record, position)
     }
   }
 
-  #note(group: number, meta: SnapshotMeta | undefined): void {
+  #noteSnapshot(group: number, meta: SnapshotMeta | undefined): void {
     if (meta === undefined) return
     const noted = this.snapshots.get(group)
     if (noted === undefined) this.snapshots.set(group, [meta])
@@ -317,12 +341,17 @@ export class SalvageScan {
   }
 
   /**
-   * Handles the first entry after a loss. If it has the same epoch as the entry before it, no entry
-   * was replaced meanwhile, since a replacement begins a later epoch. Otherwise only the entries up
-   * to a snapshot that agrees with the log are reliable: it may have been taken after the loss.
-   * Entries between the last reliable one and this one are lost.
+   * Handles a group's first entry after an unreadable range, which may have held a truncation.
+   *
+   * Example: entries 1 to 5 have epoch 1, and the next readable entry is 8. If it has epoch 1 too,
+   * nothing was replaced, since a replacement begins a later epoch, and only 6 and 7 are lost. If
+   * it has epoch 2, the new leader may have replaced any of 1 to 5, so they count as lost as well.
+   *
+   * Entries up to a snapshot are committed, and are kept if the log has the snapshot's epoch at its
+   * index. Otherwise the snapshot may have been taken after the loss, of the entries that replaced
+   * them.
    */
-  #reconcile(image: GroupImage, index: LogIndex, epoch: number): void {
+  #resumeAfterLoss(image: GroupImage, index: LogIndex, epoch: number): void {
     const { table, epochs } = image
     if (table.last < table.first && image.identity === undefined) return
     image.truncate(index)
@@ -330,14 +359,14 @@ export class SalvageScan {
     const isSame = known < table.first || epochs.at(known) === epoch
     const { index: covered, epoch: coveredEpoch } = image.snapshot ?? { index: 0, epoch: 0 }
     const agrees = covered <= known && epochs.at(covered) === coveredEpoch
-    // With their epochs, which another replica may still have at those indexes.
+    // Their epochs are dropped too, or they could match replaced entries that a peer still has.
     if (!isSame) image.truncate(Math.max(table.first, agrees ? covered + 1 : 0))
     if (table.last + 1 < index) image.lose(table.last + 1, index - 1, epoch, -1)
     if (covered + 1 >= table.first && covered < index) epochs.put(covered, coveredEpoch)
   }
 
-  /** Uses the second copy of a hard state, and settles what is missing. */
-  #conclude(image: GroupImage): void {
+  /** Takes the hard state from `meta` if that is newer, and marks missing entries as faulty. */
+  #finishGroup(image: GroupImage): void {
     const { number, table, identity } = image
     if (identity === undefined) {
       this.nameless.push(number)
@@ -347,8 +376,9 @@ export class SalvageScan {
     const copy = this.#meta?.hardStates.find(({ group }) => group === number)
     const known = this.#hardStateFrom.get(number) ?? -1
     const isNewer = copy !== undefined && copy.position > known
-    // The second file repeats the newest hard state of every group, as of what it calls durable. It says nothing
-    // about later losses: its newer slot may be damaged.
+    // The copy in `meta` was the group's newest hard state at the slot's durable position, so it
+    // settles losses before that position. A later loss may have held a vote whose copy was in the
+    // other slot, which may be damaged.
     const isCurrent = copy !== undefined && (this.#meta?.durable ?? 0) >= this.#lostUntil
     if (copy !== undefined && isNewer) image.setHardState(copy.bytes, copy.position)
     if (isCurrent) doubt.hardState = false
@@ -383,8 +413,9 @@ export class SalvageScan {
 }
 
 /**
- * The epoch of the entry before the first one outlasts that entry. It is unknown, as after a compaction beyond the end,
- * if the entry is missing or may have been replaced in what is lost.
+ * Applies a compaction record. A log keeps the epoch of the entry before its first entry, for
+ * matching with other replicas. That epoch is unknown, as after a compaction beyond the end, if the
+ * entry is missing or may have been replaced in an unreadable range.
  */
 function compact(image: GroupImage, to: LogIndex, retained: LogIndex, doubt: Doubt): void {
   const { table, epochs } = image
@@ -415,7 +446,7 @@ function parsed<T>(parse: () => T): T | undefined {
   }
 }
 
-/** The error of a store of which not enough is left. */
+/** The error for a store that is too damaged to salvage. */
 export function hopeless(directory: string, why: string): QuorateError {
   return new QuorateError(
     'STORAGE_CORRUPT',

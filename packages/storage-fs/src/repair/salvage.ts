@@ -70,7 +70,7 @@ export function salvageStoreOn(
   const [slot, older] = slotsOf(fs, directory)
   const files: FsFile[] = []
   try {
-    const segments = tolerantly(fs, directory, folder, slot, options, files)
+    const segments = openDamagedSegments(fs, directory, folder, slot, options, files)
     const meta = ownSlot(slot, (segments[0] as Segment).header.store)
     const scan = new SalvageScan(segments, meta, meta !== undefined && older !== undefined)
     scan.keepDoubts(uncertainGroups(fs, directory))
@@ -90,7 +90,10 @@ export function salvageStoreOn(
   }
 }
 
-/** Gives each group a snapshot that its log continues, and drops those that have none: they could not start. */
+/**
+ * Gives each group a snapshot that its log continues. A group that needs a snapshot and has none is
+ * dropped, because it would keep the whole store from opening.
+ */
 function findSnapshots(
   fs: Fs,
   directory: string,
@@ -117,8 +120,13 @@ function findSnapshots(
 }
 
 /**
- * Gives a lost entry the epoch of a snapshot at its index, or else that of the next entry, which no other entry at
- * that index has. With any other epoch it could match an entry that it has replaced.
+ * Estimates the epochs of lost entries. A lost entry gets the epoch of a snapshot at its index,
+ * which is exact, or else the epoch of the next entry.
+ *
+ * Replicas take entries with the same index and epoch for identical, so an estimate must never
+ * match a different entry. Example: entry 4 has epoch 1, entry 5 is lost, and entry 6 has epoch 3.
+ * With epoch 1, entry 5 could match a peer's outdated entry that it had replaced. Epoch 3 is either
+ * right or matches nothing, because the leader of epoch 3 had this very entry at index 5.
  */
 function restoreEpochs({ snapshot, previous, table, epochs }: GroupImage): void {
   const snapshots = [previous, snapshot].filter((meta) => meta !== undefined)
@@ -142,8 +150,9 @@ function beginAfterKnownEpoch(image: GroupImage): void {
 }
 
 /**
- * Keeps the snapshot of a group, or gives a damaged one the newest sound predecessor that the log reaches back to:
- * the records that say which were given up may be lost. Returns whether the group can start.
+ * Chooses among the snapshots that the log names, and returns whether the group can start. If the
+ * current snapshot is damaged, its fallback is the newest intact snapshot that the log reaches back
+ * to. All are candidates, because the records that say which were discarded may be lost.
  */
 function useRecordedSnapshot(
   image: GroupImage,
@@ -152,7 +161,8 @@ function useRecordedSnapshot(
 ): boolean {
   const { snapshot, table } = image
   const covered = snapshot?.index ?? 0
-  // The record of a compaction is left, and that of its snapshot is not.
+  // A compaction's record has survived, but not that of its snapshot. This older snapshot ends
+  // before the log begins.
   if (covered + 1 < image.first) return false
   if (snapshot === undefined || isSound(snapshot)) {
     // The snapshot holds entries that the log has lost at its end.
@@ -172,7 +182,7 @@ function useRecordedSnapshot(
  *
  * @param files - gets each file as it is opened, for the caller to close, also after an error
  */
-function tolerantly(
+function openDamagedSegments(
   fs: Fs,
   directory: string,
   folder: string,
@@ -232,7 +242,8 @@ function tolerantly(
 /**
  * The first valid header.
  *
- * @throws QuorateError `STORAGE_CORRUPT` where another is of a different store, whose groups have the same numbers
+ * @throws QuorateError `STORAGE_CORRUPT` if the segments belong to different stores. Each store
+ * numbers its groups from 1, so the records of unrelated groups would be merged.
  */
 function commonHeader(
   directory: string,
@@ -246,9 +257,13 @@ function commonHeader(
 }
 
 /**
- * The position of a segment without a valid header. With one that is too high, the log would seem to reach what
- * `meta` calls durable although its end is lost. A segment is changed only while all is durable, so its first frame
- * and the seal before it both have that position as the durable one. `undefined` where nothing has it.
+ * The exact start position of a segment whose header is damaged, or `undefined` if nothing shows
+ * it. With too high a position, a log that has lost its end would seem to reach the durable
+ * position in `meta`, and the loss would go unreported.
+ *
+ * The next segment's header gives the position. So do this segment's first frame and the seal of
+ * the previous segment: segments change only while the whole log is durable, so both frames record
+ * the start of this segment as the durable position.
  */
 function startOf(
   segment: Segment,
@@ -266,8 +281,9 @@ function startOf(
 }
 
 /**
- * The position after the last frame that is left of a segment. With a higher guess for the next one, the entries of
- * that could get positions of the one after it, and would be read from there.
+ * The position after a segment's last readable frame, and so the lowest possible start of the next
+ * segment. With a higher estimate, that segment could overlap its own successor, and its entries
+ * would be read from the wrong file.
  */
 function leastEndOf(segment: Segment): number {
   let end = SEGMENT_HEADER_BYTES
@@ -292,7 +308,16 @@ function frameAt(
   return readFrameHeader(view, bytes, offset, end, seed, offset)
 }
 
-/** Writes the valid data into a new log, which replaces the old one when it is complete. */
+/**
+ * Writes the valid data into a new log, and returns the path at which the old log is kept.
+ *
+ * 1. Build the new log in `log.tmp`.
+ * 2. Record the uncertain groups in `repaired`, because the new log no longer shows the damage.
+ * 3. Rename `log` to `log.broken`, and then `log.tmp` to `log`.
+ * 4. Write `meta` for the new log.
+ *
+ * After a crash at any point, the salvage can run again, and the host must not start empty.
+ */
 function rewrite(
   fs: Fs,
   directory: string,
@@ -306,7 +331,9 @@ function rewrite(
   const building = `${directory}/${LOG_DIRECTORY}.tmp`
   if (namesIn(fs, building) === undefined) fs.mkdir(building)
   const log = `${directory}/${LOG_DIRECTORY}`
-  // Where there is no log, the segments that a salvage has left are what says so: each is replaced by a new one.
+  // After a crash between the renames, the segments in `log.tmp` are the only sign of an
+  // interrupted salvage. They are then replaced one by one instead of deleted, in case this run
+  // crashes too.
   remove(fs, building, (seq) => seq === undefined || folder === log)
   const last = segments.at(-1) as Segment
   const firstSeq = last.header.seq + 1
@@ -333,11 +360,14 @@ function rewrite(
   const { store } = last.header
   markRepaired(fs, directory, scan.uncertain())
   restoreSetAside(fs, directory, store, scan.groups.byNumber)
-  // Between the two renames there is no log, so the record of its existence must be readable. An old log with a loss
-  // gets a position that it does not reach, and so does not open. For a whole one, a repetition would report that as a loss.
+  // Between the renames there is no log, and a readable `meta` is what keeps every release from
+  // creating an empty store. But a new `meta` must not let an old log open that has lost its end,
+  // so after a loss it claims a position that the old log does not reach. Without a loss it claims
+  // nothing, or a repeated salvage would report a loss that never happened.
   const claimed = scan.lost.length > 0 ? durable : 0
   if (meta === undefined) replaceMeta(fs, directory, { store, durable: claimed })
-  // The new log has no clean close, so a repetition with a damaged slot would doubt its end.
+  // Restores a damaged slot. The new log has no clean close, so with only one slot, a repeated
+  // salvage would report that its end may be lost.
   if (meta !== undefined && slotsOf(fs, directory).length < 2) replaceMeta(fs, directory, meta)
   const kept = folder === log ? `${directory}/${keptName(keptLogs(fs, directory) + 1)}` : folder
   if (kept !== folder) fs.rename(folder, kept)
@@ -348,7 +378,9 @@ function rewrite(
   return kept
 }
 
-/** Removes files by the numbers of their segments, `undefined` for what is none. */
+/**
+ * Removes the files that `isOld` selects by segment number, which is `undefined` for other files.
+ */
 function remove(fs: Fs, folder: string, isOld: (seq: number | undefined) => boolean): void {
   for (const name of fs.readdir(folder)) if (isOld(segmentSeq(name))) fs.unlink(`${folder}/${name}`)
 }
@@ -416,12 +448,12 @@ class LogWriter {
   }
 
   /**
-   * Adds a frame with records of one group, behind its state where the segment does not have that yet: the segments
-   * before may be removed. Returns its position.
+   * Adds a frame with records of one group, and returns its position. The group's first frame in
+   * each segment begins with its state, because collection may delete the earlier segments.
    */
   frame(state: RecordDraft, others: readonly RecordDraft[]): number {
     const most = frameBytes([state, ...others])
-    if (this.#used > 0 && this.#used + most > this.#buffer.length) this.#next()
+    if (this.#used > 0 && this.#used + most > this.#buffer.length) this.#nextSegment()
     const records = this.#group === state.group ? others : [state, ...others]
     this.#group = state.group
     const bytes = frameBytes(records)
@@ -436,8 +468,8 @@ class LogWriter {
     return positionAt(this.#header, offset)
   }
 
-  #next(): void {
-    const end = this.#place()
+  #nextSegment(): void {
+    const end = this.#writeSegment()
     this.#header = {
       ...this.#header,
       seq: this.#header.seq + 1,
@@ -451,7 +483,7 @@ class LogWriter {
   }
 
   /** Writes the segment; returns the offset at which its frames end. */
-  #place(): number {
+  #writeSegment(): number {
     const frames = this.#buffer.subarray(0, this.#used)
     const end = SEGMENT_HEADER_BYTES + this.#used
     createSegment(this.#fs, this.#folder, this.#header, frames, end).file.close()
@@ -460,6 +492,6 @@ class LogWriter {
 
   /** Writes the last segment; returns the position at which the log ends. */
   finish(): number {
-    return positionAt(this.#header, this.#place())
+    return positionAt(this.#header, this.#writeSegment())
   }
 }

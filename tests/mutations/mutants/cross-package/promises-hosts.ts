@@ -169,9 +169,9 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-hosts-dropped-group-keeps-snapshots',
     file: 'packages/storage-fs/src/fs-storage.ts',
-    find: 'this.#tidy(() => removeSnapshots(this.#platform.fs, this.directory, image.number))',
+    find: 'this.#tryRemove(() => removeSnapshots(this.#platform.fs, this.directory, image.number))',
     replace:
-      'this.#tidy(() => pruneSnapshots(this.#platform.fs, this.directory, image.number, [image.snapshot?.id], undefined))',
+      'this.#tryRemove(() => pruneSnapshots(this.#platform.fs, this.directory, image.number, [image.snapshot?.id], undefined))',
     breaks: 'The newest snapshot of a dropped group takes its space until the next start.',
     killedBy: [
       {

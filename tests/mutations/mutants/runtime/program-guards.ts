@@ -346,7 +346,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'program-guards-uncertain-reopens',
     file: `${source}/session-client.ts`,
-    find: 'uncertainIn = session',
+    find: 'pinnedSession = session',
     replace: 'void 0',
     breaks: 'An uncertain call stays in its session.',
     killedBy: [{ file: replay, name: 'an evicted' }],
@@ -370,7 +370,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'program-guards-kept-responses',
     file: `${source}/sessions.ts`,
-    find: 'this.#forget(session, session.floor)',
+    find: 'this.#dropResponses(session, session.floor)',
     replace: '',
     breaks: 'Acknowledged responses are dropped.',
     killedBy: [{ file: guards, name: 'sessions refuse' }],

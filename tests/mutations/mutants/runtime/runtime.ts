@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-sleeper-not-woken',
     file: `${src}/replica/replica.ts`,
-    find: "if (code === 'NOT_LEADER') this.#doubt(leader)",
+    find: "if (code === 'NOT_LEADER') this.#suspectLeader(leader)",
     replace: '',
     breaks: 'A follower that sleeps wakes by whatever is asked of it in its leader’s place.',
     killedBy: [

@@ -310,7 +310,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-segments-without-end',
     file: `${src}/log/journal.ts`,
-    find: 'isKept && !this.#isAdvanced',
+    find: 'isKept && !this.#hasRotatedForWrite',
     replace: 'isKept',
     breaks: 'A large entry is written where the disk has room for its segment and for no other.',
     killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'also behind moved records' }],
@@ -342,7 +342,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-stuck-file-fails-a-drop',
     file: `${src}/fs-storage.ts`,
-    find: 'this.#tidy(() => removeSnapshots(this.#platform.fs, this.directory, image.number))',
+    find: 'this.#tryRemove(() => removeSnapshots(this.#platform.fs, this.directory, image.number))',
     replace: 'removeSnapshots(this.#platform.fs, this.directory, image.number)',
     breaks: 'A group is dropped though the file of an old snapshot cannot be removed.',
     killedBy: [{ file: snapshots, name: 'holds up no write' }],
@@ -497,7 +497,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-start-waits-for-room',
     file: `${src}/log/journal.ts`,
-    find: '      if (this.#isStarting) this.#giveBack()\n',
+    find: '      if (this.#isStarting) this.#rejectPending()\n',
     replace: '',
     breaks: 'A start does not wait for room in the log.',
     killedBy: [`${tests}/space/start-without-room.test.ts`],

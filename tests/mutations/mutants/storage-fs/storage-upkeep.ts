@@ -51,8 +51,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-writes-as-arguments',
     file: `${src}/log/journal.ts`,
-    find: 'for (const write of writes) this.#unanswered.push(write)',
-    replace: 'this.#unanswered.push(...writes)',
+    find: 'for (const write of writes) this.#unacknowledged.push(write)',
+    replace: 'this.#unacknowledged.push(...writes)',
     breaks: 'One sync answers any number of writes.',
     killedBy: test('log/many-entries', 'as many writes'),
   },
@@ -532,7 +532,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-large-batch-refused-early',
     file: `${src}/log/journal.ts`,
-    find: '    this.#apart = write\n',
+    find: '    this.#oversizedWrite = write\n',
     replace: '',
     breaks: 'A batch larger than the ring that was refused does not return after a crash.',
     killedBy: test('lifecycle/closed-log', 'only once it cannot return'),

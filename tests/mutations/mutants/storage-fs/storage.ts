@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-full-log-not-cut',
     file: `${src}/log/journal.ts`,
-    find: '      await this.#cut()\n      await this.#pipe.discard()',
+    find: '      await this.#truncateToDurable()\n      await this.#pipe.discard()',
     replace: '      await this.#pipe.discard()',
     breaks: 'Nothing of a refused batch is there after a crash.',
     killedBy: [space],
@@ -282,8 +282,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-vote-acknowledged-early',
     file: `${src}/log/journal.ts`,
-    find: 'const waits = this.#unanswered.length > 0 || writes.some(({ hardState }) => hardState)',
-    replace: 'const waits = this.#unanswered.length > 0',
+    find: 'const waits = this.#unacknowledged.length > 0 || writes.some(({ hardState }) => hardState)',
+    replace: 'const waits = this.#unacknowledged.length > 0',
     breaks: 'A hard state is in two places before it is acknowledged.',
     killedBy: [space],
   },
@@ -442,7 +442,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-slot-taken-for-durable',
     file: `${src}/recovery/recovery.ts`,
-    find: '    settleSlot(metaFile, meta)\n',
+    find: '    rewriteNewestSlot(metaFile, meta)\n',
     replace: '',
     breaks: 'The slot before is not written over before the newest is on the disk.',
     killedBy: [{ file: `${tests}/faults/kill-and-cut.test.ts`, name: 'the last durable slot' }],
