@@ -423,8 +423,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-reserve-left-for-good',
     file: `${src}/allocation/ballast.ts`,
-    find: ' && !this.#isLeft',
-    replace: '',
+    find: ' && !this.#isLeft) return false',
+    replace: ') return false',
     breaks: 'A reserve that could not be removed once is given up at the next attempt.',
     killedBy: [{ file: `${tests}/space/unfinished-files.test.ts`, name: 'at the next attempt' }],
   },
