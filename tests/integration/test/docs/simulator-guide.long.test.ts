@@ -13,7 +13,6 @@ interface Guide {
   readonly traffic: Workload
   readonly survives: () => Promise<void>
   readonly noMoneyIsMade: (history: readonly OperationRecord[]) => string | undefined
-  readonly draw: (seed: number) => Promise<void>
 }
 
 const guide = fileURLToPath(new URL('../../../../docs/extend/simulation.md', import.meta.url))
