@@ -153,7 +153,7 @@ it.skipIf(process.platform !== 'linux')('do what they say', async () => {
   for (const id of FOUNDERS) await stop(id)
   await startAll()
   expect(await type(clients)).toContain('"reachable":true')
-  const [exported = ''] = on('a', clients).split('\n')
+  const exported = on('a', clients)
   for (const [, name = '', value = ''] of exported.matchAll(/(QUORATE_\w+)=(\S+)/g))
     environment[name] = value.startsWith('wss:') ? value : join(directory, value)
   const shown = await type(users)
