@@ -8,6 +8,7 @@ import { isText, noMachinePaths, noRegistryHosts, noTarballs } from './tidy/orig
 import {
   noAsync,
   noBannedGlobals,
+  noBsize,
   noIo,
   noNode,
   noSystemClock,
@@ -28,6 +29,7 @@ import { noEchoes } from './tidy/comments.ts'
 /** Every rule about a single file. */
 export const fileRules: readonly FileRule[] = [
   noBannedGlobals,
+  noBsize,
   noSystemClock,
   noIo,
   noNode,

@@ -28,6 +28,8 @@ const later = ['TO', 'DO'].join('')
 
 /** The samples, by rule. */
 export const samples: readonly Sample[] = [
+  sample('no-bsize', wrapper, 'const free = counts.bavail * counts.bsize', 1),
+  sample('no-bsize', wrapper, 'const free = volumeSpace(path, counts).freeBytes', 0),
   sample('named-contract', contract, "export * from './a.ts'", 1),
   sample('named-contract', contract, "export type * from './a.ts'; export * as b from './b.ts'", 2),
   sample('named-contract', contract, "export { a } from './a.ts'", 0),

@@ -54,6 +54,7 @@ const wrappers: Readonly<Record<string, readonly string[]>> = {
   'packages/core/src/memory-limits.ts': ['globalThis'],
   'packages/core/src/run-within.ts': ['globalThis'],
   'packages/core/src/shared.ts': ['globalThis'],
+  'packages/core/src/volume-space.ts': ['globalThis'],
   'packages/kv/src/disk/free-space.ts': ['globalThis'],
   'packages/kv/src/transactions/async-context.ts': ['globalThis'],
 }
@@ -238,4 +239,14 @@ export const noTopLevelAwait: FileRule = syntaxRule(
     }
     return 'await at the top level of a published module'
   },
+)
+
+/** Block counts are converted to bytes in one place, because `bsize` is not always their unit. */
+export const noBsize: FileRule = syntaxRule(
+  'no-bsize',
+  (path) => isPackageSource(path) && path !== 'packages/core/src/volume-space.ts',
+  (node) =>
+    ts.isIdentifier(node) && node.text === 'bsize'
+      ? 'bsize may be far larger than a block: use volumeSpace of core'
+      : undefined,
 )

@@ -12,7 +12,11 @@ export interface KvSchemaIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
 
-/** A schema of any library that implements [Standard Schema](https://standardschema.dev), such as Zod, Valibot or ArkType. */
+/**
+ * A synchronous [Standard Schema](https://standardschema.dev), such as one of Zod, Valibot or ArkType.
+ *
+ * Yup's schemas are always asynchronous, and do not work.
+ */
 export interface KvSchema<In = unknown, Out = In> {
   /** The members of the standard that a store uses. */
   readonly '~standard': {
@@ -81,7 +85,7 @@ function validate<Out>(schema: KvSchema<unknown, Out>, value: unknown): Validati
   const result = validateSync(schema, value)
   if (result !== undefined) return result as Validation<Out>
   const message =
-    'the schema of a view must be synchronous; run asynchronous checks before the write'
+    'the schema of a view must be synchronous; run asynchronous checks, and schemas of Yup, before the write'
   throw new QuorateError('INVALID_ARGUMENT', message)
 }
 

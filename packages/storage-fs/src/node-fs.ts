@@ -12,10 +12,11 @@ import {
   readSync,
   readdirSync,
   renameSync,
+  statfsSync,
   unlinkSync,
   writevSync,
 } from 'node:fs'
-import { freeSpace } from './files/free-space.ts'
+import { volumeSpace } from '@quorate/core'
 import type { Fs, FsFile } from './files/fs.ts'
 import { giveToOwner } from './files/ownership.ts'
 import { lockFile } from './lock/lock.ts'
@@ -95,6 +96,6 @@ export const nodeFs: Fs = {
       closeSync(fd)
     }
   },
-  statfs: freeSpace,
+  statfs: (path) => volumeSpace(path, statfsSync(path)),
   lock: lockFile,
 }

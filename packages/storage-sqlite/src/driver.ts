@@ -63,7 +63,7 @@ export function loadDriver(load: (name: string) => unknown = loadModule): Driver
   }
   throw new QuorateError(
     'NOT_SUPPORTED',
-    `SQLite storage needs a driver: Node ${process.versions.node} has no node:sqlite, and better-sqlite3 ${problem}. Use Node 22.13 or later, or run "npm install better-sqlite3@12 && npm rebuild better-sqlite3" (in a clone of Quorate: "npm run setup:sqlite")`,
+    `SQLite storage needs a driver: Node ${process.versions.node} has no node:sqlite, and better-sqlite3 ${problem}. Use Node 22.13 or later, or run "npm install better-sqlite3@12 && npm rebuild better-sqlite3" in the project that has Quorate installed (for a global install, add --global to both commands; in a clone of Quorate: "npm run setup:sqlite")`,
     { cause },
   )
 }

@@ -1,7 +1,7 @@
 // The log backend on SQLite: a table of entries, a table of states, and one fsync per transaction.
 import { chmodSync, existsSync, mkdirSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
-import { QuorateError, defined } from '@quorate/core'
+import { QuorateError, defined, volumeSpace } from '@quorate/core'
 import type { LogBackend } from '@quorate/storage-adapter'
 import { CommitCount } from './commit-count.ts'
 import type { Database, Driver, Statement } from './driver.ts'
@@ -116,8 +116,7 @@ export class SqliteBackend implements LogBackend {
   }
 
   freeBytes(): number {
-    const { bavail, bsize } = statfsSync(this.#directory)
-    return bavail * bsize
+    return volumeSpace(this.#directory, statfsSync(this.#directory)).freeBytes
   }
 
   reclaim(): void {

@@ -1,6 +1,7 @@
 // The file system calls that blocks need, so that tests can replace them by a model of power loss.
 import { mkdir, open, readdir, rename, rm, statfs, writeFile } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
+import { volumeSpace } from '@quorate/core'
 
 /** The content of a file. */
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
@@ -73,7 +74,6 @@ export const nodeFiles: Files = {
     if (process.platform !== 'win32') await withFile(path, 'r', (file) => file.sync())
   },
   async freeBytes(path) {
-    const { bavail, bsize } = await statfs(path)
-    return bavail * bsize
+    return volumeSpace(path, await statfs(path)).freeBytes
   },
 }

@@ -29,7 +29,7 @@ export interface CommandContext extends QueryContext {
 /**
  * A [Standard Schema](https://standardschema.dev), such as one of Zod, Valibot or ArkType.
  *
- * It must be synchronous.
+ * It must be synchronous, which Yup's schemas never are.
  */
 export interface ArgumentSchema {
   /** The property by which schema libraries implement the standard. */
@@ -97,6 +97,9 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    *
    * Each function receives the outputs of its schemas. Calls with invalid arguments fail with
    * `INVALID_ARGUMENT`.
+   *
+   * Only with `perKey` does TypeScript compare the schemas with the parameters, and give callers the
+   * schemas' input types. Otherwise use schemas whose input and output have the same JSON type.
    *
    * @defaultValue Any JSON values are accepted.
    */

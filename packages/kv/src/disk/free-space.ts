@@ -1,8 +1,10 @@
 // Tells whether the volume of a database is full. It need not be the volume of the log.
+import { volumeSpace } from '@quorate/core'
+import type { BlockCounts } from '@quorate/core'
 import type { KvDatabase } from './database.ts'
 
 interface NodeProcess {
-  getBuiltinModule(name: 'fs'): { statfsSync(path: string): { bavail: number; bsize: number } }
+  getBuiltinModule(name: 'fs'): { statfsSync(path: string): BlockCounts }
 }
 
 /** The free bytes on the volume of a database; `Infinity` if unknown. */
@@ -10,8 +12,7 @@ export function freeBytesOf({ location }: KvDatabase): number {
   if (location === undefined) return Infinity
   try {
     const node = Reflect.get(globalThis, 'process') as NodeProcess
-    const { bavail, bsize } = node.getBuiltinModule('fs').statfsSync(location)
-    return bavail * bsize
+    return volumeSpace(location, node.getBuiltinModule('fs').statfsSync(location)).freeBytes
   } catch {
     // Not Node, or not a directory.
     return Infinity

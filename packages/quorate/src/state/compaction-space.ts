@@ -1,6 +1,7 @@
 // Keeps LevelDB's compactions small on a nearly full volume. A compaction that runs out of space keeps its partial
 // output and stops the database, after which no delete can free anything.
 import { statfs } from 'node:fs/promises'
+import { volumeSpace } from '@quorate/core'
 import type { ClassicLevel } from 'classic-level'
 
 /** An automatic compaction copies up to twelve write buffers, and the next level, before it frees any of them. */
@@ -63,5 +64,5 @@ function hasBacklog(level: Level): boolean {
 /** `Infinity` if unknown. */
 async function freeBytes(level: Level): Promise<number> {
   const volume = await statfs(level.location).catch(() => undefined)
-  return volume === undefined ? Infinity : volume.bavail * volume.bsize
+  return volume === undefined ? Infinity : volumeSpace(level.location, volume).freeBytes
 }

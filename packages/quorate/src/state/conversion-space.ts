@@ -1,7 +1,7 @@
 // A host that changes its mode writes a second copy of its data before it frees the first.
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, volumeSpace } from '@quorate/core'
 
 /**
  * Refuses a conversion unless the volume has as many free bytes as the data takes now.
@@ -14,9 +14,9 @@ export function checkConversionSpace(directory: string, target: 'memory' | 'disk
     target === 'memory' ? ['state'] : ['log', 'snapshots', 'log.sqlite', 'sqlite-snapshots']
   const needed = sources.reduce((sum, name) => sum + bytesOf(join(directory, name)), 0)
   if (needed === 0) return
-  const { bavail, bsize } = fs.statfsSync(directory)
-  if (bavail * bsize >= needed) return
-  const message = `switching the state to ${target} needs about ${needed} free bytes in ${directory}, which has ${bavail * bsize}: enlarge the volume, or start in the previous mode and delete keys`
+  const { freeBytes } = volumeSpace(directory, fs.statfsSync(directory))
+  if (freeBytes >= needed) return
+  const message = `switching the state to ${target} needs about ${needed} free bytes in ${directory}, which has ${freeBytes}: enlarge the volume, or start in the previous mode and delete keys`
   throw new QuorateError('NO_SPACE', message)
 }
 

@@ -1,4 +1,4 @@
-// Where systems differ: what a path is, which directories may be listed, and what a block of a disk is.
+// Where systems differ: what a path is, which directories may be listed, and how much space is free.
 import {
   chmodSync,
   chownSync,
@@ -13,7 +13,6 @@ import { join, win32 } from 'node:path'
 import { noMetrics, silentLogger, systemClock } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import { makeDirectories } from '../../src/files/directories.ts'
-import { blockBytes, freeSpace } from '../../src/files/free-space.ts'
 import type { Fs } from '../../src/files/fs.ts'
 import { nodeFs } from '../../src/node-fs.ts'
 import { fsStorage, salvageStore } from '../../src/index.ts'
@@ -138,19 +137,8 @@ it.skipIf(process.getuid?.() !== 0)(
 )
 
 describe('the room on a disk', () => {
-  const counts = { bsize: 1_048_576, blocks: 1000, bavail: 500 }
-
-  it.each([
-    ['as the system says', { ...counts, frsize: 4096 }, undefined, 4096],
-    ['as the size of a block, where that is one', { ...counts, bsize: 4096 }, undefined, 4096],
-    ['as `df` says, where it is the size of a transfer', counts, 3996, 4096],
-    ['as well as can be, where nothing says', counts, undefined, 1_048_576],
-  ])('is counted %s', (_how, given, kibibytes, expected) => {
-    expect(blockBytes(given, () => kibibytes)).toBe(expected)
-  })
-
   it('is less than all of it', () => {
-    const { freeBytes, totalBytes } = freeSpace(tmpdir())
+    const { freeBytes, totalBytes } = nodeFs.statfs(tmpdir())
     expect(freeBytes).toBeGreaterThan(0)
     expect(freeBytes).toBeLessThanOrEqual(totalBytes)
   })

@@ -48,11 +48,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-lock-space-in-transfers',
-    file: `${src}/files/free-space.ts`,
+    file: 'packages/core/src/volume-space.ts',
     find: '  if (frsize !== undefined && frsize > 0) return frsize\n',
     replace: '',
     breaks: 'The room on a disk is counted in its blocks.',
-    killedBy: [{ file: platforms, name: 'as the system says' }],
+    killedBy: [{ file: 'packages/core/test/volume-space.test.ts', name: 'if Node reports it' }],
   },
   {
     id: 'storage-lock-file-taken-for-socket',
