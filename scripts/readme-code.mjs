@@ -82,7 +82,7 @@ const commentScope = [
   "import { keyParts, openStore, textCodec, type Kv } from 'quorate'",
   "import { z } from 'zod'",
   "import { createBlobs } from '@quorate/blobs'",
-  "import { createCluster, defineStore, hostStore, shardedStore, type Cluster } from '@quorate/cluster'",
+  "import { createCluster, defineStore, hostStore, type Cluster } from '@quorate/cluster'",
   "import { createKv, type HostedKv, type KvView } from '@quorate/kv'",
   "import { connectLog, createLog } from '@quorate/log'",
   "import { paxos } from '@quorate/paxos'",

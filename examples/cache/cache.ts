@@ -1,7 +1,7 @@
 // A read-through cache for all processes of a service. A miss takes a lease on the key: other callers wait for its
 // holder, and an invalidation revokes it, so that a slow load cannot store an outdated value.
 import { setTimeout } from 'node:timers/promises'
-import type { KvOperations } from '@quorate/kv'
+import type { KvView } from '@quorate/kv'
 import { jsonCodec } from '@quorate/kv'
 
 const POLL_MS = 20
@@ -24,20 +24,17 @@ export interface Cache<T> {
   invalidate(key: string): Promise<void>
 }
 
-export function cache<T>(
-  kv: KvOperations,
-  { prefix, ttlMs, leaseMs, load }: CacheOptions<T>,
-): Cache<T> {
-  const slots = kv.withCodec(jsonCodec<Slot<T>>())
+export function cache<T>(kv: KvView, { prefix, ttlMs, leaseMs, load }: CacheOptions<T>): Cache<T> {
+  const slots = kv.at(prefix, jsonCodec<Slot<T>>())
 
   async function fill(key: string, version: number): Promise<T> {
     try {
       const value = await load(key)
-      await slots.compareAndSet(prefix + key, { version }, { state: 'ready', value }, { ttlMs })
+      await slots.compareAndSet(key, { version }, { state: 'ready', value }, { ttlMs })
       return value
     } catch (error) {
       // Lets the next caller try at once. If this fails too, the lease expires.
-      await slots.compareAndSet(prefix + key, { version }, undefined).catch(() => {})
+      await slots.compareAndSet(key, { version }, undefined).catch(() => {})
       throw error
     }
   }
@@ -45,11 +42,11 @@ export function cache<T>(
   return {
     async get(key) {
       for (;;) {
-        const slot = (await slots.get(prefix + key))?.value
+        const slot = (await slots.get(key))?.value
         if (slot?.state === 'ready') return slot.value
         if (slot === undefined) {
           const lease = await slots.compareAndSet(
-            prefix + key,
+            key,
             { absent: true },
             { state: 'loading' },
             { ttlMs: leaseMs },
@@ -60,7 +57,7 @@ export function cache<T>(
       }
     },
     async invalidate(key) {
-      await slots.delete(prefix + key)
+      await slots.delete(key)
     },
   }
 }

@@ -1,6 +1,6 @@
 // Three hosts with a store, in one process. In production each is a process, and they use `webSockets()`.
 import type { HostStorage } from '@quorate/core'
-import type { Kv, KvOptions } from '@quorate/kv'
+import type { HostedKv, KvOptions } from '@quorate/kv'
 import { createKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
@@ -14,7 +14,7 @@ export const consensus = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 50 
 
 export interface Member {
   readonly host: Host
-  readonly kv: Kv
+  readonly kv: HostedKv
 }
 
 export type Cluster = readonly [Member, Member, Member] & AsyncDisposable

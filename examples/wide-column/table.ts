@@ -1,7 +1,7 @@
 // A wide-column table on sorted ranges. Each column of a row is one key, `TABLE/ROW\0FAMILY:QUALIFIER`, whose
 // value lists its versions, newest first.
 import { QuorateError, checkId } from '@quorate/core'
-import type { BatchOp, KvOperations } from '@quorate/kv'
+import type { BatchOp, KvView } from '@quorate/kv'
 import { jsonCodec } from '@quorate/kv'
 
 type Versions = readonly string[]
@@ -41,12 +41,8 @@ export function rowPrefixBytes(key: Uint8Array): number {
   return key.includes(0) ? key.indexOf(0) + 1 : key.length
 }
 
-export function table(
-  kv: KvOperations,
-  name: string,
-  families: Readonly<Record<string, Family>>,
-): Table {
-  const store = kv.withCodec(jsonCodec<Versions>())
+export function table(kv: KvView, name: string, families: Readonly<Record<string, Family>>): Table {
+  const store = kv.at('', jsonCodec<Versions>())
   const prefix = `${checkId(name, 'a table')}/`
 
   function rowPrefix(row: string): string {

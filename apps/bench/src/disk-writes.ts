@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { createRandom } from '@quorate/core'
-import type { Kv, KvDatabase } from '@quorate/kv'
+import type { HostedKv, KvDatabase } from '@quorate/kv'
 import { ClassicLevel } from 'classic-level'
 import { openStore } from 'quorate'
 import { closedLoop } from './durable-puts/load.ts'
@@ -46,7 +46,7 @@ async function repeat(count: number, clients: number, job: () => Promise<unknown
 }
 
 async function fill(
-  kv: Pick<Kv, 'batch' | 'shardOf'>,
+  kv: Pick<HostedKv, 'batch' | 'shardOf'>,
   from: number,
   to: number,
   valueBytes: number,

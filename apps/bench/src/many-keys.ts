@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { createKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
@@ -40,7 +40,7 @@ async function usedBytes(): Promise<NodeJS.MemoryUsage> {
   return process.memoryUsage()
 }
 
-async function withStore<T>(directory: string, job: (kv: Kv) => Promise<T>): Promise<T> {
+async function withStore<T>(directory: string, job: (kv: HostedKv) => Promise<T>): Promise<T> {
   const transport = memoryNetwork().transport()
   await using host = await createHost({ id: 'a', transport, storage: fsStorage(directory) })
   const partitioner = hashRing({ members: ['a'], shards: SHARDS, replicas: 1 })
@@ -49,7 +49,7 @@ async function withStore<T>(directory: string, job: (kv: Kv) => Promise<T>): Pro
 }
 
 /** The number of keys, once every shard has answered a linearizable read. */
-async function keysOf(kv: Kv): Promise<number> {
+async function keysOf(kv: HostedKv): Promise<number> {
   await kv.getMany(
     Array.from({ length: BATCH }, (_, at) => entry(at).key),
     patient,
@@ -74,7 +74,7 @@ async function begin(what: string): Promise<(keys: number) => Promise<object>> {
 }
 
 /** Writes existing keys, first beside nothing and then beside a snapshot of every shard. */
-async function stallsOf(kv: Kv): Promise<object[]> {
+async function stallsOf(kv: HostedKv): Promise<object[]> {
   const put = (number: number): Promise<unknown> => {
     const { key, value } = entry(number % KEYS)
     return kv.put(key, value, patient)

@@ -21,7 +21,7 @@ const startHere = {
   paxos: ['paxos', 'PaxosOptions'],
   ring: ['hashRing', 'rendezvous', 'shardTable', 'rangeTable', 'diff'],
   runtime: ['createHost', 'replicate', 'Host'],
-  cluster: ['defineStore', 'shardedStore', 'createCluster'],
+  cluster: ['defineStore', 'hostStore', 'createCluster'],
   core: [
     'StateMachine',
     'HostStorage',

@@ -91,7 +91,6 @@ export function documentedBy(member) {
   const origin = member.inheritedFrom?.reflection
   if (!isMethod(member) || !owner?.isDeclaration() || !origin?.isDeclaration()) return undefined
   if (owner.getFullName() === 'quorate.Kv') return undefined
-  if (origin.isDeprecated() && !owner.isDeprecated()) return undefined
   const inherited = owner.children?.filter((one) => isMethod(one) && one.inheritedFrom) ?? []
   return inherited.length > INHERITED_METHODS_MAX ? (documentedBy(origin) ?? origin) : undefined
 }

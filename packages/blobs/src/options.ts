@@ -2,7 +2,7 @@
 import type { Cluster } from '@quorate/cluster'
 import type { AbortOptions } from '@quorate/core'
 import { QuorateError, checkInteger, isId, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { Kv, KvIdentity, KvOperations } from '@quorate/kv'
+import type { BasicKv, EmbeddedKv, KvIdentity } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import type { BlobsSimulation } from './blocks/simulated-files.ts'
 
@@ -15,7 +15,7 @@ export interface BlobsOptions extends AbortOptions {
    *
    * Pass the same store on every host. Blobs follow the cluster of a managed store.
    */
-  readonly kv: KvOperations
+  readonly kv: BasicKv
   /** The directory for this host's blocks; created if it is missing. */
   readonly directory: string
   /**
@@ -155,7 +155,7 @@ export function settingsOf(options: BlobsOptions): Settings {
     throw invalid('name', '1 to 32 of A-Z, a-z, 0-9, "_" and "-"')
   if (zone !== undefined && !isId(zone))
     throw invalid('zone', '1 to 64 of A-Z, a-z, 0-9, "_" and "-"')
-  const { cluster, identity, name: kvName } = kv as Partial<Kv>
+  const { cluster, identity, name: kvName } = kv as Partial<EmbeddedKv>
   return {
     ...settings,
     cluster: cluster?.host.id === host.id ? cluster : undefined,

@@ -1,7 +1,7 @@
 // Each run has a lock, so that another process takes over after a crash, and a record that it has completed.
 import { QuorateError, onAbort } from '@quorate/core'
 import type { AbortOptions, Unsubscribe } from '@quorate/core'
-import type { KvLocks, KvStore, Lock } from '@quorate/kv'
+import type { AdapterKv, Lock, LockOptions } from '@quorate/kv'
 import { areStopped, onDropped, tasksOf } from './tasks.ts'
 import type { NodeCron } from './tasks.ts'
 
@@ -37,7 +37,11 @@ const TTL_MIN_MS = 1_000
 /** How far clocks and busy processes may be apart before a run is taken for another one. */
 const REMEMBERED_MS = 3_600_000
 
-type Store = KvStore & Pick<KvLocks, 'lock'>
+/** The calls that a run coordinator uses. Every store and view has them. */
+export interface CoordinatorKv extends AdapterKv {
+  /** Acquires a distributed lock; see `KvView.lock`. */
+  lock(name: string, options?: LockOptions): Promise<Lock | undefined>
+}
 
 /** A job that this process runs. */
 interface Run {
@@ -48,7 +52,7 @@ interface Run {
 
 /** Coordinates the runs of one process. */
 export class Coordinator implements RunCoordinator {
-  readonly #kv: Store
+  readonly #kv: CoordinatorKv
   readonly #prefix: string
   readonly #libraries: Promise<readonly NodeCron[]>
   readonly #runs = new Map<string, Run>()
@@ -58,7 +62,7 @@ export class Coordinator implements RunCoordinator {
   /** Called once no job runs any more. */
   readonly #whenIdle: (() => void)[] = []
 
-  constructor(kv: Store, prefix: string, libraries: Promise<readonly NodeCron[]>) {
+  constructor(kv: CoordinatorKv, prefix: string, libraries: Promise<readonly NodeCron[]>) {
     this.#kv = kv
     this.#prefix = prefix
     this.#libraries = libraries

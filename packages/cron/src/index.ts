@@ -5,12 +5,12 @@
  * @packageDocumentation
  */
 import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { KeyPart, KvLocks, KvStore } from '@quorate/kv'
+import type { KeyPart } from '@quorate/kv'
 import { Coordinator } from './coordinator.ts'
-import type { RunCoordinator } from './coordinator.ts'
+import type { CoordinatorKv, RunCoordinator } from './coordinator.ts'
 import { loadNodeCron } from './library.ts'
 
-export type { RunCoordinator } from './coordinator.ts'
+export type { CoordinatorKv, RunCoordinator } from './coordinator.ts'
 
 /** Options of {@link runCoordinator}. */
 export interface RunCoordinatorOptions<Prefix = string> {
@@ -46,7 +46,7 @@ export interface RunCoordinatorOptions<Prefix = string> {
  * ```
  */
 export function runCoordinator(
-  kv: KvStore & Pick<KvLocks, 'lock'>,
+  kv: CoordinatorKv,
   options: RunCoordinatorOptions<string | readonly KeyPart[]> = {},
 ): RunCoordinator {
   requirePart('the store of runCoordinator', kv, ['lock', 'get'], '(await openStore()).kv')

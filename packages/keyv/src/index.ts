@@ -6,7 +6,7 @@
  * @packageDocumentation
  */
 import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { Consistency, KeyPart, KvStore, WriteStep } from '@quorate/kv'
+import type { AdapterKv, Consistency, KeyPart, WriteStep } from '@quorate/kv'
 
 /** Options of a {@link KeyvStore}. */
 export interface KeyvStoreOptions<Prefix = string> {
@@ -68,7 +68,7 @@ export class KeyvStore {
   namespace: string | undefined = undefined
   /** Declares the `redis` dialect, because Keyv 5 provides `iterator` only for known dialects. */
   readonly opts: { readonly dialect: string; readonly url: string } = { dialect: 'redis', url: '' }
-  readonly #kv: KvStore
+  readonly #kv: AdapterKv
   readonly #prefix: string
   readonly #reads: { readonly consistency?: Consistency | undefined }
   #isKeyv6 = false
@@ -79,7 +79,7 @@ export class KeyvStore {
    * @param kv The `kv` of `openStore`, or a client from `connect`. The adapter never closes it.
    * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
    */
-  constructor(kv: KvStore, options: KeyvStoreOptions<string | readonly KeyPart[]> = {}) {
+  constructor(kv: AdapterKv, options: KeyvStoreOptions<string | readonly KeyPart[]> = {}) {
     requirePart('the store of KeyvStore', kv, ['batch', 'deleteRange'], 'store.kv of openStore')
     rejectUnknownOptions(options, OPTIONS, 'KeyvStore')
     const { prefix: given = 'keyv/', consistency } = options

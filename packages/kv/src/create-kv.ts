@@ -207,11 +207,14 @@ export interface KvOptions {
 }
 
 /**
- * An embedded store, whose `identity` may be missing.
+ * The members of {@link EmbeddedKv}, under a name that means any store or view in `quorate`.
  *
  * @deprecated Use `Kv` of `quorate` for any store or view, and {@link HostedKv} for the members of a host.
  */
-export interface Kv extends KvView, KvBackups, KvLifetime, EventSource<KvEvents> {
+export interface Kv extends EmbeddedKv {}
+
+/** An embedded store or a wrapper of one: a {@link HostedKv} whose `identity` may be missing. */
+export interface EmbeddedKv extends KvView, KvBackups, KvLifetime, EventSource<KvEvents> {
   /** Administration of hosts, shards and users. */
   readonly admin: KvAdmin
   /** The cluster of a managed store, which also places topics, blobs and custom stores; otherwise `undefined`. */
@@ -281,7 +284,7 @@ export interface Kv extends KvView, KvBackups, KvLifetime, EventSource<KvEvents>
  * await kv.put('greeting', 'hello')
  * ```
  */
-export interface HostedKv extends Kv {
+export interface HostedKv extends EmbeddedKv {
   /** How this host has started, and its cluster and disk ids. */
   readonly identity: KvIdentity
 }
@@ -320,7 +323,7 @@ const A_DATABASE = 'new ClassicLevel(directory), of classic-level 3'
 
 const stores = sharedState('kv/stores', () => new WeakMap<object, Store>())
 
-/** The store behind a {@link Kv} that {@link createKv} made. */
+/** The store behind a {@link HostedKv} that {@link createKv} made. */
 export function storeOf(kv: object): Store {
   const store = stores.get(kv)
   if (store === undefined) throw new TypeError('the store was not made by createKv')
@@ -421,7 +424,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     options: options.managed,
     managed: () => managed,
   }
-  const kv = new EmbeddedKv(parts, {
+  const kv = new KvOnHost(parts, {
     router: store.router,
     calls: new ActiveCalls(),
     origin: { cluster: host.cluster, store: name },
@@ -551,7 +554,7 @@ interface EmbeddedParts {
   readonly managed: () => ManagedPlacement | undefined
 }
 
-class EmbeddedKv extends LockingOperations implements HostedKv {
+class KvOnHost extends LockingOperations implements HostedKv {
   readonly name: string
   readonly host: NodeId
   readonly admin: KvAdmin

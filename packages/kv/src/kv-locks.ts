@@ -252,6 +252,7 @@ export interface UnlimitedWait {
  *
  * @deprecated Use `Kv` of `quorate`, which is `KvView` in this package.
  */
+// oxlint-disable-next-line typescript/no-deprecated -- both are deprecated
 export interface StoreLocks extends KvLocks {
   /** Waits for a lock, as {@link KvLocks.lock}. */
   lock(name: string, options?: LockOptions & UnlimitedWait): Promise<Lock>

@@ -6,7 +6,7 @@
  * @packageDocumentation
  */
 import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { KeyPart, KvEntry, KvStore } from '@quorate/kv'
+import type { AdapterKv, KeyPart, KvEntry } from '@quorate/kv'
 import { SharingCheck } from './sharing.ts'
 
 /** Options of {@link rateLimitStore}. */
@@ -74,7 +74,7 @@ export interface RateLimitStore {
  * ```
  */
 export function rateLimitStore(
-  kv: KvStore,
+  kv: AdapterKv,
   options: RateLimitOptions<string | readonly KeyPart[]> = {},
 ): RateLimitStore {
   requirePart(
@@ -96,12 +96,12 @@ export function rateLimitStore(
 class Counters implements RateLimitStore {
   readonly localKeys = false
   readonly prefix: string
-  readonly #kv: KvStore
+  readonly #kv: AdapterKv
   /** Absent with an explicit prefix, which limiters may share on purpose. */
   readonly #sharing: SharingCheck | undefined
   #windowMs = 60_000
 
-  constructor(kv: KvStore, prefix: string, hasDefaultPrefix: boolean) {
+  constructor(kv: AdapterKv, prefix: string, hasDefaultPrefix: boolean) {
     this.#sharing = hasDefaultPrefix ? new SharingCheck(kv, prefix) : undefined
     this.#kv = kv
     this.prefix = prefix

@@ -2,25 +2,25 @@
 // marker keys, because clients, views and wrappers do not reveal which store they reach.
 import { randomUUID } from 'node:crypto'
 import { sharedState } from '@quorate/core'
-import type { KvStore } from '@quorate/kv'
+import type { AdapterKv } from '@quorate/kv'
 
 /** The shortest time between two checks of a limiter. */
 const CHECK_MS = 60_000
 
 /** The first limiter of each `kv` object that has no explicit prefix. */
-const unprefixed = sharedState('rate-limit/unprefixed', () => new WeakMap<KvStore, object>())
+const unprefixed = sharedState('rate-limit/unprefixed', () => new WeakMap<AdapterKv, object>())
 /** Identifies this process, and counts its limiters. Containers can have equal process ids. */
 const thisProcess = sharedState('rate-limit/process', () => ({ id: randomUUID(), limiters: 0 }))
 
 /** Looks for other limiters that use the counters of one limiter, and warns at most once. */
 export class SharingCheck {
-  readonly #kv: KvStore
+  readonly #kv: AdapterKv
   readonly #prefix: string
   readonly #number = ++thisProcess.limiters
   #nextMs = 0
   #hasWarned = false
 
-  constructor(kv: KvStore, prefix: string) {
+  constructor(kv: AdapterKv, prefix: string) {
     this.#kv = kv
     this.#prefix = prefix
   }

@@ -2,7 +2,7 @@
 // the limits allow. The commands of a client that does not read its replies wait in a backlog.
 import type { Socket } from 'node:net'
 import type { Timer } from '@quorate/core'
-import type { KvCaller, KvStore } from '@quorate/kv'
+import type { AdapterKv, KvCaller } from '@quorate/kv'
 import { ClientShares, TOO_MANY_CLIENTS } from './client-shares.ts'
 import { shownText, wrongCount } from './commands/arguments.ts'
 import { hasArity } from './commands/command.ts'
@@ -126,7 +126,7 @@ export class Client implements Session {
     socket.on('end', () => this.#pump())
   }
 
-  get kv(): KvStore {
+  get kv(): AdapterKv {
     return this.server.users.storeOf(this.caller)
   }
 

@@ -19,7 +19,7 @@ import {
 } from '@quorate/core'
 import type { AbortOptions, Clock, Closeable, Lifecycle, Logger } from '@quorate/core'
 import { kvLimits, serviceAccess } from '@quorate/kv'
-import type { Consistency, KvStore, KvView } from '@quorate/kv'
+import type { AdapterKv, Consistency, KvView } from '@quorate/kv'
 import { certificateGate, requiresCertificate } from './certificate-gate.ts'
 import { checkKey } from './certificate-key.ts'
 import { Client } from './client.ts'
@@ -206,7 +206,7 @@ const KEEP_ALIVE_MS = 300_000
  * console.log(`connect with: redis-cli -p ${server.port}`)
  * ```
  */
-export async function serveRedis(kv: KvStore, options: RedisOptions = {}): Promise<RedisServer> {
+export async function serveRedis(kv: AdapterKv, options: RedisOptions = {}): Promise<RedisServer> {
   requirePart(
     'the store of serveRedis',
     kv,

@@ -4,7 +4,7 @@
  *
  * @packageDocumentation
  */
-import type { KeyPart, KvStore } from '@quorate/kv'
+import type { AdapterKv, KeyPart } from '@quorate/kv'
 import type { AnySession } from './record.ts'
 import { Sessions, answer } from './sessions.ts'
 import type { SessionStoreOptions } from './sessions.ts'
@@ -47,7 +47,7 @@ export class SessionStore {
    * @param kv The `kv` of `openStore`, or a client from `connect`. The adapter never closes it.
    * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
    */
-  constructor(kv: KvStore, options: SessionStoreOptions<string | readonly KeyPart[]> = {}) {
+  constructor(kv: AdapterKv, options: SessionStoreOptions<string | readonly KeyPart[]> = {}) {
     this.#sessions = new Sessions(kv, options)
   }
 

@@ -5,7 +5,7 @@
  * @packageDocumentation
  */
 import type { ServerResponse } from 'node:http'
-import type { KeyPart, KvStore } from '@quorate/kv'
+import type { AdapterKv, KeyPart } from '@quorate/kv'
 import { Store } from 'express-session'
 import type { SessionData } from 'express-session'
 import { Sessions, answer } from './sessions.ts'
@@ -40,7 +40,7 @@ export class SessionStore extends Store {
    * @param kv The `kv` of `openStore`, or a client from `connect`. The adapter never closes it.
    * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
    */
-  constructor(kv: KvStore, options: SessionStoreOptions<string | readonly KeyPart[]> = {}) {
+  constructor(kv: AdapterKv, options: SessionStoreOptions<string | readonly KeyPart[]> = {}) {
     super()
     this.#sessions = new Sessions(kv, options)
   }

@@ -1,7 +1,7 @@
 // What the stores for Express and for Fastify have in common: sessions as JSON, each under a key of its own that
 // lives as long as its cookie.
 import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { KeyPart, KvStore } from '@quorate/kv'
+import type { AdapterKv, KeyPart } from '@quorate/kv'
 import { contentOf, decodeSession, encodeSession } from './record.ts'
 import type { AnySession } from './record.ts'
 
@@ -34,11 +34,11 @@ const RENEWAL_SLACK = { share: 0.01, msMax: 60_000 }
 
 /** Sessions of one store, by their IDs. */
 export class Sessions {
-  readonly #kv: KvStore
+  readonly #kv: AdapterKv
   readonly #prefix: string
   readonly #ttlMs: number
 
-  constructor(kv: KvStore, options: SessionStoreOptions<string | readonly KeyPart[]>) {
+  constructor(kv: AdapterKv, options: SessionStoreOptions<string | readonly KeyPart[]>) {
     requirePart('the store of SessionStore', kv, ['transact', 'scan'], 'store.kv of openStore')
     rejectUnknownOptions(options, OPTIONS, 'SessionStore')
     const { prefix: given = 'session/', ttlMs = DAY_MS } = options

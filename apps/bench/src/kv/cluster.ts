@@ -1,7 +1,7 @@
 // Hosts, stores and a client in one process: everything but disks and sockets is as it is in use.
 import type { ConsensusFactory, Partitioner, Transport } from '@quorate/core'
 import { connect, createKv, serveKv } from '@quorate/kv'
-import type { Kv, KvClient, ManagedOptions } from '@quorate/kv'
+import type { HostedKv, KvClient, ManagedOptions } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
@@ -14,7 +14,7 @@ export type Algorithm = 'raft' | 'paxos'
 /** A cluster of one process. */
 export interface BenchCluster {
   /** The stores, by host. */
-  readonly stores: readonly Kv[]
+  readonly stores: readonly HostedKv[]
   /** A client that is connected to all hosts. */
   readonly client: KvClient
   /** Ends everything. */

@@ -1,6 +1,6 @@
 // How long writes wait while the shard that they go to is moved to another host, leader and all, or
 // is split and merged again: what the slowest of them saw, beside a time in which nothing moved.
-import type { KvAdmin, KvClient, Placement } from '@quorate/kv'
+import type { KvAdmin, KvClient, ShardMap } from '@quorate/kv'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { round } from '../record.ts'
 import { startCluster } from './cluster.ts'
@@ -83,7 +83,7 @@ async function splitAndMerge(client: KvClient, keys: number): Promise<void> {
 }
 
 async function calm(admin: KvAdmin): Promise<void> {
-  const busy = ({ shards }: Placement): boolean =>
+  const busy = ({ shards }: ShardMap): boolean =>
     shards.some(({ move: one, handover, receiving, forgetting }) =>
       [one, handover, receiving, forgetting].some((change) => change !== undefined),
     )

@@ -2,7 +2,7 @@
 // loses the zone of the next leader. Every shard gets a key before and after each repair, and all keys are read back.
 import type { Transport } from '@quorate/core'
 import { connect, createKv, serveKv } from '@quorate/kv'
-import type { Kv, KvClient, ShardMap } from '@quorate/kv'
+import type { HostedKv, KvClient, ShardMap } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
 import { simCluster } from '@quorate/sim'
@@ -61,7 +61,7 @@ export async function loseHostAndZone(size: Size, log: (line: string) => void = 
 class Run {
   readonly #size: Size
   readonly #log: (line: string) => void
-  readonly #stores = new Map<string, Kv>()
+  readonly #stores = new Map<string, HostedKv>()
   readonly #keys: string[] = []
   /** What each host has sent. */
   readonly #sent = new Map<Transport, Traffic>()

@@ -1,7 +1,7 @@
 // A store on three simulated hosts whose links have chosen round trips. Disks and CPUs take no time.
 import type { ClientDialer, ClientListener, ConsensusFactory, Transport } from '@quorate/core'
 import { createKv, serveKv } from '@quorate/kv'
-import type { Kv, ManagedOptions } from '@quorate/kv'
+import type { HostedKv, ManagedOptions } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
@@ -17,7 +17,7 @@ interface Setup {
   readonly managed: (host: string) => ManagedOptions
   /** Serves a host's clients; by default with `serveKv`. */
   readonly serve?: (host: {
-    kv: Kv
+    kv: HostedKv
     consensus: ConsensusFactory
     listener: ClientListener
     advertise: string

@@ -1,6 +1,6 @@
 // A lab's hosts on the simulator: the same settings and commands give the same run, in a browser as in Node.
 import type { GroupId, NodeId, StateMachine } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { serveKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import type { Fault, RecordedFrame, SimCluster } from '@quorate/sim'
@@ -29,7 +29,7 @@ export async function simulatedCluster(
   onMachine?: (machine: StateMachine) => void,
 ): Promise<Cluster> {
   const traffic = new Traffic(observer.onEvent)
-  const stores = new Map<NodeId, Kv>()
+  const stores = new Map<NodeId, HostedKv>()
   const groups = Array.from({ length: settings.shards }, (_, shard) => groupOf(shard))
   const ordered = new Set<NodeId>()
   const frames = new WeakMap<Flight, RecordedFrame>()
@@ -88,7 +88,7 @@ export async function simulatedCluster(
     inject: (host, name) => sim.plan([faultOf(host, name, sim.stored(host)[0] ?? MAP_GROUP)]),
     read: (host, key, reads) =>
       new Promise((resolve) => {
-        sim.enter(host, () => resolve(readKey(stores.get(host) as Kv, key, reads)))
+        sim.enter(host, () => resolve(readKey(stores.get(host) as HostedKv, key, reads)))
       }),
     client: (name) => sim.client(name),
     fail: (error) => sim.fail(error),

@@ -1,7 +1,7 @@
 // The store that every host of a lab runs, whether the host is simulated or a process.
 import type { Partitioner } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { createKv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -40,7 +40,7 @@ export function startStore(
   settings: LabSettings,
   traffic: Traffic,
   rejoin = false,
-): Promise<Kv> {
+): Promise<HostedKv> {
   return createKv({
     // The default depends on the machine, and a seed must replay anywhere.
     quotaBytes: Infinity,
@@ -53,7 +53,7 @@ export function startStore(
 }
 
 /** Reads a key; the outcome in words. */
-export async function readKey(store: Kv, key: string, consistency: Reads): Promise<string> {
+export async function readKey(store: HostedKv, key: string, consistency: Reads): Promise<string> {
   try {
     const entry = await store.get(key, { consistency, timeoutMs: READ_MS })
     return entry === undefined ? 'there is none' : `"${entry.text()}"`

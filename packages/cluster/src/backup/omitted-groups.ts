@@ -54,7 +54,7 @@ export function warnOfOmittedGroups(job: BackupJob, groups: readonly GroupId[]):
   const names =
     groups.slice(0, NAMES_MAX).join(', ') + (groups.length > NAMES_MAX ? ' and more' : '')
   job.warn(
-    `the backup omits groups created with replicate or createReplica (${names}): use shardedStore for state that needs backups`,
+    `the backup omits groups created with replicate or createReplica (${names}): use defineStore for state that needs backups`,
   )
 }
 

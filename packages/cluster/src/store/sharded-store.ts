@@ -11,6 +11,8 @@ import { checkSpec } from './spec.ts'
  * Options of {@link shardedStore}, which must be the same on every host.
  *
  * Each shard has its own state.
+ *
+ * @deprecated Use {@link defineStore} and its options.
  */
 export interface ShardedStoreOptions<State, Commands, Queries> extends StateDefinition<
   State,
@@ -45,7 +47,11 @@ export interface ShardedStoreOptions<State, Commands, Queries> extends StateDefi
   readonly functionTimeoutMs?: number | undefined
 }
 
-/** A custom store on one host. It reaches every shard, wherever its leader is. */
+/**
+ * A custom store on one host. It reaches every shard, wherever its leader is.
+ *
+ * @deprecated Use the result of {@link hostStore}.
+ */
 export interface ShardedStore<Functions> extends AsyncDisposable {
   /** The number of shards. */
   readonly shards: number
@@ -81,8 +87,7 @@ const OPTIONS: OptionNames<AnyOptions<object>> = {
  * Defines a custom store and opens it on this host.
  *
  * Call `shardedStore` on every host. The promise resolves without waiting for the other hosts, and
- * the first call to the store creates the shards. {@link defineStore} adds versions, timers and
- * remote clients, and can open the same data.
+ * the first call to the store creates the shards.
  *
  * @typeParam Commands - the functions that change the state of a shard, by name
  * @typeParam Queries - the functions that read the state of a shard, by name
@@ -90,24 +95,7 @@ const OPTIONS: OptionNames<AnyOptions<object>> = {
  * @throws `CONFLICT` if the host already has a store of that name.
  * @throws `TypeError` if `initial` is not a JSON object or array, or a command is not a function.
  *
- * @example
- * ```ts
- * import { shardedStore, type Cluster } from '@quorate/cluster'
- * import { hashRing } from '@quorate/ring'
- *
- * declare const cluster: Cluster
- *
- * const counters = await shardedStore({
- *   cluster,
- *   name: 'counters',
- *   partitioner: hashRing({ members: [], shards: 16 }),
- *   initial: {} as Record<string, number>,
- *   commands: {
- *     add: (state, key: string) => (state[key] = (state[key] ?? 0) + 1),
- *   },
- * })
- * await counters.key('visits').add('visits')
- * ```
+ * @deprecated Use {@link defineStore}, which opens the same data and adds versions, timers and remote clients.
  */
 export async function shardedStore<
   State extends object,

@@ -1,5 +1,5 @@
 // What the suite uses of a store, and how it gets one. These types name only that, so that the suite needs no
-// package of a store: the `KvOperations` of `@quorate/kv` fit, on any engine.
+// package of a store: the stores of `@quorate/kv` fit, on any engine.
 import type { AbortOptions, CallOptions, Codec, Key } from '@quorate/core'
 
 /** An entry as the suite reads it. */

@@ -5,7 +5,7 @@ import type { BackupJob } from '@quorate/cluster/internal'
 import { ByteWriter, QuorateError, equalBytes, isQuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { shownKey } from '../key.ts'
-import type { KvEntry, KvOperations } from '../kv.ts'
+import type { BasicKv, KvEntry } from '../kv.ts'
 import { dataBytes } from '../machine/growth.ts'
 import type { Router } from '../routing/router.ts'
 import type { BackupEntry } from './captures.ts'
@@ -22,7 +22,7 @@ const DESCRIPTIONS = { values: 'values that differ from the backup' }
 
 /** The store that a backup is restored through. */
 export interface RestoreContext {
-  readonly store: Omit<KvOperations, 'withCodec'>
+  readonly store: Omit<BasicKv, 'withCodec'>
   readonly router: Router
   readonly commandBytesMax: number
   /** Throws if the store would refuse a put for its size. */

@@ -3,7 +3,7 @@
 import type { BackupSection } from '@quorate/cluster'
 import { encodeUtf8, equalBytes } from '@quorate/core'
 import { prefixEnd, rawKey } from '../key.ts'
-import type { KvOperations, ScanOptions } from '../kv.ts'
+import type { BasicKv, ScanOptions } from '../kv.ts'
 import type { BackupEntry } from './captures.ts'
 
 const BLOBS = encodeUtf8('blobs/')
@@ -28,7 +28,7 @@ export class ServiceKeys {
 
   /** Whether a store has a key, from `start` on, that belongs to no service. */
   async hasOthers(
-    store: Omit<KvOperations, 'withCodec'>,
+    store: Omit<BasicKv, 'withCodec'>,
     options: ScanOptions,
     start?: Uint8Array,
   ): Promise<boolean> {

@@ -1,7 +1,7 @@
 // Writes the keys of a restore in concurrent batches, and retries batches whose outcome is unknown.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
-import type { KvOperations } from '../kv.ts'
+import type { BasicKv } from '../kv.ts'
 import { isUncertain } from '../uncertain.ts'
 import type { BackupEntry } from './captures.ts'
 
@@ -12,7 +12,7 @@ const BATCHES_MAX = 8
 
 /** Concurrent batches, within a limit. */
 export class Writes {
-  readonly #store: Omit<KvOperations, 'withCodec'>
+  readonly #store: Omit<BasicKv, 'withCodec'>
   readonly #options: CallOptions
   readonly #bytesMax: number
   readonly #onWritten: (entries: readonly BackupEntry[]) => void
@@ -26,7 +26,7 @@ export class Writes {
   readonly #undecided = new Set<readonly BackupEntry[]>()
 
   constructor(
-    store: Omit<KvOperations, 'withCodec'>,
+    store: Omit<BasicKv, 'withCodec'>,
     options: CallOptions,
     bytesMax: number,
     onWritten: (entries: readonly BackupEntry[]) => void,

@@ -15,7 +15,7 @@ import type { CallOptions, Clock, ShardId, Timer } from '@quorate/core'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { KvValue, WriteResult } from '../kv.ts'
-import type { KvStore, TransactionStep } from '../kv-store.ts'
+import type { AdapterKv, TransactionStep } from '../kv-store.ts'
 import { plainValues, storedKey } from '../operations/entry.ts'
 import type { ValueFormat } from '../operations/entry.ts'
 import { renewalStep } from '../operations/steps.ts'
@@ -34,7 +34,7 @@ const GROUP_BYTES = 131_072
 
 /** What a lease works with. */
 export interface LeaseContext {
-  readonly store: Pick<KvStore, 'getMany' | 'put' | 'transact'>
+  readonly store: Pick<AdapterKv, 'getMany' | 'put' | 'transact'>
   readonly clock: Clock
   /** Aborted when the store is closed. */
   readonly closed: AbortSignal

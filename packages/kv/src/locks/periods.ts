@@ -1,7 +1,7 @@
 // Jobs that run once in each period: a lock keeps two processes from running one at a time, and a record of
 // the last finished period from running it again.
 import { QuorateError, checkInteger, decodeUtf8, sleep } from '@quorate/core'
-import type { KvOperations } from '../kv.ts'
+import type { BasicKv } from '../kv.ts'
 import { mayPass } from './failures.ts'
 import type { KeptKey, KeptKeyContext } from './kept-key.ts'
 
@@ -35,7 +35,7 @@ export function checkPeriod(periodMs: number): void {
   checkInteger('periodMs', periodMs, PERIOD_MIN_MS)
 }
 
-type Records = Pick<KvOperations, 'get' | 'compareAndSet'>
+type Records = Pick<BasicKv, 'get' | 'compareAndSet'>
 
 /** Whether a job has ended for its period, or a later one. */
 export async function hasEnded(

@@ -94,7 +94,7 @@ export function schemaValues<In, Out>(
 export function formatOf<In, Out>(view: object): ValueFormat<In, Out> {
   const format = (view as { readonly format?: ValueFormat<In, Out> } | null)?.format
   if (typeof format?.fromBytes === 'function') return format
-  throw new TypeError('a view must be a store, or a result of its methods at or withCodec')
+  throw new TypeError('a view must be a store, or a result of its method at')
 }
 
 /** The checked, full key for a key of a view. The empty key of a view is its prefix. */

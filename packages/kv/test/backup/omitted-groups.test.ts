@@ -28,7 +28,7 @@ test.each([{}, undefined])(
     await all.serve('a', 'a')
     for (const store of [kv, await all.client('a')]) {
       expect(await warningsOf(all, store)).toEqual([
-        'the backup omits groups created with replicate or createReplica (kv-cart, shop): use shardedStore for state that needs backups',
+        'the backup omits groups created with replicate or createReplica (kv-cart, shop): use defineStore for state that needs backups',
       ])
     }
   },

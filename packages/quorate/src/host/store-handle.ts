@@ -8,7 +8,7 @@ import type {
 } from '@quorate/cluster'
 import type { AbortOptions, CallOptions, Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
-import type { Kv, KvServer } from '@quorate/kv'
+import type { EmbeddedKv, KvServer } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
 import { httpOrigin } from '../net/address.ts'
@@ -33,7 +33,7 @@ import type { StartedHost } from './start-host.ts'
  */
 export interface Store extends Closeable {
   /** The key-value API: reads, writes, transactions, watches, locks and administration. */
-  readonly kv: Kv
+  readonly kv: EmbeddedKv
   /** The host of this process, for health, events and additional consensus groups. */
   readonly host: Host
   /** The server for remote clients; `undefined` if the host accepts no clients. */

@@ -1,6 +1,6 @@
 // Entries of a store as lines of JSON, which `import` and `load` restore, and reads with lifetimes from any host.
 import { isQuorateError } from '@quorate/core'
-import type { KvEntry, KvOperations, ReadOptions, ScanOptions } from '@quorate/kv'
+import type { BasicKv, KvEntry, ReadOptions, ScanOptions } from '@quorate/kv'
 import { bytesAsJson } from './bytes-json.ts'
 
 /** An entry as a line has it; `ttlMs` is the remaining lifetime of the key. */
@@ -11,7 +11,7 @@ export function entryAsJson({ key, value, version, ttlMs }: KvEntry): object {
 
 /** A scan with lifetimes, or without them if the hosts do not support that. */
 export async function* scanned(
-  store: Pick<KvOperations, 'scan'>,
+  store: Pick<BasicKv, 'scan'>,
   options: ScanOptions,
 ): AsyncGenerator<KvEntry> {
   let hasEntry = false
@@ -28,7 +28,7 @@ export async function* scanned(
 
 /** The entry of a key, with its lifetime if the hosts support that. */
 export async function found(
-  store: Pick<KvOperations, 'get'>,
+  store: Pick<BasicKv, 'get'>,
   key: string | Uint8Array,
   options: ReadOptions,
 ): Promise<KvEntry | undefined> {

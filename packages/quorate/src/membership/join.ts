@@ -1,7 +1,7 @@
 // How a new host joins a running cluster: it sends its name and address to one of the hosts, and
 // receives the options of the cluster and the addresses of all others.
 import { isQuorateError, QuorateError, sleep } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { EmbeddedKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { askHost, askInTurn } from './ask-host.ts'
 import type { HostCredentials } from './ask-host.ts'
@@ -74,7 +74,7 @@ export async function askToJoin(
 
 /** Lets a host get replicas, unless it may already; waits for hosts that are starting too. */
 export async function joinPlacement(
-  kv: Pick<Kv, 'admin'>,
+  kv: Pick<EmbeddedKv, 'admin'>,
   { id, clock }: Pick<Host, 'id' | 'clock'>,
   timeoutMs: number,
   signal?: AbortSignal,

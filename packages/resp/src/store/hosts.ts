@@ -2,7 +2,7 @@
 // does. Every host serves every key, so slots only say how clients share the hosts.
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
-import type { Kv, KvStore } from '@quorate/kv'
+import type { AdapterKv, EmbeddedKv } from '@quorate/kv'
 import { hasSlotShards, slotsByShare, slotsOfLeaders } from './slot-ranges.ts'
 import type { SlotRange } from './slot-ranges.ts'
 
@@ -38,10 +38,10 @@ function nodeId({ host, port }: Endpoint): string {
 
 /** The hosts of a store that serve Redis clients. */
 export class RedisHosts {
-  readonly #kv: KvStore & Partial<Pick<Kv, 'announce' | 'host' | 'shardOf'>>
+  readonly #kv: AdapterKv & Partial<Pick<EmbeddedKv, 'announce' | 'host' | 'shardOf'>>
   #announced: Endpoint | undefined
 
-  constructor(kv: KvStore) {
+  constructor(kv: AdapterKv) {
     this.#kv = kv
   }
 

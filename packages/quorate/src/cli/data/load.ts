@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module'
 import type { Command } from 'commander'
 import { Option } from 'commander'
-import type { KvOperations } from '@quorate/kv'
+import type { BasicKv } from '@quorate/kv'
 import { openSource } from '../../import/files/open-source.ts'
 import { compileEntry, fieldsOfEntries } from '../../import/load/entries.ts'
 import type { EntryOptions } from '../../import/load/entries.ts'
@@ -93,7 +93,7 @@ async function run(
   const interrupted = untilInterrupted()
   const started = performance.now()
   const repeated = new RepeatedKeys()
-  const load = (store: Pick<KvOperations, 'put'>): Promise<LoadProgress> =>
+  const load = (store: Pick<BasicKv, 'put'>): Promise<LoadProgress> =>
     runLoad(store, source, {
       entryOf(record) {
         const entry = entryOf(record)
@@ -167,7 +167,7 @@ function described(outcome: Outcome): Lines {
 }
 
 /** A store that keeps the first entries to show them. */
-class Preview implements Pick<KvOperations, 'put'> {
+class Preview implements Pick<BasicKv, 'put'> {
   readonly entries: { readonly key: Uint8Array; readonly value: Uint8Array }[] = []
 
   put(key: Uint8Array, value: Uint8Array): Promise<{ version: number }> {

@@ -1,6 +1,6 @@
 // Records a watch of all keys during a chaos run.
 import { decodeUtf8, isQuorateError } from '@quorate/core'
-import type { KvOperations } from '@quorate/kv'
+import type { BasicKv } from '@quorate/kv'
 import type { ListAppend } from '../transactions/list-append.ts'
 import { PREFIX } from '../transactions/workload.ts'
 import type { RecordedWatch } from './history.ts'
@@ -8,7 +8,7 @@ import { retry } from './wait.ts'
 
 /** Watches until `signal`, and adds to `watches` and `lists`. A watch whose history is gone is replaced by a new one. */
 export async function recordWatches(
-  store: Pick<KvOperations, 'watch'>,
+  store: Pick<BasicKv, 'watch'>,
   watches: RecordedWatch[],
   lists: ListAppend,
   now: () => number,

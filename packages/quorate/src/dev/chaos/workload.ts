@@ -1,7 +1,7 @@
 // The calls of a chaos run: which ones clients draw, and how each is recorded.
 import type { Random } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
-import type { KvOperations } from '@quorate/kv'
+import type { BasicKv } from '@quorate/kv'
 import type { Value } from '@quorate/linearizability'
 import type { Level, Recorded, Request } from './history.ts'
 import { STALENESS_MS, writtenBy } from './history.ts'
@@ -19,7 +19,7 @@ const LEVELS: readonly Level[] = [...FRESH, 'session', 'bounded']
 /** A client, with the deadline of its calls. */
 export interface ChaosClient {
   readonly name: string
-  readonly store: Pick<KvOperations, 'get' | 'put' | 'compareAndSet' | 'delete'>
+  readonly store: Pick<BasicKv, 'get' | 'put' | 'compareAndSet' | 'delete'>
   readonly timeoutMs: number
 }
 

@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process'
 import { createReadStream } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { QuorateError, systemClock } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { EmbeddedKv } from '@quorate/kv'
 import type { Recorder } from '../../server/console/recorder.ts'
 import type { History } from '../../server/console/view.ts'
 import { untilReady } from '../../server/monitor/readiness.ts'
@@ -28,7 +28,11 @@ export interface OrderReply {
 }
 
 /** Executes the orders of the parent process. */
-export function serveOrders(kv: Kv, recorder: Recorder, setGate: (isOpen: boolean) => void): void {
+export function serveOrders(
+  kv: EmbeddedKv,
+  recorder: Recorder,
+  setGate: (isOpen: boolean) => void,
+): void {
   const execute = async (order: HostOrder): Promise<void> => {
     const within = { timeoutMs: TIMEOUT_MS }
     if (order.type === 'gate') setGate(order.isOpen)

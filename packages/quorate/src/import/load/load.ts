@@ -1,6 +1,6 @@
 // Loads records into a store with many concurrent writes. Writes of one key are sequential, so that
 // its last record wins also during failovers and reconnections.
-import type { KvOperations } from '@quorate/kv'
+import type { BasicKv } from '@quorate/kv'
 import type { BadRecord, SourceItem, SourceRecord } from '../files/source-record.ts'
 import type { Entry } from './entries.ts'
 import { RecordProblem } from './template.ts'
@@ -62,7 +62,7 @@ export class LoadFailure extends Error {
  * @throws LoadFailure whose cause is the error
  */
 export function loadRecords(
-  store: Pick<KvOperations, 'put'>,
+  store: Pick<BasicKv, 'put'>,
   items: AsyncIterable<SourceItem>,
   options: LoadOptions,
 ): Promise<LoadProgress> {
@@ -70,7 +70,7 @@ export function loadRecords(
 }
 
 class Load {
-  readonly #store: Pick<KvOperations, 'put'>
+  readonly #store: Pick<BasicKv, 'put'>
   readonly #options: LoadOptions
   readonly #bytesMax: number
   /** The numbers of records with a current write, in ascending order. */
@@ -89,7 +89,7 @@ class Load {
   /** The first record whose write has failed. */
   #notWritten = Number.POSITIVE_INFINITY
 
-  constructor(store: Pick<KvOperations, 'put'>, options: LoadOptions) {
+  constructor(store: Pick<BasicKv, 'put'>, options: LoadOptions) {
     this.#store = store
     this.#options = options
     this.#bytesMax = options.inFlightBytesMax ?? 16_777_216

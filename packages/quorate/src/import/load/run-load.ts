@@ -1,6 +1,6 @@
 // A load as a command sees it: progress with the remaining time, and at the end how to continue.
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { KvOperations } from '@quorate/kv'
+import type { BasicKv } from '@quorate/kv'
 import type { Source } from '../files/open-source.ts'
 import { readRecords } from '../files/records.ts'
 import type { ReadOptions } from '../files/records.ts'
@@ -31,7 +31,7 @@ interface RunLoadOptions extends Omit<LoadOptions, 'onBad' | 'onLeftOut' | 'onPr
  * @throws CommandEnd and QuorateError, with the number of written records and how to continue
  */
 export async function runLoad(
-  store: Pick<KvOperations, 'put'>,
+  store: Pick<BasicKv, 'put'>,
   source: Source,
   options: RunLoadOptions,
 ): Promise<LoadProgress> {

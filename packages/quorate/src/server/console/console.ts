@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import type { Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { EmbeddedKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
 import { entryAsJson, found } from '../../json/scanned.ts'
@@ -29,7 +29,7 @@ const SETTLE_MS = 4_000
 
 interface ConsoleContext extends Pick<ClusterView, 'consensus' | 'storage'> {
   readonly host: Host
-  readonly kv: Kv
+  readonly kv: EmbeddedKv
   readonly topics: Log | undefined
   readonly activity: Activity
 }
@@ -96,7 +96,7 @@ export function openConsole(
   }
 }
 
-function membersOf(host: Host, kv: Kv): readonly Member[] {
+function membersOf(host: Host, kv: EmbeddedKv): readonly Member[] {
   const all =
     kv.cluster?.view().hosts ?? [host.id, ...peersOf(host)].map((id) => ({ id, state: 'active' }))
   return all.map(({ id, state }) => ({ id, state, reachable: host.reachable(id) }))

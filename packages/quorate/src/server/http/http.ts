@@ -13,7 +13,7 @@ import type { HostedBlobs } from '@quorate/blobs'
 import type { Readiness } from '@quorate/cluster/internal'
 import { callBudgetOf, hasJoined, isStrictlyReady } from '@quorate/cluster/internal'
 import { QuorateError, defined, fairPool, systemClock } from '@quorate/core'
-import type { Kv, KvUserStore, ServiceAccess } from '@quorate/kv'
+import type { EmbeddedKv, KvUserStore, ServiceAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import { send, sendError, sendJson, sendSignIn } from './answer.ts'
 import type { Api } from './api.ts'
@@ -55,7 +55,7 @@ const WATCHES_MAX = 1_000
 
 /** What the HTTP side shows. */
 export interface HttpContext {
-  readonly kv: Kv
+  readonly kv: EmbeddedKv
   readonly blobs?: HostedBlobs | undefined
   /** The custom stores, by name. */
   readonly stores?: Call['stores'] | undefined

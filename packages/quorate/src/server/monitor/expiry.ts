@@ -2,7 +2,7 @@
 // Open connections outlive a certificate, so the host would otherwise look healthy until a restart locks it out.
 import type { Obstacle } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
-import type { Kv, KvAccess } from '@quorate/kv'
+import type { EmbeddedKv, KvAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { shownName } from '../../tls/chain.ts'
@@ -33,7 +33,7 @@ export interface CertificateWatch extends Pick<Closeable, 'close'> {
 /** Warns daily before the expiry. Afterwards the host is not ready, and logs an error every hour. */
 export function watchCertificates(
   { clock, logger }: Pick<Host, 'clock' | 'logger'>,
-  kv: Kv,
+  kv: EmbeddedKv,
   first: Certificates,
 ): CertificateWatch {
   let deadlines: readonly Deadline[] = []

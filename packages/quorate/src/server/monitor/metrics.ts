@@ -4,7 +4,7 @@ import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { reachesQuorum } from '@quorate/cluster/internal'
 import type { Metrics } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { EmbeddedKv } from '@quorate/kv'
 import type { Host, PrometheusMetrics } from '@quorate/runtime'
 import { prometheusMetrics } from '@quorate/runtime'
 import type { HostDirectory } from '../../membership/host-directory.ts'
@@ -25,7 +25,7 @@ export interface HostMetrics {
   readonly activity: Activity
   /** Records when the certificates in use expire. */
   setCertificates(tls: Certificates | undefined): void
-  text(host: Host, kv: Kv, directory?: Pick<HostDirectory, 'hosts'>): string
+  text(host: Host, kv: EmbeddedKv, directory?: Pick<HostDirectory, 'hosts'>): string
 }
 
 /** Makes the measurements of a host, with those of its process. */

@@ -12,23 +12,27 @@ import {
   rejectUnknownOptions,
   sleep,
 } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { EmbeddedKv } from '@quorate/kv'
 
 const POLL_MS = 50
 const REASONS_SHOWN = 3
 
 /** The rule of a host's store. */
-export function readinessOf({ cluster }: Pick<Kv, 'cluster'>): ReadinessRule {
+export function readinessOf({ cluster }: Pick<EmbeddedKv, 'cluster'>): ReadinessRule {
   return defined(readinessRuleOf(cluster), 'a started store is managed')
 }
 
 /** Makes a host that was asked to stop fail every readiness check. */
-export function markShuttingDown(kv: Pick<Kv, 'cluster'>): void {
+export function markShuttingDown(kv: Pick<EmbeddedKv, 'cluster'>): void {
   readinessOf(kv).add(() => ({ code: 'SHUTTING_DOWN', message: 'this host is about to stop' }))
 }
 
 /** Waits for the strict check; see `RunningStore.ready`. */
-export async function untilReady(kv: Kv, clock: Clock, options: CallOptions = {}): Promise<void> {
+export async function untilReady(
+  kv: EmbeddedKv,
+  clock: Clock,
+  options: CallOptions = {},
+): Promise<void> {
   rejectUnknownOptions(options, ['signal', 'timeoutMs'], 'ready')
   const { signal, timeoutMs = Infinity } = options
   checkTimeout(timeoutMs)
