@@ -11,7 +11,8 @@ export const V0_2_0 = '1d641818d653bf8ea7ec6767d4ca5fdba920d927'
 export const V0_3_0 = '994ffc9b7eacf6a066e4a2acae94059e1fecfd06'
 
 /**
- * The commits that later versions must stay compatible with, newest first.
+ * The commits that later versions must stay compatible with, newest first. Source comments call the last one "the first
+ * 0.0.0 build".
  * @type {readonly [string, ...string[]]}
  */
 export const RELEASES = [

@@ -4,7 +4,7 @@ import { WebSocket } from 'ws'
 
 /** Largest piece of a message, and the most bytes between two pings: 9 s at 230 kbit/s. */
 const PIECE_BYTES = 262_144
-/** Released hosts and clients refuse a message of more than 64 pieces. */
+/** Hosts and clients of the first 0.0.0 build refuse a message of more than 64 pieces. */
 const PIECES_MAX = 60
 
 /** Frames are gathered into messages of about this many bytes. */

@@ -1,4 +1,4 @@
-// How a listener tells a client that its credentials have expired: by a header on status 401, which older clients ignore.
+// How a listener tells a client that its credentials have expired: by a header on status 401, which clients before 0.4.0 ignore.
 import type { IncomingMessage } from 'node:http'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import { printable } from './wire.ts'

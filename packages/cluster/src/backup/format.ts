@@ -96,7 +96,7 @@ export class BackupWriter {
   /** The first bytes. */
   start(header: Omit<BackupHeader, 'version'>): Uint8Array {
     this.#crc = crc32c(SIGNATURE)
-    // Earlier releases can restore a backup that has only keys.
+    // Releases before 0.2.0 can restore a backup that has only keys.
     const version = this.#compress && (header.sections ?? []).length === 0 ? 1 : VERSION
     const text = encodeUtf8(JSON.stringify({ version, ...header }))
     const writer = new ByteWriter(256)

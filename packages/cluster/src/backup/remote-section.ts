@@ -95,7 +95,7 @@ export function remoteSection(
     export: (options) => transformed(download(options), recordsOf),
     async previewImport(records, options) {
       const stream = await open('preview', options).catch((error: unknown) => {
-        // Hosts of earlier releases have no previews.
+        // Hosts before 0.3.0 have no previews.
         if (!isQuorateError(error, 'MALFORMED')) throw error
       })
       if (stream === undefined) return undefined

@@ -8,7 +8,7 @@ const PHRASES: readonly (readonly [Reason, codes: readonly string[], RegExp])[] 
   ['no-such-blob', ['NOT_FOUND'], /blob/],
 ]
 
-/** The reason of an error from an earlier release. */
+/** The reason of an error from a release before 0.3.0. */
 export function releasedReason(error: {
   readonly code: string
   readonly message: string

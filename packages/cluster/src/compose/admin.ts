@@ -127,7 +127,7 @@ export class AdminSender<Request extends AnyRequest = never, Change = never> {
     return operation
   }
 
-  /** Sends a request that earlier releases cannot read. */
+  /** Sends a request that a host before 0.2.0 may be unable to read. */
   async askNewer(
     request: PlacementRequest<Change | PlacementChange> | Request,
     options: CallOptions,

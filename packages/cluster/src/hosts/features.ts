@@ -1,4 +1,4 @@
-// What the hosts of a store know beyond the first release. Replicas apply the same commands alike, so a
+// What the hosts of a store know beyond the first 0.0.0 build. Replicas apply the same commands alike, so a
 // new command is proposed only once every host has confirmed that it knows it.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { Clock, NodeId, Timer, Unsubscribe } from '@quorate/core'
@@ -73,7 +73,7 @@ export class HostFeatures {
       features.map((feature) => `${feature}${OF}${host}`),
     )
     const level = this.#context.level?.features
-    // Earlier releases take these entries for features that they do not know.
+    // Releases before 0.3.0 take these entries for features that they do not know.
     const facts = [VERSION_IS + VERSION, ...(level ? [LEVEL_IS + level.join()] : [])]
     return [...CLUSTER_FEATURES, ...(this.#context.own ?? []), ...facts, ...others]
   }
@@ -206,7 +206,7 @@ export class HostFeatures {
     const payload = encodeRequest({ op: 'features' })
     const reply = await this.#context.ask(host, { kind: 'admin', timeoutMs, payload })
     if (!reply.ok && !isQuorateError(errorOf(reply.error), 'MALFORMED')) return false
-    // A host of the first release cannot read the request, and has no features.
+    // A host of the first 0.0.0 build cannot read the request, and has no features.
     const entries = reply.ok ? (JSON.parse(decodeUtf8(reply.body)) as readonly string[]) : []
     const level = entries.find((one) => one.startsWith(LEVEL_IS) && !one.includes(OF))
     this.#levels.set(host, level?.slice(LEVEL_IS.length).split(','))

@@ -233,7 +233,10 @@ export class MapMachine implements StateMachine {
   }
 }
 
-/** Earlier releases would ignore users, sets and zones. The mask of the checksum makes them refuse such a snapshot. */
+/**
+ * Early 0.0.0 builds would ignore users, 0.1.0 would ignore sets, and 0.2.0 would ignore zones. The mask
+ * of the checksum makes them refuse such a snapshot.
+ */
 const MASKS = { first: 0, users: 0xffff_ffff, sets: 0x5e75_5e75, zones: 0x20e5_20e5 }
 
 function checksumOf(bytes: Uint8Array, mask: number): string {

@@ -10,9 +10,9 @@ export type PlacementRequest<Change = PlacementChange> =
   | { readonly op: 'where' }
   | {
       readonly op: 'placement'
-      /** Whether a tag may stand for a large map; a leader of the first release answers with the map in any case. */
+      /** Whether a tag may stand for a large map; a leader of the first 0.0.0 build answers with the map in any case. */
       readonly isBrief?: boolean | undefined
-      /** The sets that a brief answer may omit. Earlier releases ignore this. */
+      /** The sets that a brief answer may omit. Releases before 0.3.0 ignore this. */
       readonly known?: KnownSets | undefined
     }
   | {
@@ -39,7 +39,10 @@ export type PlacementRequest<Change = PlacementChange> =
       readonly version: number
     }
   | { readonly op: 'transfer'; readonly shard: ShardId; readonly to: NodeId }
-  /** To a host that is to get a replica. `mayVoteNext`: it answers only once it has caught up; earlier releases ignore that. */
+  /**
+   * To a host that is to get a replica. `mayVoteNext`: it answers only once it has caught up; releases before
+   * 0.1.0 ignore that.
+   */
   | { readonly op: 'prepare'; readonly shard: ShardId; readonly mayVoteNext?: boolean | undefined }
   /** To a member of a shard or of {@link THE_MAP}, with its leader's applied index; see {@link ReplicaProgress}. */
   | {
@@ -50,7 +53,7 @@ export type PlacementRequest<Change = PlacementChange> =
     }
   /** To a host that is to hold the map. */
   | { readonly op: 'prepare-map' }
-  /** To any host: its features, see `hosts/features.ts`. A host of the first release refuses the request. */
+  /** To any host: its features, see `hosts/features.ts`. A host of the first 0.0.0 build refuses the request. */
   | { readonly op: 'features' }
   /** To any host: which of its replicas have stopped for good; see {@link FailedReplicas}. */
   | { readonly op: 'failed' }
@@ -104,9 +107,9 @@ export interface GroupView {
   readonly epoch?: number | undefined
   /** Bytes of its state. */
   readonly bytes: number
-  /** How far its time is ahead of the majority's; absent while no time is agreed, and from earlier releases. */
+  /** How far its time is ahead of the majority's; absent while no time is agreed, and from releases before 0.1.0. */
   readonly aheadMs?: number | undefined
-  /** The other hosts to which the leader has a connection; absent from earlier releases. */
+  /** The other hosts to which the leader has a connection; absent from releases before 0.1.0. */
   readonly reached?: readonly NodeId[] | undefined
   /** The leader's applied index; absent up to release 0.2.0. */
   readonly appliedIndex?: LogIndex | undefined
@@ -156,7 +159,7 @@ export interface FailedReplicas {
 /** The bytes of a request. */
 export function encodeRequest(request: AnyRequest): Uint8Array {
   if (request.op !== 'prepare') return encodeWithData(request)
-  // Released hosts know `mayVoteNext` by this name.
+  // Hosts since 0.1.0 know `mayVoteNext` by this name.
   const { mayVoteNext, ...rest } = request as PlacementRequest & { readonly op: 'prepare' }
   return encodeUtf8(JSON.stringify({ ...rest, isLearner: mayVoteNext }))
 }

@@ -9,7 +9,7 @@ export type PlacementChange =
       readonly type: 'host'
       readonly id: NodeId
       readonly state: HostState | 'gone'
-      /** The zone of a joining host. Ignored until the map has zones, because earlier releases ignore it. */
+      /** The zone of a joining host. Ignored until the map has zones, because releases before 0.3.0 ignore it. */
       readonly zone?: string | undefined
     }
   /** Records the zone of a host. Needs the feature `zones`. */

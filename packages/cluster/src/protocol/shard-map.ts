@@ -36,7 +36,7 @@ export interface ShardPlacement {
   /**
    * Initial members of a shard that was created at bootstrap.
    *
-   * Present from the second shard version on, except that earlier releases do not record them.
+   * Present from the second shard version on, except that releases before 0.1.0 do not record them.
    */
   readonly firstVoters?: readonly NodeId[] | undefined
   /** Hosts that have given up a replica of the shard, and so never bootstrap its group. */

@@ -225,7 +225,7 @@ async function askObjections(
   const reply = await store.ask(asked, { kind: 'admin', timeoutMs, payload })
   if (reply.ok) return JSON.parse(decodeUtf8(reply.body)) as readonly string[]
   const { code, message } = reply.error
-  // An earlier release, a store that has not started and a closed store can never answer.
+  // A release before 0.2.0, a store that has not started and a closed store can never answer.
   const isClosed = code === 'UNAVAILABLE' && reply.mapVersion === 0
   if (code === 'MALFORMED' || code === 'NOT_LEADER' || isClosed) return []
   throw new QuorateError(

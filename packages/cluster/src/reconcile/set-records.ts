@@ -13,7 +13,7 @@ export class SetRecords {
   readonly #follower: MapFollower
   readonly #replicas: SetReplicas
   #isUpdating = false
-  /** The replica of the map that no earlier release opens any more. */
+  /** The replica of the map that no release before 0.2.0 opens any more. */
   #sealed: Replica | undefined
 
   constructor(context: ReconcilerContext, follower: MapFollower, replicas: SetReplicas) {
@@ -62,7 +62,7 @@ export class SetRecords {
     await this.#seal()
   }
 
-  /** Earlier releases refuse a snapshot with sets. From the log they would derive a map without them. */
+  /** Releases before 0.2.0 refuse a snapshot with sets. From the log they would derive a map without them. */
   async #seal(): Promise<void> {
     const map = this.#context.map()
     if (map?.machine.placement.kinds === undefined || this.#sealed === map.replica) return

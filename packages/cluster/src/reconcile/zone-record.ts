@@ -37,7 +37,7 @@ export class ZoneRecord {
       .finally(() => (this.#isUpdating = false))
       .catch((error: unknown) => {
         const { logger } = store.host
-        // A leader of an earlier release cannot read the request.
+        // A leader of a release before 0.3.0 cannot read the request.
         const isRefused =
           isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED')
         if (isRefused && ++this.#refusals === WARN_AT_REFUSAL)
@@ -57,7 +57,7 @@ export class ZoneRecord {
       await this.#follower.askLeader({ op: 'set-zone', host, zone }, { timeoutMs: TIMEOUT_MS })
     const map = this.#context.map()
     if (map?.machine.placement.zones === undefined || this.#sealed === map.replica) return
-    // Earlier releases refuse this snapshot. From the log they would derive a map with a lower version.
+    // Releases before 0.3.0 refuse this snapshot. From the log they would derive a map with a lower version.
     await map.replica.takeSnapshot()
     this.#sealed = map.replica
   }

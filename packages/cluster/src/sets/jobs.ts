@@ -11,7 +11,7 @@ const NEARLY_DONE = 0.95
 
 /** What is known besides the map. */
 export interface JobFacts {
-  /** The hosts that have responded. Earlier releases report no jobs. */
+  /** The hosts that have responded. Releases before 0.3.0 report no jobs. */
   readonly reports: ReadonlyMap<NodeId, JobReport | undefined>
   readonly shards: readonly { readonly shard: ShardId; readonly bytes: number }[]
   readonly services?: readonly ServiceStatus[] | undefined

@@ -158,7 +158,7 @@ async function readReports(
     withMapHosts(map).map(async (id) => {
       const report = await askJson<SetReport>(store, id, { op: 'set-report' }, timeoutMs).catch(
         (error: unknown) =>
-          // A host of an earlier release is up, and has no sets.
+          // A host before 0.2.0 is up, and has no sets.
           isQuorateError(error, 'MALFORMED')
             ? { kinds: [], votesInMap: true, voters: [], leads: [] }
             : undefined,

@@ -28,7 +28,7 @@ export function askHosts(
   return router.admin(route, encodeAdmin(request), options, `the ${request.op} request`)
 }
 
-/** Asks all hosts for their sections. Resolves with `undefined` for an earlier release or another database. */
+/** Asks all hosts for their sections. Resolves with `undefined` for a release before 0.2.0 or another database. */
 export async function clusterSections(
   router: Router,
   commandBytesMax: number,

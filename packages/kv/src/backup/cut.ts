@@ -144,7 +144,7 @@ async function isUndisturbed(
   options: CallOptions,
 ): Promise<boolean> {
   state.isLoose = true
-  // There are no transactions across shards while a host runs an earlier release.
+  // There are no transactions across shards while a host runs a release before 0.2.0.
   if (state.steps === undefined) return true
   for (const type of state.changed === undefined
     ? (['prepared'] as const)
@@ -158,7 +158,7 @@ async function isUndisturbed(
         await pageOf(router, state, { range: EMPTY, keep: true, expiredBy: now.changed }, options)
       return true
     } catch (error) {
-      // An older host may lead by now, or check the request. The next capture reports any other failure.
+      // A host before 0.3.0 may lead by now, or check the request. The next capture reports any other failure.
       if (!isQuorateError(error, 'NOT_SUPPORTED') && !isQuorateError(error, 'MALFORMED'))
         return false
     }

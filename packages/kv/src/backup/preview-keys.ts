@@ -130,7 +130,7 @@ export class KeysPreview {
       if (keys.length + (entries[at + 1]?.key.length ?? Infinity) < commandBytesMax / 2) continue
       await askHosts(router, { op: 'restore-check', data: keys.finish() }, this.#job.call).catch(
         (error: unknown) => {
-          // Hosts of earlier releases check permissions only at the write.
+          // Hosts before 0.3.0 check permissions only at the write.
           if (!isQuorateError(error, 'MALFORMED')) throw error
         },
       )

@@ -24,7 +24,7 @@ export class SentTransaction {
     this.#version = transactionVersion(body)
   }
 
-  /** Whether hosts of the first release refuse it. */
+  /** Whether hosts of the first 0.0.0 build refuse it. */
   get isNewer(): boolean {
     return this.#version > 1
   }

@@ -28,7 +28,7 @@ export async function validateReads(
       router.query(shard, { type: 'validate', ...check }, options, WHAT).then(
         ({ verdict }) => verdict,
         (error: unknown) => {
-          // An older host cannot decode the request, in its shard or in its permission check.
+          // A host before 0.3.0 cannot decode the request, in its shard or in its permission check.
           if (isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED'))
             return 'unknown'
           throw error

@@ -65,7 +65,7 @@ export async function countRange(
       count += answer.omitted ?? 0
       return answer
     } catch (error) {
-      // An older host cannot decode the request, in its shard or in its permission check. It lists the keys instead.
+      // A host before 0.2.0 cannot decode the request, in its shard or in its permission check. It lists the keys instead.
       const isOlder = isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED')
       if (!countOnly || !isOlder) throw error
       hostsCount = false

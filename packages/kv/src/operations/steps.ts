@@ -12,7 +12,10 @@ import type { AbsentCondition, IntegerCondition, KvCondition } from '../kv-trans
 /** A symbol, so that only leases can ask for it: transactions detect changes by version. */
 const KEEP_VERSION = Symbol('keepVersion')
 
-/** A touch that changes no version and causes no watch event. Engines and older hosts refuse it with `NOT_SUPPORTED`. */
+/**
+ * A touch that changes no version and causes no watch event. Engines, and hosts before 0.2.0, refuse it with
+ * `NOT_SUPPORTED`.
+ */
 export function renewalStep(key: Key, ttlMs: number): TransactionStep {
   const step = { type: 'touch', key, ttlMs, [KEEP_VERSION]: true } as const
   return step
@@ -51,8 +54,8 @@ export function opOf<In>(format: ValueFormat<In, unknown>, step: TransactionStep
 }
 
 /**
- * Adds to a number, which gets a lifetime if it is new: commands of the first release, so that every store
- * can do it.
+ * Adds to a number, which gets a TTL if it is new. It uses only commands of the first 0.0.0 build, so that
+ * every store supports it.
  */
 export function countingBody(
   format: ValueFormat<never, unknown>,

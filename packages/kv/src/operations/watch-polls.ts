@@ -1,4 +1,4 @@
-// The polls of one watch. They fetch what is too large to push, and wait for changes on engines and older hosts.
+// The polls of one watch. They fetch what is too large to push, and wait for changes on engines and on hosts before 0.3.0.
 import { QuorateError, backoffMs, equalBytes, isQuorateError, sleep } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { ReadChange } from '../machine/change.ts'

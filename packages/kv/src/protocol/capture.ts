@@ -12,7 +12,7 @@ export type CaptureRequest =
       readonly op: 'capture'
       readonly shard: number
       readonly start?: string | undefined
-      /** Names the backup for which transactions across shards pause; absent from earlier releases. */
+      /** Names the backup for which transactions across shards pause; absent from releases before 0.2.0. */
       readonly cut?: number | undefined
       /** Only waits until no write is staged. Hosts of 0.2.0 and earlier hold a state anyway. */
       readonly drainOnly?: boolean | undefined
@@ -42,9 +42,9 @@ export interface HeldState {
   readonly revision: number
   /** The keys in it; absent: none. */
   readonly range?: RangeJson | undefined
-  /** The epoch of the shard; absent from earlier releases. */
+  /** The epoch of the shard; absent from releases before 0.1.0. */
   readonly epoch?: number | undefined
-  /** How many prepares and decides the shard had applied; absent from earlier releases. */
+  /** How many prepares and decides the shard had applied; absent from releases before 0.2.0. */
   readonly steps?: number | undefined
   /** No key was written or has expired after this revision; absent from hosts that do not pause writes. */
   readonly changed?: number | undefined

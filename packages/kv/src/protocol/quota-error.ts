@@ -3,7 +3,7 @@
 import { releasedReason } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 
-/** How the message of such a refusal begins. Earlier clients match it. */
+/** How the message of such a refusal begins. Clients before 0.3.0 match it. */
 export const QUOTA_EXCEEDED = 'quota exceeded: '
 
 /**

@@ -12,7 +12,7 @@ export type { Reply as KvReply, ReplyError } from '@quorate/cluster/internal'
 const REQUEST_VERSION = 1
 const KINDS = ['command', 'query', 'watch', 'barrier', 'admin', 'map', 'report', 'status'] as const
 /**
- * A stream request is encoded as an `admin` request that begins with this byte, which JSON never does. Older hosts
+ * A stream request is encoded as an `admin` request that begins with this byte, which JSON never does. Hosts before 0.3.0
  * refuse it with `MALFORMED`, whereas an unknown kind would make them close the connection.
  */
 const STREAM_MARK = 0xff
@@ -33,11 +33,11 @@ export interface ReadLevel {
 
 /** What a poll of a watch shows. */
 export interface WatchFilter {
-  /** Only the key that is the prefix. Hosts of the first release show all that begin with it. */
+  /** Only the key that is the prefix. Hosts of the first 0.0.0 build show all that begin with it. */
   readonly exact?: boolean | undefined
-  /** Also what keys held before. Hosts of the first release leave it out. */
+  /** Also what keys held before. Hosts of the first 0.0.0 build leave it out. */
   readonly before?: boolean | undefined
-  /** No changes and no wait: only whether the history has the position. Older hosts answer as to any poll. */
+  /** No changes and no wait: only whether the history has the position. Hosts before 0.2.0 answer as to any poll. */
   readonly checkOnly?: boolean | undefined
 }
 
@@ -175,7 +175,7 @@ export function readRequest(bytes: Uint8Array): KvRequest {
 
 /**
  * The version of the shard in a poll. Only the start of a watch needs it: after that it is ignored, and has
- * room for the filter. Hosts of the first release would close a connection over a request that they cannot
+ * room for the filter. Hosts of the first 0.0.0 build would close a connection over a request that they cannot
  * read.
  */
 function watchEpoch(request: KvRequest & { readonly kind: 'watch' }): number {

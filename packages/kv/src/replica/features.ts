@@ -1,7 +1,7 @@
 // The features that a store adds to those of the cluster. A new command waits until every host has its feature.
 
 /**
- * What hosts of the first release do otherwise, where all replicas have to do the same:
+ * What hosts of the first 0.0.0 build do otherwise, where all replicas have to do the same:
  *
  * - `outdated-yields`: a `yield` that names an older epoch is refused when it is applied;
  * - `lifetimes`: transactions can change and keep the lifetime of a key;
@@ -11,6 +11,8 @@
  * - `batches`: a log entry can hold several commands;
  * - `long-values`: values can exceed `kvLimits.valueBytesMax`;
  * - `abandoned-splits`: a split can be abandoned.
+ *
+ * Release 0.1.0 lacks `revision-floor`, `transactions` and `batches`. Release 0.2.0 has all of these features.
  */
 export type Feature =
   | 'outdated-yields'

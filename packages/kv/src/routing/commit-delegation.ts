@@ -17,7 +17,7 @@ import type { SessionWrite } from './session-write.ts'
 
 /** The most that a command adds to the size of its part: header, phase and host ID. */
 const COMMAND_BYTES = 256
-/** How long the client coordinates after a host of an earlier release has refused, and after a missing response. */
+/** How long the client coordinates after a host before 0.3.0 has refused, and after a missing response. */
 const UNSUPPORTED_MS = 60_000
 const UNANSWERED_MS = 1_000
 /**

@@ -107,7 +107,7 @@ export class HostPageReader {
       scan.result.pages.push(page.entries)
     } catch (error) {
       shareFailure(group, asked)
-      // An older host cannot decode the query. A small frame may hold only the page of one shard.
+      // A host before 0.3.0 cannot decode the query. A small frame may hold only the page of one shard.
       if (isQuorateError(error, 'MALFORMED'))
         this.#unmergedUntilMs = this.#context.clock.now() + UNMERGED_MS
       else if (!isQuorateError(error, 'LIMIT_EXCEEDED') || error.retryable) throw error

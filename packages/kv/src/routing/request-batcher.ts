@@ -114,7 +114,7 @@ export class RequestBatcher implements Exchange {
   readonly #rounds: WriteRounds
   #writes = new Map<ShardId, Batch>()
   #reads = new Map<ShardId, Batch>()
-  /** Until when each host of an earlier release gets single commands. */
+  /** Until when each host before 0.2.0 gets single commands. */
   readonly #unbatched = new Map<NodeId, number>()
   #isScheduled = false
   /** The gets in flight that did not wait for a batch. */

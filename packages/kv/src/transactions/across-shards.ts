@@ -31,7 +31,7 @@ export function transactAcrossShards(
     const parts = partsOf(context.router, body)
     const committed = await commit(attempt, parts, true).catch((cause: unknown) => {
       if (parts.size === 1 || !isQuorateError(cause, 'NOT_SUPPORTED')) throw cause
-      // Programs written for earlier releases handle this code, and must keep working during an upgrade.
+      // Programs written for releases before 0.2.0 handle this code, and must keep working during an upgrade.
       throw new QuorateError('CROSS_SHARD', cause.message, {
         cause,
         details: { shards: parts.size },

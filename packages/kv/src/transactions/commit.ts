@@ -169,7 +169,7 @@ class Commit {
 
   async #commitAlone(): Promise<Committed | undefined> {
     const { id, router } = this.#attempt
-    // Engines and older hosts know no phases.
+    // Engines, and hosts before 0.2.0, know no phases.
     const phase = hasReservations(router) ? ({ type: 'commit', id } as const) : undefined
     const result = await this.#sendPart(this.#primary, phase)
     if (result.vote?.status === 'rejected') return undefined

@@ -44,7 +44,7 @@ export class Reservations {
     this.#id = id
   }
 
-  /** Reserves in shard order, which rules out deadlock. Does nothing on engines and older hosts. */
+  /** Reserves in shard order, which rules out deadlock. Does nothing on engines and on hosts before 0.2.0. */
   async acquire(
     wanted: Footprint,
     bytesMax: number,
@@ -71,7 +71,7 @@ export class Reservations {
       }
       this.#granted = wanted
     } catch (error) {
-      // An older host with users reports a query that it cannot check as malformed.
+      // With users, a host before 0.2.0 reports a query that it cannot check as malformed.
       if (!isQuorateError(error, 'NOT_SUPPORTED') && !isQuorateError(error, 'MALFORMED'))
         throw error
       this.#held.clear()

@@ -32,7 +32,7 @@ export class RemoteHosts {
   readonly pool: Pool<LogRequest, LogWelcome>
   readonly #options: RemoteOptions
   readonly #calls: RoutedCalls<LogRequest>
-  /** By host id, or by address for earlier releases. */
+  /** By host id, or by address for releases before 0.3.0. */
   readonly #endpoints = new Map<string, Endpoint & { readonly address: string }>()
   readonly #routes = new Map<string, Route>()
   #discoverAtMs = -Infinity
@@ -119,7 +119,7 @@ export class RemoteHosts {
 
   #onDiscovery(body: Uint8Array): void {
     const { members, endpoints } = unpack<Partial<Replies['hosts']>>(body).head
-    // An error, as from an earlier release.
+    // An error, as from a release before 0.3.0.
     if (members === undefined || endpoints === undefined) return
     for (const id of this.#endpoints.keys()) if (!members.includes(id)) this.#endpoints.delete(id)
     this.#learn(endpoints)

@@ -113,7 +113,7 @@ export interface Grant {
 export interface Endpoint {
   /** A random id of this run of its log. Unlike its name, no host of another cluster has it. */
   readonly instance: string
-  /** Its name, and a random id that survives restarts. Earlier releases send neither. */
+  /** Its name, and a random id that survives restarts. Releases before 0.3.0 send neither. */
   readonly id?: string | undefined
   readonly diskId?: string | undefined
   /** Its advertised address. */

@@ -23,7 +23,7 @@ export async function replaceFile(path: string, text: string): Promise<void> {
 }
 
 /**
- * Whether a loss of power has left a file without its content: older versions renamed it before the
+ * Whether a loss of power has left a file without its content: early 0.0.0 builds renamed it before the
  * disk had it.
  */
 export function isEmptied(text: string): boolean {

@@ -43,7 +43,7 @@ export function becomeReadmitted(r: RaftState, leader: NodeId): void {
  * the readmission and block a group that needs this vote.
  *
  * A learner that lacks commands also reports the number, so that it is restored before it becomes a
- * voter. A voter that lacks commands counts like a witness; earlier versions promoted witnesses to
+ * voter. A voter that lacks commands counts like a witness; early 0.0.0 builds promoted witnesses to
  * such voters.
  */
 export function lostIncarnation(r: RaftState): number {

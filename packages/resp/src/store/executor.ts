@@ -10,7 +10,7 @@ import { REPLY_BYTES_MAX } from './view.ts'
 import { isValidKey, shardOfRun } from './work.ts'
 import type { DataCall, Outcome, Run, Unit, WorkContext } from './work.ts'
 
-/** How long a timeout, or the refusal of an older host, is remembered. */
+/** How long a timeout, or the refusal of a host before 0.2.0, is remembered. */
 const MEMORY_MS = 10_000
 const KEYS_AT_A_TIME = 256
 

@@ -229,7 +229,7 @@ export class View {
     throw new QuorateError('LIMIT_EXCEEDED', message)
   }
 
-  /** The changes, one for each key. Older hosts refuse absolute times. */
+  /** The changes, one for each key. Hosts before 0.2.0 refuse absolute times. */
   steps(withAbsoluteTimes: boolean): WriteStep[] {
     return [...this.#changes.values()].map(({ key, held, keeps, touches }) => {
       if (held === undefined) return { type: 'delete', key }

@@ -4,7 +4,7 @@ import { assert, QuorateError } from '@quorate/core'
 import type { BytePool, Entry, Random } from '@quorate/core'
 
 const VERSION = 1
-/** Adds a batch size. Earlier releases stop at this version instead of misreading the command (ADR 66). */
+/** Adds a batch size. Releases before 0.2.0 stop at this version instead of misreading the command (ADR 66). */
 const BATCH_VERSION = 2
 const HEADER_BYTES = 9
 /** The largest batch size, which has two bytes. */

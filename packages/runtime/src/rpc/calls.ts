@@ -166,7 +166,7 @@ export class Calls {
     if (!this.#isNew(from, id)) return
     const served = this.#services.get(service)
     const connection = this.#arrivals.get(from)
-    // On a later connection the number may belong to another call: older releases count from 1 at
+    // On a later connection the number may belong to another call: releases before 0.1.0 count from 1 at
     // each start.
     const isAwaited = (): boolean => this.#arrivals.get(from) === connection
     const fail = (error: unknown): void => {
@@ -223,7 +223,7 @@ export class Calls {
   }
 }
 
-/** Whether a call has failed because the other host lacks the service. Earlier releases say so only in the message. */
+/** Whether a call has failed because the other host lacks the service. Only the message says so, in every release. */
 export function lacksService(error: unknown): boolean {
   return isQuorateError(error, 'UNAVAILABLE') && error.message.includes('has no service')
 }

@@ -131,7 +131,7 @@ export class GroupImage {
   /** An entry moved to `position`; returns whether it did: not where the log has since changed there. */
   place(index: LogIndex, epoch: Epoch, kind: number, size: number, position: number): boolean {
     const { table, epochs } = this
-    // Earlier versions salvaged a log with the state of a group in one segment only, which may be gone.
+    // Early 0.0.0 builds salvaged a log with the state of a group in one segment only, which may be gone.
     if (this.identity === undefined && this.append(index, epoch, kind, size, position)) return true
     if (index < table.first || index > table.last) return false
     if (table.isMissing(index)) {

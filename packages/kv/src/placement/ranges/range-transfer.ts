@@ -166,7 +166,7 @@ class RangeTransfer {
     this.#toEpoch = target.epoch
     stalled.forget(to)
     if (target.ownership.received === id) return 'handed'
-    // An earlier release begins a merge unchecked, and no shard serves its keys once they are yielded.
+    // A release before 0.1.0 begins a merge unchecked, and no shard serves its keys once they are yielded.
     const fits = target.ownership.incoming?.handover === id ? hasMappedRange : isAsMapped
     if (!fits(target.ownership, receiver)) throw notAsMapped(to)
     const receive = { type: 'receive', handover: id, ...this.#range } as const
@@ -181,7 +181,7 @@ class RangeTransfer {
       this.#context.onYield?.()
       await this.#installing
       const given = { type: 'yield', handover: id, to, next: giverEpoch, ...this.#range } as const
-      // Replicas of the first release apply it with any version, and all replicas must do the same.
+      // Replicas of the first 0.0.0 build apply it with any version, and all replicas must do the same.
       const epoch = (await this.#context.refusesOutdated()) ? giverEpoch : undefined
       await router.propose({ ...given, epoch }, router.routes.route(this.#from), CALL)
       this.#isGiven = true

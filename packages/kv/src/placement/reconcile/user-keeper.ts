@@ -88,7 +88,7 @@ export class UserKeeper {
   #isWithdrawing = false
   /** A first user and hosts that join come one after the other: each host is asked to check its clients. */
   #arrivals: Promise<unknown> = Promise.resolve()
-  /** The replica of the map that no earlier release opens any more. */
+  /** The replica of the map that no early 0.0.0 build opens any more. */
   #sealed: Replica | undefined
   /** One change of the durable record at a time. */
   #lane: Promise<void> = Promise.resolve()
@@ -177,7 +177,7 @@ export class UserKeeper {
   }
 
   /**
-   * Takes a snapshot of the map once it has users. Earlier releases refuse to open it: from the log they would leave
+   * Takes a snapshot of the map once it has users. Early 0.0.0 builds refuse to open it: from the log they would leave
    * the users out, and have another map than the others from then on.
    */
   async #seal(): Promise<void> {

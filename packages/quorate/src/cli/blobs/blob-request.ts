@@ -141,7 +141,7 @@ async function errorOf(response: IncomingMessage): Promise<Error> {
   const { error } = await documentOf<{ error?: { code: string; message: string } }>(response)
   if (error === undefined) return notServed(response)
   if (error.code !== 'NOT_FOUND') return new QuorateError(error.code as ErrorCode, error.message)
-  // Earlier releases have this code for the unknown route.
+  // Releases before 0.2.0 have this code for the unknown route.
   return (response.headers['quorate-reason'] ?? releasedReason(error)) === 'no-such-blob'
     ? new CommandEnd('notFound', error.message)
     : notServed(response)
