@@ -193,6 +193,8 @@ module.exports = {
           '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
           // Stores test their hooks on the fixtures of the cluster layer.
           '^packages/cluster/test/support/',
+          // Raft and Paxos share their simulation harnesses.
+          '^packages/sim/test/support/',
           '^packages/runtime/test/support/manual-clock\\.ts$',
         ],
       },

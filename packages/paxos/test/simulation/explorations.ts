@@ -1,39 +1,26 @@
 // What is explored in full: every order of deliveries, losses, writes, crashes and timeouts within
 // bounds, from several starting points. A message that is never delivered is one that was lost.
-import type { ExploreOptions, ExploreResult } from '@quorate/sim'
+import type { CoreCluster } from '@quorate/sim'
+import type { Exploration } from '../../../sim/test/support/exploration.ts'
+import { compactWithoutC, quietGroup } from '../../../sim/test/support/exploration.ts'
 import { ballotOf } from '../../src/wire/ballot.ts'
-import { explorablePaxos } from '../../src/explorable.ts'
+import { explorablePaxos } from '../support/explorable.ts'
 import type { PaxosMessage } from '../../src/index.ts'
 import { damage, withDamage } from '../support/damaged.ts'
 import { beginWithoutC, lateNews, loseDisk } from '../support/lost-disk.ts'
-
-/** One exploration. */
-export interface Exploration {
-  readonly name: string
-  readonly options: ExploreOptions<PaxosMessage>
-}
-
-/** The promise that an exploration found broken, with the events before it; empty if it found none. */
-export function violationOf({ counterexample }: ExploreResult): string {
-  if (counterexample === undefined) return ''
-  return `${String(counterexample.error)}\n${counterexample.trace.join('\n')}`
-}
 
 /** No group hibernates in so short a time, so no replica has to seek a hibernating leader. */
 const awake = { hibernateAfterMs: 0 }
 
 const base = {
+  ...quietGroup,
   // Asking first only keeps proposers from duelling; here all that can happen shall.
   consensus: explorablePaxos(awake, false),
-  members: { voters: ['a', 'b', 'c'] },
   epochMax: ballotOf({ round: 4, priority: 0, rank: 0 }),
-  messagesMax: 20,
   statesMax: Number(process.env['PAXOS_STATES'] ?? 76_500),
 } as const
 
-const nothing = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0 } as const
-
-type Group = Parameters<NonNullable<ExploreOptions<PaxosMessage>['prepare']>>[0]
+type Group = CoreCluster<PaxosMessage>
 
 /** a leads, and all hold its first entry. */
 function led(group: Group): void {
@@ -63,12 +50,7 @@ function diverged(group: Group): void {
 /** c lacks what a has compacted. */
 function behind(group: Group): void {
   led(group)
-  group.cut('a', 'c')
-  group.propose('a', new Uint8Array([1]))
-  group.stabilize()
-  group.snapshot('a')
-  group.stabilize()
-  group.heal()
+  compactWithoutC(group)
 }
 
 /** b has lost its disk, and a, with which it had begun the second configuration, is down; c is about to hear of it. */
@@ -93,54 +75,46 @@ function damaged(group: Group): void {
   group.send('a', 'c', news)
 }
 
-export const duels: readonly Exploration[] = [
+export const duels: readonly Exploration<PaxosMessage>[] = [
   {
     name: 'a first ballot and a proposal',
-    options: { ...base, ...nothing, timeouts: 1, proposals: 1 },
+    options: { ...base, timeouts: 1, proposals: 1 },
   },
   {
     name: 'two proposers',
-    options: { ...base, ...nothing, timeouts: 2, proposals: 1 },
+    options: { ...base, timeouts: 2, proposals: 1 },
   },
   {
     name: 'three ballots, with disks that answer at once',
-    options: { ...base, ...nothing, timeouts: 3, proposals: 2, persistAtOnce: true },
+    options: { ...base, timeouts: 3, proposals: 2, persistAtOnce: true },
   },
   {
     name: 'two proposers and a crash at any moment',
-    options: { ...base, ...nothing, timeouts: 2, proposals: 1, crashes: 1 },
+    options: { ...base, timeouts: 2, proposals: 1, crashes: 1 },
   },
   {
     name: 'ballots over logs that differ',
-    options: { ...base, ...nothing, prepare: diverged, timeouts: 3 },
+    options: { ...base, prepare: diverged, timeouts: 3 },
   },
   {
     name: 'ballots over logs that differ, with a crash and disks that answer at once',
-    options: {
-      ...base,
-      ...nothing,
-      prepare: diverged,
-      timeouts: 3,
-      crashes: 1,
-      persistAtOnce: true,
-    },
+    options: { ...base, prepare: diverged, timeouts: 3, crashes: 1, persistAtOnce: true },
   },
   {
     name: 'an election that asks first',
-    options: { ...base, ...nothing, consensus: explorablePaxos(awake), timeouts: 2, proposals: 1 },
+    options: { ...base, consensus: explorablePaxos(awake), timeouts: 2, proposals: 1 },
   },
 ]
 
-export const changes: readonly Exploration[] = [
+export const changes: readonly Exploration<PaxosMessage>[] = [
   {
     name: 'a voter that lost its disk, and is told of its group by one that lags behind',
-    options: { ...base, ...nothing, prepare: lost, timeouts: 4, persistAtOnce: true },
+    options: { ...base, prepare: lost, timeouts: 4, persistAtOnce: true },
   },
   {
     name: 'a voter that has lost the beginning of the configuration in which it had voted',
     options: {
       ...base,
-      ...nothing,
       consensus: withDamage(base.consensus, ofB),
       prepare: damaged,
       timeouts: 4,
@@ -149,13 +123,12 @@ export const changes: readonly Exploration[] = [
   },
   {
     name: 'a change of leader while an entry is on its way',
-    options: { ...base, ...nothing, prepare: led, timeouts: 1, proposals: 1 },
+    options: { ...base, prepare: led, timeouts: 1, proposals: 1 },
   },
   {
     name: 'a change of leader with a message that comes twice and a crash',
     options: {
       ...base,
-      ...nothing,
       prepare: led,
       timeouts: 1,
       proposals: 2,
@@ -166,21 +139,12 @@ export const changes: readonly Exploration[] = [
   },
   {
     name: 'a read while the leader changes',
-    options: {
-      ...base,
-      ...nothing,
-      prepare: led,
-      timeouts: 2,
-      proposals: 1,
-      reads: 1,
-      persistAtOnce: true,
-    },
+    options: { ...base, prepare: led, timeouts: 2, proposals: 1, reads: 1, persistAtOnce: true },
   },
   {
     name: 'a stop-sign while the leader changes',
     options: {
       ...base,
-      ...nothing,
       prepare: led,
       timeouts: 1,
       proposals: 1,
@@ -191,7 +155,6 @@ export const changes: readonly Exploration[] = [
     name: 'a stop-sign that removes the leader, with a crash',
     options: {
       ...base,
-      ...nothing,
       prepare: led,
       timeouts: 1,
       crashes: 1,
@@ -203,7 +166,6 @@ export const changes: readonly Exploration[] = [
     name: 'a stop-sign that makes a learner a voter',
     options: {
       ...base,
-      ...nothing,
       members: { voters: ['a', 'b'], learners: ['c'] },
       prepare: led,
       timeouts: 1,
@@ -214,13 +176,6 @@ export const changes: readonly Exploration[] = [
   },
   {
     name: 'a snapshot fetched while the leader changes',
-    options: {
-      ...base,
-      ...nothing,
-      prepare: behind,
-      timeouts: 2,
-      proposals: 1,
-      persistAtOnce: true,
-    },
+    options: { ...base, prepare: behind, timeouts: 2, proposals: 1, persistAtOnce: true },
   },
 ]

@@ -1,10 +1,8 @@
 // Every order of events around ballots: no promise breaks in any of them. PAXOS_STATES explores further.
-import { explore } from '@quorate/sim'
 import { expect, test } from 'vitest'
-import { duels, violationOf } from './explorations.ts'
+import { exploreSafely } from '../../../sim/test/support/exploration.ts'
+import { duels } from './explorations.ts'
 
 test.each(duels)('$name', { timeout: 300_000 }, ({ options }) => {
-  const result = explore(options)
-  expect(violationOf(result)).toBe('')
-  expect(result.states).toBeGreaterThan(1)
+  expect(exploreSafely(options).states).toBeGreaterThan(1)
 })

@@ -3,7 +3,7 @@
 import type { NodeId, Random } from '@quorate/core'
 import { createRandom, decode, encode, isQuorateError } from '@quorate/core'
 import type { PaxosCore } from '../../src/core.ts'
-import { explorablePaxos } from '../../src/explorable.ts'
+import { explorablePaxos } from './explorable.ts'
 import { paxosCodec } from '../../src/index.ts'
 import type { PaxosMessage } from '../../src/index.ts'
 import type { ChaosOptions } from '../simulation/chaos.ts'

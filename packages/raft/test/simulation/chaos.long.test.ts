@@ -1,39 +1,15 @@
 // Many seeds of chaos, in groups of different shapes. A failure prints its seed; running with
 // RAFT_SEED repeats one, RAFT_SEEDS makes more of them.
 import { describe, expect, test } from 'vitest'
+import { firstFailure, tight, withoutOne } from '../../../sim/test/support/chaos.ts'
 import type { ChaosOptions } from './chaos.ts'
 import { chaos } from './chaos.ts'
 
-const count = Number(process.env['RAFT_SEEDS'] ?? 60)
-const only = process.env['RAFT_SEED']
-const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
-
 function expectAll(options: Omit<ChaosOptions, 'seed' | 'steps'>): void {
-  const all =
-    only === undefined ? Array.from({ length: count }, (_, at) => firstSeed + at) : [Number(only)]
-  const broken: string[] = []
-  for (const seed of all) {
-    try {
-      chaos({ ...options, seed, steps: 1_500 })
-    } catch (error) {
-      broken.push(`RAFT_SEED=${seed}: ${String(error)}`)
-      break
-    }
-  }
-  expect(broken).toEqual([])
+  const failure = firstFailure('RAFT', (seed) => chaos({ ...options, seed, steps: 1_500 }))
+  expect(failure).toBeUndefined()
 }
 
-const tight = {
-  messageBytesMax: 4,
-  inflightMessagesMax: 2,
-  inflightBytesMax: 8,
-  applyBytesMax: 4,
-  logWindowBytesMax: 128,
-  uncommittedBytesMax: 24,
-}
-
-/** What was acknowledged by one whose disk was lost since is on one disk fewer, and still not lost. */
-const withoutOne = (voters: number): number => Math.max(1, Math.floor(voters / 2))
 const lost = { wiped: true, commitQuorum: withoutOne } as const
 /** The other one of two knows what was lost only where it has led. */
 const lostOfTwo = {

@@ -1,25 +1,20 @@
 // What is explored in full: every order of deliveries, losses, writes, crashes and timeouts within
 // bounds, from several starting points. A message that is never delivered is one that was lost.
-import { explore, type ExploreOptions } from '@quorate/sim'
+import { explore, type CoreCluster } from '@quorate/sim'
 import { expect } from 'vitest'
+import type { Exploration } from '../../../sim/test/support/exploration.ts'
+import {
+  compactWithoutC,
+  exploreSafely,
+  quietGroup,
+} from '../../../sim/test/support/exploration.ts'
 import type { RaftMessage } from '../../src/index.ts'
-import { explorableRaft } from '../../src/explorable.ts'
+import { explorableRaft } from '../support/explorable.ts'
 import { forget } from '../scenarios/scenarios.ts'
 
-/** A starting point, and the bounds within which it is explored. */
-export interface Exploration {
-  readonly name: string
-  readonly options: ExploreOptions<RaftMessage>
-  /** Whether all of its states fit into the default `statesMax`. */
-  readonly isExhaustive?: boolean
-}
-
 /** Expects that no state breaks a guarantee, and that two runs visit the same states. */
-export function expectSafe({ options, isExhaustive = false }: Exploration): void {
-  const { counterexample, states, complete } = explore(options)
-  if (counterexample !== undefined) {
-    throw new Error(`${String(counterexample.error)}\n${counterexample.trace.join('\n')}`)
-  }
+export function expectSafe({ options, isExhaustive = false }: Exploration<RaftMessage>): void {
+  const { states, complete } = exploreSafely(options)
   expect(states).toBeGreaterThan(1_000)
   if (process.env['RAFT_STATES'] === undefined) expect(complete).toBe(isExhaustive)
   const brief = { ...options, statesMax: 500 }
@@ -27,11 +22,10 @@ export function expectSafe({ options, isExhaustive = false }: Exploration): void
 }
 
 const base = {
+  ...quietGroup,
   // Pre-vote and check-quorum only keep elections from happening; here all that can happen shall.
   consensus: explorableRaft({ preVote: false, checkQuorum: false }),
-  members: { voters: ['a', 'b', 'c'] },
   epochMax: 3,
-  messagesMax: 20,
   statesMax: statesMax(100_000),
 } as const
 
@@ -39,9 +33,7 @@ function statesMax(fallback: number): number {
   return Number(process.env['RAFT_STATES'] ?? fallback)
 }
 
-const nothing = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0 } as const
-
-type Group = Parameters<NonNullable<ExploreOptions<RaftMessage>['prepare']>>[0]
+type Group = CoreCluster<RaftMessage>
 
 /** a leads term 1, and all hold its first entry. */
 function led(group: Group): void {
@@ -67,12 +59,7 @@ function diverged(group: Group): void {
 /** c lacks what a has compacted. */
 function behind(group: Group): void {
   led(group)
-  group.cut('a', 'c')
-  group.propose('a', new Uint8Array([1]))
-  group.stabilize()
-  group.snapshot('a')
-  group.stabilize()
-  group.heal()
+  compactWithoutC(group)
 }
 
 /** c is removed while its answers are under way, loses its disk, and is being added again. */
@@ -97,41 +84,33 @@ function waiting(group: Group): void {
   group.refill('c')
 }
 
-export const elections: readonly Exploration[] = [
+export const elections: readonly Exploration<RaftMessage>[] = [
   {
     name: 'a first election and a proposal',
-    options: { ...base, ...nothing, timeouts: 1, proposals: 1 },
+    options: { ...base, timeouts: 1, proposals: 1 },
     isExhaustive: true,
   },
   {
     name: 'two candidates',
-    options: { ...base, ...nothing, timeouts: 2 },
+    options: { ...base, timeouts: 2 },
   },
   {
     name: 'a first election with a crash at any moment',
-    options: { ...base, ...nothing, timeouts: 1, crashes: 1 },
+    options: { ...base, timeouts: 1, crashes: 1 },
     isExhaustive: true,
   },
   {
     name: 'elections from logs that differ',
-    options: { ...base, ...nothing, prepare: diverged, timeouts: 2 },
+    options: { ...base, prepare: diverged, timeouts: 2 },
   },
   {
     name: 'elections from logs that differ, with a crash and a disk that answers at once',
-    options: {
-      ...base,
-      ...nothing,
-      prepare: diverged,
-      timeouts: 2,
-      crashes: 1,
-      persistAtOnce: true,
-    },
+    options: { ...base, prepare: diverged, timeouts: 2, crashes: 1, persistAtOnce: true },
   },
   {
     name: 'a change of leader while an entry is on its way, with a message that comes twice',
     options: {
       ...base,
-      ...nothing,
       prepare: led,
       timeouts: 1,
       proposals: 1,
@@ -143,7 +122,6 @@ export const elections: readonly Exploration[] = [
     name: 'a member that comes back without its data, while what it said before is under way',
     options: {
       ...base,
-      ...nothing,
       prepare: returned,
       timeouts: 2,
       proposals: 1,
@@ -153,41 +131,24 @@ export const elections: readonly Exploration[] = [
   },
 ]
 
-export const changes: readonly Exploration[] = [
+export const changes: readonly Exploration<RaftMessage>[] = [
   {
     name: 'a change of leader while an entry is on its way',
-    options: { ...base, ...nothing, prepare: led, timeouts: 1, proposals: 1 },
+    options: { ...base, prepare: led, timeouts: 1, proposals: 1 },
     isExhaustive: true,
   },
   {
     name: 'two entries, a timeout and a crash',
-    options: {
-      ...base,
-      ...nothing,
-      prepare: led,
-      timeouts: 1,
-      proposals: 2,
-      crashes: 1,
-      persistAtOnce: true,
-    },
+    options: { ...base, prepare: led, timeouts: 1, proposals: 2, crashes: 1, persistAtOnce: true },
   },
   {
     name: 'a read while the leader changes',
-    options: {
-      ...base,
-      ...nothing,
-      prepare: led,
-      timeouts: 1,
-      proposals: 1,
-      reads: 1,
-      persistAtOnce: true,
-    },
+    options: { ...base, prepare: led, timeouts: 1, proposals: 1, reads: 1, persistAtOnce: true },
   },
   {
     name: 'a voter removed while the leader changes',
     options: {
       ...base,
-      ...nothing,
       prepare: led,
       timeouts: 1,
       targets: [{ voters: ['a', 'b'] }],
@@ -199,7 +160,6 @@ export const changes: readonly Exploration[] = [
     name: 'joint consensus while the leader changes',
     options: {
       ...base,
-      ...nothing,
       members: { voters: ['a', 'b'], learners: ['c'] },
       prepare: led,
       timeouts: 1,
@@ -210,32 +170,16 @@ export const changes: readonly Exploration[] = [
   },
   {
     name: 'a snapshot fetched while the leader changes',
-    options: {
-      ...base,
-      ...nothing,
-      prepare: behind,
-      timeouts: 2,
-      proposals: 1,
-      persistAtOnce: true,
-    },
+    options: { ...base, prepare: behind, timeouts: 2, proposals: 1, persistAtOnce: true },
   },
   {
     name: 'leadership transferred, with a crash',
-    options: {
-      ...base,
-      ...nothing,
-      prepare: led,
-      transfers: 1,
-      proposals: 1,
-      crashes: 1,
-      persistAtOnce: true,
-    },
+    options: { ...base, prepare: led, transfers: 1, proposals: 1, crashes: 1, persistAtOnce: true },
   },
   {
     name: 'a refill while the leader changes',
     options: {
       ...base,
-      ...nothing,
       prepare: waiting,
       timeouts: 2,
       proposals: 1,

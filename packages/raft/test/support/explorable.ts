@@ -1,14 +1,14 @@
 // A second replica in the same state, and the state as canonical bytes: an exploration of every
 // order of events needs both, to branch and to recognise a state.
 import type { ByteWriter, ConsensusFactory } from '@quorate/core'
-import { RaftCore } from './core.ts'
-import { raft } from './index.ts'
-import type { RaftOptions } from './options.ts'
-import { resolveOptions } from './options.ts'
-import { recover } from './recover.ts'
-import type { Progress } from './state/progress.ts'
-import { matchesOf, RaftState, roundsOf } from './state/state.ts'
-import type { RaftMessage } from './wire/messages.ts'
+import { RaftCore } from '../../src/core.ts'
+import { raft } from '../../src/index.ts'
+import type { RaftOptions } from '../../src/options.ts'
+import { resolveOptions } from '../../src/options.ts'
+import { recover } from '../../src/recover.ts'
+import type { Progress } from '../../src/state/progress.ts'
+import { matchesOf, RaftState, roundsOf } from '../../src/state/state.ts'
+import type { RaftMessage } from '../../src/wire/messages.ts'
 
 /** {@link raft}, with cores that an explorer can branch from. */
 export function explorableRaft(options: RaftOptions = {}): ConsensusFactory<RaftMessage> {

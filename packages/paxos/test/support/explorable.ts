@@ -1,15 +1,15 @@
 // A second replica in the same state, and the state as canonical bytes: an exploration of every
 // order of events needs both, to branch and to recognise a state.
 import type { ByteWriter, ConsensusFactory } from '@quorate/core'
-import { PaxosCore } from './core.ts'
-import { paxos } from './index.ts'
-import type { PaxosOptions } from './options.ts'
-import { resolveOptions } from './options.ts'
-import { recover } from './recover.ts'
-import type { AcceptorReport, Pulling } from './state/pending.ts'
-import type { Progress } from './state/progress.ts'
-import { PaxosState } from './state/state.ts'
-import type { PaxosMessage } from './wire/messages.ts'
+import { PaxosCore } from '../../src/core.ts'
+import { paxos } from '../../src/index.ts'
+import type { PaxosOptions } from '../../src/options.ts'
+import { resolveOptions } from '../../src/options.ts'
+import { recover } from '../../src/recover.ts'
+import type { AcceptorReport, Pulling } from '../../src/state/pending.ts'
+import type { Progress } from '../../src/state/progress.ts'
+import { PaxosState } from '../../src/state/state.ts'
+import type { PaxosMessage } from '../../src/wire/messages.ts'
 
 /**
  * {@link paxos}, with cores that an explorer can branch from.
