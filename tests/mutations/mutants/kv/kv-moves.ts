@@ -254,7 +254,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move acts on no membership whose version can be used again.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/uncommitted-members.test.ts',
+        file: 'packages/cluster/test/moves/uncommitted-members.test.ts',
         name: 'before its learner is committed',
       },
     ],
@@ -267,7 +267,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A voter that keeps its shard from committing can be removed.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/uncommitted-members.test.ts',
+        file: 'packages/cluster/test/moves/uncommitted-members.test.ts',
         name: 'keeps a write from being committed',
       },
     ],
@@ -280,7 +280,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that commits nothing reports only committed members as settled.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/uncommitted-members.test.ts',
+        file: 'packages/cluster/test/moves/uncommitted-members.test.ts',
         name: 'before its learner is committed',
       },
     ],
@@ -313,7 +313,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A shard that was made of its last replica gets its replicas back.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
+        file: 'packages/cluster/test/moves/last-replica.test.ts',
         name: 'a recovered shard',
       },
     ],
@@ -339,7 +339,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move is not cancelled once a new host of it is a voter.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
+        file: 'packages/cluster/test/moves/last-replica.test.ts',
         name: 'the survivor is kept',
       },
     ],
@@ -375,7 +375,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move ends although the leader of the shard does not reach its new host.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/unreached-learners.test.ts',
+        file: 'packages/cluster/test/moves/unreached-learners.test.ts',
         name: 'a repair picks a third destination if the shard leader cannot reach the first two',
       },
     ],
@@ -388,7 +388,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host gets replicas again once the leader of the shard reaches it.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/unreached-learners.test.ts',
+        file: 'packages/cluster/test/moves/unreached-learners.test.ts',
         name: 'a repair without a reachable destination uses no move slot until the link heals',
       },
     ],

@@ -554,7 +554,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move gets no learner while its cancellation waits.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/late-cancel.test.ts',
+        file: 'packages/cluster/test/moves/late-cancel.test.ts',
         name: 'a shard move does not advance while its cancellation is uncommitted',
       },
     ],
@@ -582,9 +582,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A move whose voters have changed since a lost cancellation is completed.',
-    killedBy: [
-      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'another leader' },
-    ],
+    killedBy: [{ file: 'packages/cluster/test/moves/late-cancel.test.ts', name: 'another leader' }],
   },
   {
     id: 'kv-placement-cancel-of-earlier-epoch',
@@ -595,7 +593,7 @@ export const mutants: readonly Mutant[] = [
       'A move is not cancelled after another leader of the map has made its new host a voter.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/changing-map-leaders.test.ts',
+        file: 'packages/cluster/test/moves/changing-map-leaders.test.ts',
         name: 'elected again',
       },
     ],
@@ -608,7 +606,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A former leader of the map changes no members while its successor cancels the move.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/changing-map-leaders.test.ts',
+        file: 'packages/cluster/test/moves/changing-map-leaders.test.ts',
         name: 'former leader',
       },
     ],
@@ -620,7 +618,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'replica.consensus().epoch < epoch',
     breaks: 'The map gets no learner for a move that another leader has cancelled.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/changing-map-leaders.test.ts', name: 'no learner' },
+      { file: 'packages/cluster/test/moves/changing-map-leaders.test.ts', name: 'no learner' },
     ],
   },
   {
@@ -644,7 +642,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A shard gets its next epoch only from a move that the map will complete.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/changing-map-leaders.test.ts',
+        file: 'packages/kv/test/placement/moves/cancelled-fence.test.ts',
         name: 'no new epoch',
       },
     ],

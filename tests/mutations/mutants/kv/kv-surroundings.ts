@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (resting.has(shard)) continue',
     replace: 'if (resting.size < 0) continue',
     breaks: 'Leadership that returns by its priority is not transferred at every check.',
-    killedBy: ['packages/kv/test/placement/leadership/preferred-leaders.test.ts'],
+    killedBy: ['packages/cluster/test/moves/preferred-leaders.test.ts'],
   },
   {
     id: 'kv-surroundings-refusal-is-closed-store',

@@ -1,42 +1,10 @@
-// Moves of key shards respect zones, including with Raft's `commitZones`.
-import type { Replica } from '@quorate/core'
-import { raft } from '@quorate/raft'
+// Moves of key shards respect zones.
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass } from '../../support/turns.ts'
 
-const ids = ['a', 'b', 'c', 'd']
 const first = ['a', 'b', 'c']
-
-test('the only voter of a required zone is replaced after an operator removes it', async () => {
-  const still = new StillHosts(...ids)
-  const zones = { a: 'x', b: 'x', c: 'y', d: 'y' }
-  const options = {
-    consensus: raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25, zones, commitZones: 2 }),
-    partitioner: rangeTable({ members: ids, splits: [], replicas: 3 }).place('k', first),
-    managed: { mapHosts: first, intervalMs: 200, replaceAfterMs: 600, balanceLeaders: false },
-  }
-  const kv = await still.store('a', options)
-  for (const id of ids.slice(1)) await still.store(id, options)
-  await still.run(kv.put('k', 'v'))
-  still.network.cut('c')
-  await pass(still.clock, 3_000, 100)
-
-  for (const group of ['kv-map', 'kv-0']) {
-    const replica = (id: string): Replica => still.hosts.get(id)?.replica(group) as Replica
-    const { leader = 'a', membership } = replica('a').consensus()
-    expect(membership.voters).toEqual(first)
-    await still.run(replica(leader).changeMembership({ voters: ['a', 'b'] }))
-  }
-  await pass(still.clock, 8_000, 100)
-  const voters = ['a', 'b', 'd']
-  expect(await still.run(kv.admin.placement())).toMatchObject({
-    shards: [{ voters }],
-    map: { hosts: voters },
-  })
-  await still.run(kv.put('k', 'w'))
-})
 
 const FIVE = { a: 'x', b: 'x', c: 'y', d: 'x', e: 'y' }
 test.each(['partitioner', 'option'])('a drain keeps the zones of the %s', async (source) => {

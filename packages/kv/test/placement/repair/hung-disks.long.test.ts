@@ -1,7 +1,6 @@
-// Drains and repairs go around a connected host whose disk hangs, and around lost hosts of a running move.
+// Drains go around a connected host whose disk hangs.
 import { shardedStore } from '@quorate/cluster'
 import type { Cluster } from '@quorate/cluster'
-import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
@@ -48,28 +47,4 @@ test('a drain moves keys, sets and the shard map to a spare if the disk of its t
   const all = [...shards, ...sets.flatMap((set) => set.shards)]
   expect(all.map(({ voters }) => voters.join(''))).toEqual(Array(6).fill('abe'))
   expect(map).toEqual({ hosts: ['a', 'b', 'e'] })
-})
-
-test('a shard of five is repaired after losing the new voter and another host of its move', async () => {
-  const members = ['a', 'b', 'c', 'd', 'e']
-  const ids = [...members, 'f', 'g']
-  const still = new StillHosts(...ids)
-  const options = {
-    consensus,
-    partitioner: hashRing({ members, shards: 1, replicas: 5 }),
-    managed: { mapHosts: ['a'], replaceAfterMs: 3_000 },
-  }
-  const kv = await still.store('a', options)
-  for (const id of ids.slice(1)) await still.store(id, options)
-  const { admin } = kv
-  await still.run(Promise.all([admin.join('f'), admin.join('g'), admin.transferLeader(0, 'a')]))
-  await still.run(admin.move(0, 'e', 'f'))
-  const leader = kv.replica(0) as Replica
-  while (leader.consensus().membership.learners.length === 0) await pass(still.clock, 100, 50)
-  await still.run(kv.put('k', 'v'))
-  await still.run(leader.changeMembership({ voters: ['a', 'b', 'c', 'd', 'f'] }))
-  for (const id of ['b', 'f']) still.network.cut(id)
-  expect((await still.run(admin.placement())).shards[0]?.move).toBeDefined()
-  await pass(still.clock, 30_000, 100)
-  expect(leader.consensus().membership.voters).toEqual(['a', 'c', 'd', 'e', 'g'])
 })
