@@ -55,15 +55,21 @@ export function unscoped(name) {
  */
 function readPackage(folder) {
   const path = join(packagesPath, folder)
-  const { name, description } = JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'))
+  const { name, description, exports } = JSON.parse(
+    readFileSync(join(path, 'package.json'), 'utf8'),
+  )
   const options = join(path, 'typedoc.json')
   /** @type {string[]} */
   const files = existsSync(options)
     ? JSON.parse(readFileSync(options, 'utf8')).entryPoints
     : ['src/index.ts'].filter((file) => existsSync(join(path, file)))
-  const entryPoints = files.map((file) => ({
-    name: name + file.replace(/^src|(?:\/index)?\.ts$/g, ''),
-    file: join(path, file),
-  }))
+  const entryPoints = files.map((file) => {
+    const subpath = Object.keys(exports ?? {}).find(
+      (key) => exports[key]['@quorate/source'] === `./${file}`,
+    )
+    if (subpath === undefined)
+      throw new Error(`${name} must export ${file}, or omit it from entryPoints in ${options}`)
+    return { name: name + subpath.slice(1), file: join(path, file) }
+  })
   return { folder, name, description, entryPoints }
 }
