@@ -1,19 +1,11 @@
-// Checks the built site in headless Chromium: search ranking, navigation, narrow screens and script errors.
+// Checks the built site in headless Chromium: search ranking, navigation, layout and script errors.
 import { spawnSync } from 'node:child_process'
 import { chromium } from 'playwright-core'
 import { CHROMIUM_TEST_FLAGS } from '../../../scripts/chromium-flags.mjs'
+import { wideCodeBlocks } from './code-width.mjs'
+import { searches } from './searches.mjs'
 
 /** @import { Page } from 'playwright-core' */
-
-/** Queries, and the page that must be among the first three results. */
-const searches = {
-  put: '/api/quorate/types/Kv#put',
-  atomically: '/api/quorate/types/Kv#atomically',
-  openStore: '/api/quorate/openStore',
-  hashRing: '/api/ring/hashRing',
-  raft: '/api/raft/raft',
-  backup: '/operate/backup-and-restore',
-}
 
 const mainPages = [
   '/',
@@ -66,6 +58,7 @@ export async function browserProblems(origin) {
       if (!found.some((url) => url === expected || url?.startsWith(`${expected}#`)))
         problems.push(`a search for "${query}" must find ${expected}, got ${found.join(', ')}`)
     }
+    problems.push(...(await wideCodeBlocks(browser, origin)))
   } finally {
     await browser.close()
   }

@@ -2,6 +2,7 @@
 // contributes only its name and first sentence.
 import type { DefaultTheme } from 'vitepress'
 import type { ApiSymbol, Entry } from '../api/catalog.mjs'
+import { termsOf } from './search-terms.js'
 
 interface Section {
   anchor: string
@@ -23,7 +24,12 @@ export function searchOptions(symbols: readonly ApiSymbol[]): DefaultTheme.Local
         // For `undefined`, which its types omit, VitePress splits the page at its headings.
         return (symbol && sectionsOf(symbol)) as Section[]
       },
-      searchOptions: { boostDocument: weightOf },
+      options: { tokenize: termsOf },
+      searchOptions: {
+        boostDocument: weightOf,
+        // With one letter changed, a short word is usually another word: "lock" and "look".
+        fuzzy: (term) => term.length > 4 && !term.startsWith('=') && 0.2,
+      },
     },
   }
 }
@@ -50,7 +56,7 @@ function weightOf(id: string, term: string, fields: Record<string, unknown> = {}
   if (id.startsWith('/adr/')) return 0.4
   if (id.startsWith('/internals/')) return 0.8
   if (!id.startsWith('/api/')) return 1.5
-  const isExact = String(fields['title']).toLowerCase() === term
+  const isExact = term.startsWith('=')
   // A search for the full name must still find a deprecated symbol.
   if (/\((?:deprecated|internal)\)/.test(String(fields['titles'])))
     return isExact && !id.includes('#') ? 0.4 : 0.05
@@ -59,6 +65,7 @@ function weightOf(id: string, term: string, fields: Record<string, unknown> = {}
   const audience = isForApplications ? 1.5 : isForTests ? 0.5 : 1
   if (!isExact) return 0.4 * audience
   if (id.startsWith('/api/quorate/types/Kv#')) return 2.5
-  if (id.includes('#')) return 0.6 * audience
+  // Many types have a member of the same name, and together they would hide the guide.
+  if (id.includes('#')) return 0.2 * audience
   return (id.includes('/types/') ? 1.2 : 2) * audience
 }

@@ -1,0 +1,27 @@
+// What readers type into the search, and where they must arrive.
+
+/** Queries, and the page that must be among the first three results. */
+export const searches = {
+  put: '/api/quorate/types/Kv#put',
+  'kv.get': '/api/quorate/types/Kv#get',
+  atomically: '/api/quorate/types/Kv#atomically',
+  openStore: '/api/quorate/openStore',
+  hashRing: '/api/ring/hashRing',
+  raft: '/api/raft/raft',
+  backup: '/operate/backup-and-restore',
+  'Which node owns a key': '/use-one-package/shard-redis',
+  'which keys move when I add a node': '/use-one-package/shard-redis',
+  'add a member to a raft group': '/extend/state-machines#membership',
+  'leader election': '/use-one-package/leader-election',
+  'run in browser': '/use-one-package/web-workers',
+  'how do I make a key expire': '/develop/keys',
+  'get notified when a key changes': '/develop/watches',
+  'update two keys atomically': '/develop/transactions',
+  'how do I store large files': '/develop/blobs',
+  'is it safe to retry after a timeout': '/develop/errors-and-retries',
+  'how do I remove a server': '/operate/add-and-remove-hosts',
+  'encrypt traffic between nodes': '/operate/tls',
+  'upgrading without downtime': '/operate/upgrades',
+  'what do I do when the disk is full': '/troubleshoot/full-disk',
+  'what is the maximum size of a value': '/reference/limits',
+}
