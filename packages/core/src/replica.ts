@@ -115,6 +115,14 @@ export interface Replica extends Closeable, EventSource<ReplicaEvents> {
    */
   readBarrier(mode: ReadMode, options?: CallOptions): Promise<LogIndex>
   /**
+   * Passes a linearizable read barrier if that needs no wait, and returns whether it has.
+   *
+   * After `true`, the caller may read the state machine synchronously. Otherwise it must call `readBarrier`.
+   *
+   * @internal
+   */
+  tryReadBarrier?(): boolean
+  /**
    * Waits for a read barrier, then queries the state machine.
    *
    * @param options `mode` is `quorum` by default.

@@ -50,6 +50,22 @@ const HEAP_ARRAY_BYTES_MAX = 64
 const NO_BYTES = new Uint8Array(0)
 const writer = new ByteWriter(4_096)
 
+/** The response to a get. */
+export interface GetAnswer {
+  readonly type: 'get'
+  readonly revision: number
+  readonly found: readonly (FoundValue | undefined)[]
+}
+
+/** A get of one key by a caller in the replica's process, which needs no encoded response. */
+export interface DirectGet {
+  readonly shard: number
+  readonly epoch: number
+  readonly key: Uint8Array
+  /** The encoded query. */
+  readonly payload: Uint8Array
+}
+
 /** A request for one page of a key range. */
 export interface RangeQuery {
   /** Inclusive lower bound; empty for no bound. */

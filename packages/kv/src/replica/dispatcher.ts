@@ -6,6 +6,7 @@ import type { Host } from '@quorate/runtime'
 import { isBatch } from '../machine/command-batch.ts'
 import { peekHeader } from '../machine/command.ts'
 import { keyCountOfGet } from '../machine/query.ts'
+import type { DirectGet, GetAnswer } from '../machine/query.ts'
 import { answerBatch } from '../protocol/batch-reply.ts'
 import type { CommandRequest } from '../protocol/batch-reply.ts'
 import { isMerged } from '../protocol/merged-page.ts'
@@ -83,6 +84,11 @@ export class Dispatcher {
       case 'admin':
         return this.#respondWith(administration.answer(request.payload, timeoutMs), respond)
     }
+  }
+
+  /** See {@link ShardReplica.tryGet}. */
+  tryGet(get: DirectGet): GetAnswer | undefined {
+    return this.#context.times.timedRead(() => this.#context.shards.get(get.shard)?.tryGet(get))
   }
 
   #respondWith(result: Promise<Uint8Array>, respond: Respond): void {

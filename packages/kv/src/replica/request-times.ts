@@ -47,6 +47,15 @@ export class RequestTimes {
     }
   }
 
+  /** Measures a synchronous read, unless it declines with `undefined`. */
+  timedRead<T>(read: () => T | undefined): T | undefined {
+    if (this.#histograms === undefined) return read()
+    const beganMs = this.#clock.now()
+    const result = read()
+    if (result !== undefined) this.#histograms.query.record((this.#clock.now() - beganMs) / 1_000)
+    return result
+  }
+
   /** Starts to measure a batch of commands; the result takes their responses. */
   ofBatch(): ((replies: readonly KvReply[]) => void) | undefined {
     const histogram = this.#histograms?.command

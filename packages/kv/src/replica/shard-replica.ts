@@ -1,6 +1,7 @@
 // One shard's replica on this host. Connects the request handlers in `shard/`, and has no durable state of its own.
 import type { CallOptions, Replica, Unsubscribe } from '@quorate/core'
 import { isTransferStep } from '../machine/command.ts'
+import type { DirectGet, GetAnswer } from '../machine/query.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { KvRequest, Respond } from '../protocol/wire.ts'
 import type { ReplicaSubscriptions } from '../watch/host/replica-subscriptions.ts'
@@ -146,6 +147,11 @@ export class ShardReplica {
 
   query(request: Query, respond: Respond): void {
     this.#reads.query(request, respond)
+  }
+
+  /** See {@link ShardReads.tryGet}. */
+  tryGet(get: DirectGet): GetAnswer | undefined {
+    return this.#reads.tryGet(get)
   }
 
   /** See {@link ShardReads.barrier}. */

@@ -439,6 +439,7 @@ export class Store implements PlacedStore {
         hasOneReplica: (shard) => routes.route(shard).members.length === 1,
       }),
       own: host.id,
+      tryGet: (get) => this.#dispatcher.tryGet(get),
       routes,
       commandBytesMax,
       shardOf: (key) => partitioner.shardOf(key),

@@ -21,6 +21,18 @@ test('consecutive gets share timers and turns', async () => {
   for (const spy of spies) expect(spy.mock.calls.length).toBeLessThan(20)
 })
 
+test('a repeated get needs no query, and returns a copy of the value', async () => {
+  const { fleet, kv } = await openBank()
+  await fleet.run(kv.put('a', 'x'))
+  const read = readTwice(kv, 'a').then(async () => {
+    const query = vi.spyOn(kv.replica(kv.shardOf('a'))!, 'query')
+    const entry = await kv.get('a')
+    entry?.value.fill(0)
+    return [...(await readTwice(kv, 'a')), query.mock.calls.length]
+  })
+  expect(await fleet.run(read)).toEqual(['x', 'x', 0])
+})
+
 test('a get sees a transaction that is committed but not yet applied on its shard', async () => {
   const { fleet, kv, accounts } = await openBank()
   const { options, reached, resume } = stopBefore('resolve')

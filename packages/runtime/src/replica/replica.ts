@@ -301,6 +301,12 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     throw lowOnSpace(blocking ?? [this.id], blocking !== undefined)
   }
 
+  tryReadBarrier(): boolean {
+    const { running, isRestoring } = this.#driver
+    if (this.#status !== 'open' || !running || isRestoring) return false
+    return this.#isLastBarrierValid() && this.#context.readBudget.take()
+  }
+
   async readBarrier(mode: ReadMode, options: CallOptions = {}): Promise<LogIndex> {
     this.#checkOpen()
     if (mode === 'local' || (options.signal?.aborted !== true && this.#isLastBarrierValid())) {

@@ -7,6 +7,7 @@ import {
   revisionOfAnswer,
   timedQuery,
 } from '../../machine/query.ts'
+import type { DirectGet, GetAnswer } from '../../machine/query.ts'
 import type { KvRequest, Respond } from '../../protocol/wire.ts'
 import type { AppliedWaits } from '../applied-waits.ts'
 import type { PendingCommands } from '../pending-commands.ts'
@@ -82,6 +83,15 @@ export class ShardReads {
     }
     const isFresh = mode === 'quorum' || mode === 'lease'
     this.#whenCaughtUp(request, respond, () => this.#read(request, mode, isFresh, respond))
+  }
+
+  /** Serves a linearizable get that needs no wait. Otherwise returns `undefined`, and the caller sends a query. */
+  tryGet(get: DirectGet): GetAnswer | undefined {
+    const { replica, machine, stats } = this.#context
+    if (replica.tryReadBarrier?.() !== true || !this.#isDirect(get)) return undefined
+    const answer = machine.tryGet?.(get.key)
+    if (answer !== undefined) stats.count('query', get.payload)
+    return answer
   }
 
   /** Returns a leader's revision, after a quorum has confirmed its leadership. */
@@ -160,7 +170,7 @@ export class ShardReads {
     const { replica, machine } = this.#context
     const read: ReadyRead = {
       machine,
-      isDirect: () => this.#isDirect(request),
+      isDirect: () => machine.hasCursors && this.#isDirect(request),
       finish: (then) => this.#read({ ...request, onReady: undefined }, 'local', isFresh, then),
     }
     replica.readBarrier(mode, { timeoutMs: request.timeoutMs }).then(
@@ -170,9 +180,9 @@ export class ShardReads {
   }
 
   /** Whether none of the checks of {@link #read} would refuse, delay or filter the result. */
-  #isDirect({ epoch, payload }: Query): boolean {
+  #isDirect({ epoch, payload }: Pick<Query, 'epoch' | 'payload'>): boolean {
     const { replica, machine, gate, expiry } = this.#context
-    if (!machine.hasCursors || replica.status !== 'open' || epoch < machine.epoch) return false
+    if (replica.status !== 'open' || epoch < machine.epoch) return false
     if (machine.transactions.prepared.size > 0 && gate.lockedRead(payload) !== undefined)
       return false
     return expiry.nextMs === Infinity || (expiry.now() ?? Infinity) < expiry.nextMs
