@@ -1,4 +1,4 @@
-// Deadlines and pauses on an injected clock.
+// Deadlines and pauses for the background work of topics, on the clock of their host.
 import type { Clock, Timer } from '@quorate/core'
 import { offAbort, onAbort, QuorateError } from '@quorate/core'
 

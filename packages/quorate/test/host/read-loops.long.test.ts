@@ -30,6 +30,7 @@ describe.each<[string, StoreOptions]>([
   ])('a loop of %s lets a timer fire', async (_name, read) => {
     await read()
     let hasFired = false
+    // The real event loop is what this test is about, and it does not wait for the timer.
     setTimeout(() => (hasFired = true))
     for (let reads = 0; reads < 5_000; reads++) if (!hasFired) await read()
     expect(hasFired).toBe(true)
