@@ -5,7 +5,7 @@ import type { MemoryDisk } from '@quorate/storage-memory'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import type { HostStorage } from '@quorate/core'
-import { onTestFinished } from 'vitest'
+import { onTestFinished, vi } from 'vitest'
 import { manualClock } from '../../../runtime/test/support/manual-clock.ts'
 import type { RunningStore, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
@@ -38,6 +38,8 @@ export function manualStores(members: readonly string[]) {
       () => true,
       () => true,
     )
+    // `openStore` loads its code in real time, during which the clock must not advance.
+    await vi.dynamicImportSettled()
     for (let step = 0; !(await Promise.race([ended, clock.settle()])); step++) {
       if (step > 1_200) throw new Error('the task has not ended within a simulated minute')
       await clock.advance(50)
