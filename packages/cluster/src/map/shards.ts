@@ -1,5 +1,6 @@
-// One numbering for all shards of a map, so that moves and repairs need not know about sets. The store's own shards keep
-// their numbers; shard `n` of a set has the number `id * 2^20 + n`.
+// One numbering for all shards of a map, so that moves and repairs need not know about sets. "The store's own shards" are
+// those of the key-value store, and keep their numbers. The shards of a topic or a custom store form a set, whose shard `n`
+// has the number `id * 2^20 + n`.
 import type { GroupId, NodeId, ShardId } from '@quorate/core'
 import { memoized } from '../memoized.ts'
 import type { KindHost, PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'

@@ -40,8 +40,8 @@ export type PlacementRequest<Change = PlacementChange> =
     }
   | { readonly op: 'transfer'; readonly shard: ShardId; readonly to: NodeId }
   /**
-   * To a host that is to get a replica. `mayVoteNext`: it answers only once it has caught up; releases before
-   * 0.1.0 ignore that.
+   * To the target of a move; succeeds once its replica is open. With `mayVoteNext`, the target is a learner, and must also
+   * have restored its snapshot; see `isReady`. Releases before 0.1.0 ignore `mayVoteNext`.
    */
   | { readonly op: 'prepare'; readonly shard: ShardId; readonly mayVoteNext?: boolean | undefined }
   /** To a member of a shard or of {@link THE_MAP}, with its leader's applied index; see {@link ReplicaProgress}. */
@@ -102,7 +102,7 @@ export interface GroupView {
   readonly membership: Membership
   /** Whether the members in force are committed, so that they may be changed. */
   readonly settled: boolean
-  /** How many entries each peer is behind; what has never answered is not there. */
+  /** How many committed entries each peer lacks. A peer that has acknowledged no entry to this leader is absent. */
   readonly behind: Readonly<Record<NodeId, number>>
   readonly epoch?: number | undefined
   /** Bytes of its state. */

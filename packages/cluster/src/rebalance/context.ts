@@ -135,7 +135,7 @@ export interface RebalancerHooks {
   /** The sizes of its own shards; `undefined` if they count alike. */
   weights?(): ShardWeights | undefined
   addObstacles(placement: ShardMap, obstacles: Map<string, Obstacle>): void
-  /** One of its own shards has its new voters, and is about to get its next epoch. */
+  /** Fences old routes to one of the store's own shards: step 6 in `shard-mover.ts`. It must be safe to repeat. */
   beforeComplete(shard: ShardId, held: ShardPlacement): Promise<void>
   copied?(): JobReport['copied']
   /** Waits for its background work. */

@@ -18,9 +18,11 @@ export function hasPromoted({ named, to, voters }: MovingGroup): boolean {
 }
 
 /**
- * The planned voters without the lost hosts that the group lacks; the map names them after the move, so the next repair
- * replaces them. A lost new host stays as the cause of a cancellation, where that is possible. So do all hosts of a move
- * that keeps no voter of the group.
+ * The voters to give the group: those of the plan, except lost hosts that do not vote yet and would block the move. The
+ * completed move still lists those hosts in the map, so the next repair replaces them.
+ *
+ * There are two exceptions. While the move can be cancelled, a lost host that it adds to the map stays in the result, so
+ * that the mover sees the loss and cancels. A plan that keeps none of the group's voters is returned unchanged.
  */
 export function targetOf(group: MovingGroup, isLost: (id: NodeId) => boolean): readonly NodeId[] {
   const { named, to, voters } = group

@@ -11,14 +11,26 @@
 //   3. d is added as a learner, and catches up.                        voters abc, learner d
 //   4. If c leads, it transfers leadership.
 //   5. One membership change replaces c by d.                          voters abd
-//   6. The store fences requests with old routes.
+//   6. A key-value shard fences old routes.
 //   7. The map completes the move.                 abd, next epoch
 //   8. c sees that map and deletes its replica.
+//
+// The mover copies no data: in step 3, the shard's leader sends d its log or a snapshot, as to any follower. Step 6 logs
+// the next epoch in the shard, which then refuses requests that were routed with an older epoch. Shards of sets (topics
+// and custom stores) skip that step, because their routes have no epoch.
 //
 // Any host may crash at any point. No record says which step is next: `advance` reads both groups and derives the step,
 // and each step can be repeated. Before step 5 the old voters have all the data and d is in no quorum, so the move can be
 // cancelled. From step 5 a committed write may be only on a and d, so the move can only be completed. A new leader of the
 // map that finds the voters abd repeats step 5, which changes nothing, and continues.
+//
+// While the map or the shard lacks a quorum, the move waits. Otherwise, if the host that crashes is:
+//
+// - The shard's leader: its successor commits or discards a pending membership change, and `advance` waits for that.
+// - d, before step 5: the move waits for d, and is cancelled after `replaceAfterMs`.
+// - d, after step 5: a and b complete the move. If d stays down, a new move replaces it.
+// - c: the move continues, and c takes step 8 when it returns. But a move that was planned because c had failed is
+//   cancelled if c returns before step 5.
 //
 // A deposed leader of the map may still be sending requests. Each membership change names the membership version that was
 // read, and each map command names the move's ID, so a request fails once its group has moved on. That leaves one race,

@@ -128,7 +128,7 @@ export class AdminHandler {
     if (request.mayVoteNext !== true && !isOfSet) await hooks.checkRoom?.(request.shard, timeoutMs)
     if (request.mayVoteNext !== true && isOfSet)
       await this.#context.sets.quota.checkMove(request.shard)
-    // Until the queue has got this far, the replica may be one that an older map has it drop.
+    // Wait for queued changes: a drop that an older map has caused may be about to delete the replica that runs now.
     const isCurrent = await finishesWithin(store.host.clock, replicas.idle, timeoutMs)
     const isThere = isCurrent && (await isReady(this.#context, follower.placement, request))
     if (isThere) return encodeAnswerJson(true)

@@ -50,8 +50,11 @@ export async function changeGroup(
 }
 
 /**
- * Whether the members of a leader are committed. Until then their entry may be lost, and Raft gives its version to other
- * members, which a delayed request would change.
+ * Whether the leader's membership is committed. Until then its entry may be lost, and Raft can reuse its version for
+ * another membership. A delayed request with that version would then change members that its sender never saw.
+ *
+ * The entry was in the log when this leader first reported the membership, so it is committed once the commit index
+ * reaches the `lastIndex` of that report. The current `lastIndex` could stay ahead indefinitely under load.
  */
 async function hasCommittedMembers(
   replica: Replica,
@@ -64,7 +67,8 @@ async function hasCommittedMembers(
   const first = isSame ? known : status
   firstReports.set(replica, first)
   const isStalled = isSame && commitIndex < first.lastIndex
-  // Later entries may wait for the removal of a voter, such as the only one of a lost zone.
+  // The membership may be committed although later entries cannot commit until a voter is removed, such as the only
+  // voter of a lost zone. Waiting for those entries would block that removal.
   if (isStalled) return confirmsMembers(replica, membership, timeoutMs)
   return commitIndex >= first.lastIndex
 }

@@ -23,7 +23,7 @@ import type { MapFollower } from './map-follower.ts'
 
 /** The state of one shard on this host. */
 export type ReplicaState =
-  /** No replica is open. Data from before a restart is left to the sweep. */
+  /** No replica is open. For the store's own shards, `StoreReplicas` sweeps up data from before a restart. */
   | 'absent'
   /** Must not start until a quorum confirms the map: a stale map could recreate a shard that has moved. */
   | 'awaiting-map'
@@ -32,7 +32,7 @@ export type ReplicaState =
   | 'running'
   /** The replica has stopped permanently, and waits to be replaced. */
   | 'stopped'
-  /** The replica is closed, but its data is not deleted yet. */
+  /** The data is not deleted yet: a drop has failed, or a set's shard has moved away while its replica was not open. */
   | 'drop-failed'
 
 type Action = 'start' | 'drop' | 'none'

@@ -33,8 +33,8 @@ export class Loss {
   }
 
   /**
-   * Ends it once this host has a replica of each shard that a confirmed map has here, and records that it has had them;
-   * resolves with whether it does.
+   * Marks the host record as complete once this host stores every shard that a confirmed map places here. Resolves with
+   * whether the record is complete.
    */
   async hasEnded(wanted: readonly ShardId[], map: ShardMap): Promise<boolean> {
     const { state, heldShards } = this.#identity.record
@@ -55,7 +55,7 @@ export class Loss {
     )
   }
 
-  /** Records with how many shards this host has all of its own, once it does; those of a new store go without saying. */
+  /** After a split, records the new number of shards, once this host stores every shard that the map places here. */
   async record(wanted: readonly ShardId[], map: ShardMap): Promise<void> {
     if (!this.hasGrown(map) || !wanted.every((shard) => this.#stores(shard))) return
     await this.#identity.complete(false, map.shards.length)

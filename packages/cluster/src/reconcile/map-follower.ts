@@ -89,7 +89,12 @@ export class MapFollower {
       })
   }
 
-  /** Reads the map from a quorum. `retries`: replicas are reconciled also if it is the known one. */
+  /**
+   * Reads the map from a quorum, and installs it.
+   *
+   * @param retries - whether to reconcile the store's replicas even if the map is unchanged, which retries failed starts
+   * and drops. It does not affect the read.
+   */
   async fetch(options: CallOptions, retries = true): Promise<ShardMap> {
     const askedMs = this.#context.store.host.clock.now()
     const placement = await this.reader.read(options, this.#placement.sets)

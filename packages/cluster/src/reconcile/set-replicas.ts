@@ -118,6 +118,14 @@ export class SetReplicas extends LocalReplicas {
     return 'running'
   }
 
+  /**
+   * Deletes a replica that has moved away, or whose set is deleted. Unlike `StoreReplicas`, this needs only one quorum
+   * read since the host started, and does not store the map first.
+   *
+   * A newer move may be bringing the shard back, but its `prepare` request makes this host read the map and finish its
+   * queued drops before it becomes a learner. After a restart with an older map, `start` creates no replica until a quorum
+   * has confirmed the map.
+   */
   protected async drop(shard: ShardId): Promise<ReplicaState> {
     const { sets } = this.context
     const { placement } = this.follower

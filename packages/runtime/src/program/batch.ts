@@ -36,7 +36,7 @@ export class Batch {
     return this.#runner.outcomes
   }
 
-  /** Makes commands cheaper, but `undo` may then drop the batch; see `built-in-guard.ts`. */
+  /** Checks for changed built-in objects per batch instead of per command. `undo` may then throw; see `built-in-guard.ts`. */
   shareComparisons(): void {
     this.#runner.shareComparisons()
   }
@@ -70,6 +70,7 @@ export class Batch {
     this.#runner.undo()
   }
 
+  /** Predicts the id that `Sessions.open` will assign. The revision check ensures that no other batch opens a session first. */
   #open({ nonce, user }: OpenRequest): string {
     this.#add(JSON.stringify(['open', ownedBy(user, `${nonce}`)] satisfies Step))
     return valueResponse(`${this.#context.machine.sessions.opened + ++this.#opened}-${nonce}`)

@@ -27,8 +27,12 @@
 // session, B would now count to 2. Without the revision check, entry 42 would overwrite whatever
 // the rest of A's batch had added to the counter.
 //
-// A snapshot holds the state, the sessions and the revision of one moment, so both rules survive
-// restarts and moves. For a restore from a backup, see `revise`.
+// A change of leader needs no further rule. If the old leader's entry is lost, so are both changes
+// and response, and the retry runs the call. If the entry survives, the new leader is host B above.
+// Once a session is evicted, its calls are refused instead of running again; see `sessions.ts`.
+//
+// A snapshot holds the state, the sessions, the revision and any staged pages of one moment, so
+// both rules survive restarts and moves. For a restore from a backup, see `revise`.
 import { QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
 import type {
   Clock,

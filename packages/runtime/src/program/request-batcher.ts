@@ -63,6 +63,8 @@ export function requestBatcher(
     if (response.length > 1) return response
     const again = send(encodeUtf8(request), 1, options).then(decodeUtf8)
     if (response === AGAIN.notRun) return again
+    // The first attempt may have run. Passing on an error or `EXPIRED` would tell the client that the call has not run,
+    // and the client could then repeat it in a new session.
     const result = await again.catch((error: Error) => error)
     if (typeof result === 'string' && result !== EXPIRED) return result
     throw new QuorateError('OUTCOME_UNKNOWN', 'the response was lost', { cause: result })

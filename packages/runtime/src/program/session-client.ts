@@ -39,7 +39,8 @@ export class SessionClient {
 
   /**
    * Calls a command, and retries until the deadline. If it resolves, the command's effects were
-   * applied exactly once. After `OUTCOME_UNKNOWN` they are applied once or not at all.
+   * applied exactly once. After `OUTCOME_UNKNOWN` they are applied once or not at all. If the
+   * application then calls again, that call has a new number, and both may take effect.
    *
    * An attempt that may have run pins the call to its session, because only that session can
    * recognize the retry. Example: call 7 is applied, its response is lost, and the session is

@@ -111,7 +111,11 @@ export class Sessions {
     return response
   }
 
-  /** Stores the response to a call, when the batch with that call's changes is applied. */
+  /**
+   * Stores the response to a call, when the batch with that call's changes is applied. If an earlier
+   * step of that batch has evicted the session, the changes still apply and nothing is stored. That
+   * is safe, because a retry is refused.
+   */
   record(id: string, seq: number, floor: number, response: string): void {
     this.once(id, seq, floor, () => response)
     // A client that never acknowledges responses loses its own session first.

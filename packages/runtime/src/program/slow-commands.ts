@@ -177,7 +177,10 @@ export class SlowCommands {
     return batch
   }
 
-  /** The host has probably lost its leadership. The batch is valid through any leader, and at most one copy is applied. */
+  /**
+   * Proposes the batch that ends a claim, with retries: a slow function blocks heartbeats, so this host has probably lost
+   * its leadership. Any leader can log the batch, and the revision check applies at most one copy.
+   */
   async #commit(batch: Effects, timeoutMs: number): Promise<void> {
     const { machine, host } = this.#context
     const base = machine.ledger?.revision as LogIndex
