@@ -111,6 +111,9 @@ export const writeChecks: readonly KvCheck[] = [
       for (let look = 0; look < 5; look++) expectEqual(await sum(), 1_000, 'the sum meanwhile')
       await moving
       expectEqual(await sum(), 1_000, 'the sum at the end')
+      // Lost updates can cancel out in the sum. Each pair of callers adds one to the first account.
+      const balance = (await store.get(accounts[0]))?.text()
+      expectEqual(balance, `${500 + CALLERS / 2}`, 'the first account at the end')
     },
   },
   {
