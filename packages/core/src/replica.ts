@@ -36,6 +36,16 @@ export interface ProposeOptions extends CallOptions {
   readonly batchSize?: number | undefined
 }
 
+/** Options of {@link Replica.transferLeadership}. */
+export interface TransferOptions extends CallOptions {
+  /**
+   * Keeps leading until the target responds and has replayed its log, so that calls do not wait for a restarted host.
+   *
+   * @defaultValue false
+   */
+  readonly waitUntilReady?: boolean | undefined
+}
+
 /** The events of a replica, by name. */
 export interface ReplicaEvents {
   /** Role, leader or epoch changed. */
@@ -177,7 +187,7 @@ export interface Replica extends Closeable, EventSource<ReplicaEvents> {
    * await replica.transferLeadership('b')
    * ```
    */
-  transferLeadership(to?: NodeId, options?: CallOptions): Promise<void>
+  transferLeadership(to?: NodeId, options?: TransferOptions): Promise<void>
   /**
    * Takes a snapshot of the applied state and compacts the log.
    *

@@ -38,7 +38,13 @@ export type PlacementRequest<Change = PlacementChange> =
       readonly learners: readonly NodeId[]
       readonly version: number
     }
-  | { readonly op: 'transfer'; readonly shard: ShardId; readonly to: NodeId }
+  /** The rebalancer sets `waitUntilReady`; releases before 0.4.0 ignore that. */
+  | {
+      readonly op: 'transfer'
+      readonly shard: ShardId
+      readonly to: NodeId
+      readonly waitUntilReady?: boolean | undefined
+    }
   /**
    * To the target of a move; succeeds once its replica is open. With `mayVoteNext`, the target is a learner, and must also
    * have restored its snapshot; see `isReady`. Releases before 0.1.0 ignore `mayVoteNext`.

@@ -62,7 +62,7 @@ export class GroupClient {
   }
 
   transferLeadership(shard: ShardId, to: NodeId): Promise<unknown> {
-    return this.#send(shard, { op: 'transfer', shard, to })
+    return this.#send(shard, { op: 'transfer', shard, to, waitUntilReady: true })
   }
 
   /** Commits a command to the map; rejects with `CONFLICT` if the map refuses the command. */

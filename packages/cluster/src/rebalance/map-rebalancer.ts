@@ -175,7 +175,8 @@ async function step(
     // continues; if no other host can lead, it is removed anyway.
     const stays = successors.next(THE_MAP, move, checked.ready)
     if (stays !== undefined) {
-      return successors.transfer(stays, () => replica.transferLeadership(stays, within))
+      const options = { ...within, waitUntilReady: true }
+      return successors.transfer(stays, () => replica.transferLeadership(stays, options))
     }
   }
   if (missing.length > 0 || voters.length !== move.to.length || learners.length > 0) {

@@ -165,7 +165,8 @@ export class ZoneLeaders {
     this.#backOff(THE_MAP)
     const to = await this.#firstReady(THE_MAP, candidates, map.replica.consensus().appliedIndex)
     if (to === undefined) return
-    await successors.transfer(to, () => map.replica.transferLeadership(to, groups.callOptions))
+    const options = { ...groups.callOptions, waitUntilReady: true }
+    await successors.transfer(to, () => map.replica.transferLeadership(to, options))
   }
 
   /** A host that returns from an outage is reachable long before it has caught up. As the leader, it would stall all calls. */

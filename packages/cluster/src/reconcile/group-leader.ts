@@ -41,7 +41,8 @@ export async function changeGroup(
   timeoutMs: number,
 ): Promise<Uint8Array> {
   if (request.op === 'transfer') {
-    await replica.transferLeadership(request.to, { timeoutMs })
+    const { to, waitUntilReady } = request
+    await replica.transferLeadership(to, { timeoutMs, waitUntilReady })
     return encodeAnswerJson(true)
   }
   const { voters, learners, version } = request

@@ -214,6 +214,7 @@ class World {
     const { shard } = request
     const group = this.groups[shard] as Group
     if (this.unreachable.has(group.leader)) throw new QuorateError('TIMEOUT', 'no leader')
+    if (request.op === 'transfer') expect(request.waitUntilReady).toBe(true)
     if (request.op === 'transfer') this.#lead(group, request.to, `${shard}`)
     if (request.op === 'membership') {
       this.#steps.push(

@@ -39,5 +39,9 @@ export async function preferLeader(
     return
   const peer = peers.find(({ id }) => id === preferred)
   if (peer?.active === true && peer.matchIndex >= Math.max(1, commitIndex - LAG_ENTRIES_MAX))
-    await replica.transferLeadership(preferred, { timeoutMs: ATTEMPT_MS, signal })
+    await replica.transferLeadership(preferred, {
+      timeoutMs: ATTEMPT_MS,
+      signal,
+      waitUntilReady: true,
+    })
 }

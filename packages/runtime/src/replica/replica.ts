@@ -20,6 +20,7 @@ import type {
   Replica,
   ReplicaEvents,
   Role,
+  TransferOptions,
 } from '@quorate/core'
 import {
   QuorateError,
@@ -427,14 +428,14 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return this.#callsOf().changeMembership(target, options)
   }
 
-  async transferLeadership(to?: NodeId, options: CallOptions = {}): Promise<void> {
+  async transferLeadership(to?: NodeId, options: TransferOptions = {}): Promise<void> {
     this.#checkOpen()
     if (to === undefined || to === this.id || !this.leads) return this.transfer(to, options)
     const { clock } = this.#context
-    const { signal } = options
+    const { signal, waitUntilReady } = options
     const timeoutMs = timeoutOf(options)
     const begunAt = clock.now()
-    await this.#awaitTransferTarget(to, { signal, timeoutMs })
+    await this.#checkTransferTarget(to, { signal, timeoutMs, waitUntilReady })
     // A driver that has stopped would never answer.
     this.#checkOpen()
     const passedMs = clock.now() - begunAt
@@ -443,13 +444,13 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   /**
-   * Waits until a voter says that it can lead, while this replica keeps serving.
+   * Refuses a target that should not lead, because it would transfer leadership at once, perhaps back to the sender.
    *
    * The core checks only that the target has stored the log. A restarted host has, long before it has applied it, and all
-   * calls would wait for that. Such a host may also be silent, or not have opened its replica yet, so only a definite
-   * response ends the wait. A host that should not lead would transfer leadership at once, perhaps back to the sender.
+   * calls would wait for that. Such a host may also be silent, or not have opened its replica yet, so with `waitUntilReady`
+   * this replica keeps serving until it gets a definite response.
    */
-  async #awaitTransferTarget(to: NodeId, options: CallOptions): Promise<void> {
+  async #checkTransferTarget(to: NodeId, options: TransferOptions): Promise<void> {
     const { calls, clock, reachable } = this.#context
     if (!reachable(to)) return
     const { signal } = options
@@ -464,7 +465,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       return readinessOf(to, this.group, calls.call.bind(calls), { signal, timeoutMs })
     }
     let readiness = await ask()
-    for (; readiness === 'behind' || readiness === 'no'; readiness = await ask()) {
+    while (options.waitUntilReady === true && (readiness === 'behind' || readiness === 'no')) {
       this.#checkOpen()
       // The transfer itself reports these cases.
       if (!this.leads || !this.#membership.voters.includes(to) || signal?.aborted === true) return
@@ -473,6 +474,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
         throw new Failure('TIMEOUT', `${problem}; try again later`)
       }
       await sleep(clock, CATCH_UP_POLL_MS, signal)
+      readiness = await ask()
     }
     // A target with a nearly full or slow disk is acceptable only if this host is no better off.
     if (readiness !== 'avoids' && (readiness !== 'cramped' || this.cramped || this.isSlow)) return

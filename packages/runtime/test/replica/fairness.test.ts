@@ -189,7 +189,7 @@ describe('a host that replays logs', () => {
   it('is given leadership only once it has opened its replica', async () => {
     const { clock, start, member } = world()
     const [leader, b] = [await member('a'), await start('b')]
-    watch(leader.replica.transferLeadership('b'))
+    watch(leader.replica.transferLeadership('b', { waitUntilReady: true }))
     await clock.advance(2_000)
     expect(leader.inputs('transferLeadership')).toEqual([])
     await b.open()
@@ -199,7 +199,7 @@ describe('a host that replays logs', () => {
 
   it('is given leadership although another group keeps it busy permanently', async () => {
     const { clock, leader, groups, step } = await replaying()
-    watch(leader.replica.transferLeadership('b', { timeoutMs: 120_000 }))
+    watch(leader.replica.transferLeadership('b', { waitUntilReady: true, timeoutMs: 120_000 }))
     for (let turn = 0; turn < 150; turn++) {
       step(() => groups[3]?.commit(...Array.from({ length: 1_024 }, () => 'x')))
       step()
@@ -208,11 +208,24 @@ describe('a host that replays logs', () => {
     expect(leader.inputs('transferLeadership')).toMatchObject([{ to: 'b' }])
   })
 
+  it('is given leadership at once without waitUntilReady', async () => {
+    const { clock, leader, step } = await replaying()
+    step()
+    watch(leader.replica.transferLeadership('b'))
+    for (let turn = 0; turn < 3; turn++) {
+      await clock.advance(100)
+      step()
+    }
+    expect(leader.inputs('transferLeadership')).toMatchObject([{ to: 'b' }])
+  })
+
   it('is given leadership only once it has caught up', async () => {
     const { clock, leader, step } = await replaying()
     step()
-    const short = watch(leader.replica.transferLeadership('b', { timeoutMs: 400 }))
-    watch(leader.replica.transferLeadership('b'))
+    const short = watch(
+      leader.replica.transferLeadership('b', { waitUntilReady: true, timeoutMs: 400 }),
+    )
+    watch(leader.replica.transferLeadership('b', { waitUntilReady: true }))
     for (let turn = 0; turn < 14; turn++) {
       await clock.advance(100)
       step()

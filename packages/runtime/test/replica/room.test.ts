@@ -222,16 +222,13 @@ describe('a transfer that is asked for', () => {
     expect(transfersOf(a)).toEqual(['b', 'b'])
   })
 
-  it('begins once a silent host responds', async () => {
+  it('is left to the core where the host gives no answer', async () => {
     const { clock, wires, get } = await scriptedGroup('a', 'b')
     const a = get('a')
     a.core.on('transferLeadership', ({ id }: { id: number }) => ({ completed: [{ id }] }))
     wires.lose = () => true
     const asked = a.replica.transferLeadership('b')
     await clock.advance(1_000)
-    expect(transfersOf(a)).toEqual([])
-    wires.lose = () => false
-    await clock.advance(200)
     await asked
     expect(transfersOf(a)).toEqual(['b'])
   })
