@@ -33,6 +33,16 @@ test('a repeated get needs no query, and returns a copy of the value', async () 
   expect(await fleet.run(read)).toEqual(['x', 'x', 0])
 })
 
+test('a get with no time left times out, whether or not it follows another get', async () => {
+  const fleet = new Fleet(placed('a', 1, 1))
+  await fleet.start('a')
+  const kv = fleet.kv('a')
+  const get = (): Promise<unknown> => kv.get('a', { timeoutMs: 0 })
+  await fleet.run(kv.put('a', 'x'))
+  await expect(fleet.run(get())).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await expect(fleet.run(readTwice(kv, 'a').then(get))).rejects.toMatchObject({ code: 'TIMEOUT' })
+})
+
 test('a get sees a transaction that is committed but not yet applied on its shard', async () => {
   const { fleet, kv, accounts } = await openBank()
   const { options, reached, resume } = stopBefore('resolve')
