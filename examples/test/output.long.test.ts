@@ -7,6 +7,7 @@ it.each([
   'leaderless',
   'sharded-counters',
   'sqlite',
+  'consensus-core',
   'cache',
   'wide-column',
   'map-reduce',

@@ -18,10 +18,21 @@ interface Guide {
 }
 
 const guide = readFileSync(new URL('../../../docs/extend/consensus.md', import.meta.url), 'utf8')
-const code = [...guide.matchAll(/^```ts\b.*\n([\s\S]*?)^```$/gm)]
-  .map(([, block = '']) => block)
-  .filter((block) => !block.includes("from 'node:test'"))
-  .join('\n')
+const example = readFileSync(
+  new URL('../../../examples/consensus-core/primary.ts', import.meta.url),
+  'utf8',
+)
+
+function blocksOf(language: string): string[] {
+  return [...guide.matchAll(/^```(\w+).*\n([\s\S]*?)^```$/gm)]
+    .filter(([, fence]) => fence === language)
+    .map(([, , block = '']) => block)
+}
+
+const code = [
+  example,
+  ...blocksOf('ts').filter((block) => !block.includes("from 'node:test'")),
+].join('\n')
 
 let modules = 0
 
@@ -50,6 +61,13 @@ consensusConformance({
 })
 
 describe('the guide', () => {
+  // Excerpts do not compile alone, so they are fenced as `typescript` instead of `ts`.
+  it('quotes the example exactly', () => {
+    const excerpts = blocksOf('typescript')
+    expect(excerpts).not.toEqual([])
+    for (const excerpt of excerpts) expect(example).toContain(excerpt)
+  })
+
   it('names every capability', () => {
     const needed = new Set(consensusChecks.flatMap(({ needs }) => needs ?? []))
     const named = new Set([...guide.matchAll(/^\| `(\w+)` +\|/gm)].map(([, name]) => name))
