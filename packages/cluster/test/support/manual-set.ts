@@ -3,6 +3,7 @@ import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Replica, StateMachine } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import type { ClusterAdmin } from '../../src/api/admin.ts'
+import type { KindHandle, OpenShard, OpeningShard } from '../../src/api/sets.ts'
 import { createCluster } from '../../src/compose/create-cluster.ts'
 import type { ClusterOptions, StandaloneCluster } from '../../src/compose/create-cluster.ts'
 import { encodeChange } from '../../src/map/map-machine.ts'
@@ -26,7 +27,8 @@ interface SetSetup extends Partial<ClusterOptions> {
   readonly optionsOf?: (host: string) => Partial<ClusterOptions>
 }
 
-function lastValue(): StateMachine {
+/** A state machine that stores the last command. */
+export function lastValue(): StateMachine {
   let value: Uint8Array = new Uint8Array(0)
   return {
     apply: (commands) => commands.map(({ payload }) => (value = payload.slice())),
@@ -38,34 +40,59 @@ function lastValue(): StateMachine {
   }
 }
 
+/** An empty request reads the value, and any other request replaces it. */
+async function openShard({ createReplica }: OpeningShard): Promise<OpenShard> {
+  const replica = await createReplica({ stateMachine: lastValue() })
+  return {
+    replica,
+    answer: (request, timeoutMs) =>
+      request.length === 0
+        ? replica.query(request, { timeoutMs })
+        : replica.propose(request, { timeoutMs }),
+  }
+}
+
 /** Manual hosts that run one set. Methods without a group or shard act on its first shard. */
 export class ManualSet extends ManualHosts {
   readonly clusters = new Map<string, StandaloneCluster>()
-  #via = ''
+  readonly #kinds = new Map<string, KindHandle>()
+  #setup!: SetSetup
   #set = 0
 
   get admin(): ClusterAdmin {
-    return this.clusters.get(this.#via)!.admin
+    return this.clusters.get(this.#setup.via)!.admin
   }
 
   /** Starts all hosts and creates the set. By default, all hosts are initial members. */
-  async start({ via, voters, shards = 1, optionsOf, ...options }: SetSetup): Promise<this> {
-    this.#via = via
+  async start(setup: SetSetup): Promise<this> {
+    await this.startHosts(setup)
+    await this.createSet()
+    return this
+  }
+
+  /** Starts all hosts without waiting for a quorum, and keeps the setup for later starts. */
+  async startHosts(setup: SetSetup): Promise<void> {
+    this.#setup = setup
+    for (const id of this.ids) await this.open(id)
+  }
+
+  /** Starts the cluster on one host. `own` overrides the options of the setup. */
+  async open(id: string, own: Partial<ClusterOptions> = {}): Promise<StandaloneCluster> {
+    const { via: _via, shards: _shards, voters, optionsOf, ...options } = this.#setup
     const consensus = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25 })
     const shared = { consensus, members: this.ids, replicas: voters.length, ...options }
-    for (const id of this.ids) {
-      const host = await this.host(id)
-      const cluster = await this.run(createCluster({ host, ...shared, ...optionsOf?.(id) }))
-      cluster.register({
-        name: 'values',
-        open: async ({ createReplica }) => ({
-          replica: await createReplica({ stateMachine: lastValue() }),
-        }),
-      })
-      this.clusters.set(id, cluster)
-    }
-    await this.#until(
-      async () => (await this.placement()).kinds?.[0]?.hosts.length === shared.members.length,
+    const host = await this.host(id)
+    const cluster = await this.run(createCluster({ host, ...shared, ...optionsOf?.(id), ...own }))
+    this.clusters.set(id, cluster)
+    this.#kinds.set(id, cluster.register({ name: 'values', open: openShard }))
+    return cluster
+  }
+
+  /** Creates the set once all initial members run, and waits for a leader. */
+  async createSet(): Promise<void> {
+    const { voters, shards = 1, members = this.ids } = this.#setup
+    await this.until(
+      async () => (await this.placement()).kinds?.[0]?.hosts.length === members.length,
     )
     const set = { kind: 'values', name: 'values', group: 'shard-{shard}' }
     await this.#change({
@@ -74,10 +101,9 @@ export class ManualSet extends ManualHosts {
       voters: Array.from({ length: shards }, () => voters),
     })
     this.#set = (await this.placement()).sets![0]!.id
-    await this.#until(() =>
+    await this.until(() =>
       voters.every((id) => this.hosts.get(id)?.replica(SHARD)?.consensus().leader),
     )
-    return this
   }
 
   replica(host: string, group: string): Replica {
@@ -115,6 +141,23 @@ export class ManualSet extends ManualHosts {
     return decodeUtf8(await this.run((await this.#leader(SHARD)).query(new Uint8Array(0))))
   }
 
+  /** Writes through a host, which has to find the leader. Resolves with the value that was applied. */
+  writeVia(host: string, value: string): Promise<string> {
+    return this.#call(host, value)
+  }
+
+  /** Reads through a host, which has to find the leader. */
+  readVia(host: string): Promise<string> {
+    return this.#call(host, '')
+  }
+
+  async #call(host: string, request: string): Promise<string> {
+    const call = this.#kinds
+      .get(host)!
+      .call(this.#set, 0, encodeUtf8(request), { write: request !== '' })
+    return decodeUtf8(await this.run(call))
+  }
+
   async #change(change: PlacementChange): Promise<void> {
     const leader = await this.#leader(MAP)
     const result = decodeChangeResult(await this.run(leader.propose(encodeChange(change))))
@@ -126,11 +169,12 @@ export class ManualSet extends ManualHosts {
       [...this.hosts.values()]
         .map((host) => host.replica(group))
         .find((replica) => replica?.consensus().role === 'leader')
-    await this.#until(find)
+    await this.until(find)
     return find()!
   }
 
-  async #until(holds: () => unknown): Promise<void> {
+  /** Advances the clock until a condition holds. */
+  async until(holds: () => unknown): Promise<void> {
     for (let turn = 0; !(await holds()); turn++) {
       if (turn === 400) throw new Error(`not true after 10 simulated seconds: ${String(holds)}`)
       await pass(this.clock, 25)

@@ -15,7 +15,7 @@ import type { KvOptions } from '../../src/index.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { countingClock } from '../support/counting-clock.ts'
 import type { CountingClock } from '../support/counting-clock.ts'
-import { defective } from '../support/defective.ts'
+import { defective } from '../../../cluster/test/support/defective.ts'
 
 const network = memoryNetwork()
 const partitioner = hashRing({ members: ['a'], shards: 2, replicas: 1 })

@@ -2,18 +2,6 @@
 import { expect, test } from 'vitest'
 import { Fleet } from '../support/fleet.ts'
 
-test("'all' waits for every member at first, and then needs only a majority", async () => {
-  const fleet = new Fleet({ bootstrapQuorum: 'all', managed: {} })
-  await fleet.start('ab')
-  await fleet.pass(6_000)
-  expect(fleet.lines[0]).toMatch(/waiting for initial members c/)
-  await fleet.start('c')
-  await fleet.write('a', 'v')
-  await fleet.stop('abc')
-  await fleet.start('bc')
-  expect(await fleet.read('c')).toBe('v')
-})
-
 test("with 'all', a majority without its disks creates no second cluster", async () => {
   const fleet = new Fleet({ bootstrapQuorum: 'all' })
   await fleet.start('abc')

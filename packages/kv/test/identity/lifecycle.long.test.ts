@@ -4,11 +4,9 @@ import { noMetrics, silentLogger } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing, redisSlotHash } from '@quorate/ring'
-import type { Host } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import type { MemoryDisk } from '@quorate/storage-memory'
 import { describe, expect, test } from 'vitest'
-import { shardMachine } from '../../src/index.ts'
 import type { KvOptions } from '../../src/index.ts'
 import { Fleet, placed } from '../support/fleet.ts'
 
@@ -254,32 +252,6 @@ test.each([false, true])(
 )
 
 test.each([
-  ['rejoins', 'c', true],
-  ['joins', 'd', false],
-])(
-  'a host that %s with other members applies no map log before the first snapshot',
-  async (_, id, rejoin) => {
-    const fleet = new Fleet({ managed: { intervalMs: 100 } })
-    fleet.failsSnapshots = true
-    await fleet.start('abc')
-    await fleet.write('a', 'old')
-    const { admin } = fleet.kv('a')
-    await fleet.wipe(id)
-    await fleet.start(id, { ...placed('abcde'), rejoin })
-    await fleet.run(admin.join(id))
-    if (!rejoin) await fleet.run(admin.drain('c'))
-    await fleet.pass(5_000)
-    const applied = (): number | undefined =>
-      fleet.hosts.get(id)?.replica('kv-map')?.consensus().appliedIndex
-    expect(applied()).toBe(0)
-    fleet.failsSnapshots = false
-    await fleet.pass(15_000)
-    expect(applied()).toBeGreaterThan(0)
-    expect((await fleet.run(fleet.kv(id).status())).hosts.map((host) => host.id)).not.toContain('e')
-  },
-)
-
-test.each([
   [1, /data ends at shard 1/],
   [4, /partitioner with 4 shards maps .* keys of shard . to other shards/],
 ])('data of two shards without a record is refused with %i shards', async (shards, reason) => {
@@ -344,30 +316,6 @@ test('the wiped first host does not bootstrap if a peer connects within the boot
   fleet.clock.setTimer(1_000, () => fleet.network.heal())
   await fleet.start('a')
   expect(await fleet.decided('a')).toBe('rejoin')
-})
-
-test('a removed host that returns with an empty disk reports no data loss', async () => {
-  const fleet = await running('a', { ...placed('a', 1), managed: { intervalMs: 100 } })
-  await fleet.start('b')
-  for (const step of ['join', 'drain', 'leave'] as const) {
-    await fleet.run<unknown>(fleet.kv('a').admin[step]('b'))
-    await fleet.pass(5_000)
-  }
-  await fleet.wipe('b')
-  await fleet.start('b')
-  expect(await fleet.decided('b')).toBe('rejoin')
-  expect(fleet.lines.join()).not.toMatch(/lost its data/)
-})
-
-test('other groups of a host that has rejoined ignore their members', async () => {
-  const fleet = await running('abc', {})
-  await fleet.wipe('b')
-  await fleet.start('b')
-  await fleet.decided('b')
-  const group = { group: 'own', consensus: raft(), stateMachine: shardMachine({ shard: 0 }) }
-  const host = fleet.hosts.get('b') as Host
-  const replica = await fleet.run(host.createReplica({ ...group, members: { voters: ['a', 'b'] } }))
-  expect(replica.consensus().membership.voters).toEqual([])
 })
 
 test('an unfinished recovery refuses the start, and a finished one stops the retired disks', async () => {

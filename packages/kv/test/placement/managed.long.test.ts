@@ -6,7 +6,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv, KvOperations, ManagedOptions, ShardMap, ShardStatus } from '../../src/index.ts'
 import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
-import { defective } from '../support/defective.ts'
+import { defective } from '../../../cluster/test/support/defective.ts'
 import { eventually } from '../support/eventually.ts'
 
 const SPARE = ['d', 'e']

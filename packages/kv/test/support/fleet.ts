@@ -1,5 +1,5 @@
 // Hosts on simulated time that can be stopped, wiped and restarted with unchanged options.
-import { QuorateError, createRandom, noMetrics, silentLogger } from '@quorate/core'
+import { createRandom, noMetrics, silentLogger } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
@@ -26,8 +26,6 @@ export class Fleet extends StillHosts {
   readonly legacy = new Set<string>()
   /** Warnings and errors of all hosts. */
   readonly lines: string[] = []
-  /** While set, no host can write a snapshot. */
-  failsSnapshots = false
   readonly #stores = new Map<string, HostedKv>()
   readonly #diskIds = new Map<MemoryDisk, string>()
   readonly #writes = new Map<MemoryDisk, ((storage: HostStorage) => Promise<void>)[]>()
@@ -128,11 +126,6 @@ export class Fleet extends StillHosts {
         })
         return write(batch)
       }
-      const snapshotWriter = log.snapshotWriter.bind(log)
-      log.snapshotWriter = (position) =>
-        this.failsSnapshots
-          ? Promise.reject(new QuorateError('UNAVAILABLE', 'snapshots fail in this test'))
-          : snapshotWriter(position)
       return log
     }
     return storage

@@ -40,9 +40,7 @@ export const mutants: readonly Mutant[] = [
     find: ": this.#failure === 'open-failed')",
     replace: ': false)',
     breaks: 'A move of the map is abandoned if its new replica does not open.',
-    killedBy: [
-      { file: 'packages/kv/test/placement/map/stopped-map.test.ts', name: 'does not open' },
-    ],
+    killedBy: [{ file: 'packages/cluster/test/moves/stopped-map.test.ts', name: 'does not open' }],
   },
   {
     id: 'kv-moves-cancelled-by-deposed-leader',
@@ -639,7 +637,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move to a disk that refuses writes is abandoned, also if the disk reports space.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/repair/full-disks.test.ts',
+        file: 'packages/cluster/test/moves/full-disks.test.ts',
         name: 'shards are repaired while moving to a disk that refuses writes without reporting low space',
       },
     ],

@@ -7,12 +7,13 @@ const placement = 'packages/kv/src/placement'
 const rangeTransfer = 'packages/kv/test/machine/range-transfer.test.ts'
 const hostile = 'packages/kv/test/machine/hostile.test.ts'
 const back = 'packages/kv/test/placement/ranges/handed-back.test.ts'
-const leaders = 'packages/kv/test/placement/leadership/leaders.test.ts'
+const leaders = 'packages/cluster/test/moves/leaders.test.ts'
 const lostData = 'packages/kv/test/placement/bootstrap/lost-data.test.ts'
 const managed = 'packages/kv/test/placement/managed.test.ts'
 const ranges = 'packages/kv/test/placement/ranges/ranges.test.ts'
 const founding = 'packages/kv/test/placement/bootstrap/founding.test.ts'
 const repaired = 'packages/kv/test/placement/bootstrap/repaired.test.ts'
+const starts = 'packages/cluster/test/identity/starts.test.ts'
 const splits = 'packages/kv/test/placement/ranges/writes-during-splits.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -325,7 +326,7 @@ export const mutants: readonly Mutant[] = [
     find: "map ? map.replica.status !== 'open' :",
     replace: 'map ? false :',
     breaks: 'A replica of the map that has stopped is replaced, also where its host answers.',
-    killedBy: ['packages/kv/test/placement/map/stopped-map.test.ts'],
+    killedBy: ['packages/cluster/test/moves/stopped-map.test.ts'],
   },
   {
     id: 'kv-placement-loss-with-data',
@@ -358,7 +359,7 @@ export const mutants: readonly Mutant[] = [
     find: ', ...peers])',
     replace: '])',
     breaks: 'No host can join once all founding hosts have left.',
-    killedBy: ['packages/kv/test/placement/bootstrap/founders-gone.test.ts'],
+    killedBy: [{ file: starts, name: 'all initial members have left' }],
   },
   {
     id: 'kv-placement-forgets-an-early-end',

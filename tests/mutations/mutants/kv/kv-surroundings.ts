@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
     find: "if (code === 'UNAVAILABLE' && reply.mapVersion === 0) return 'closed'",
     replace: '',
     breaks: 'The replicas of a closed store are replaced although its host answers.',
-    killedBy: ['packages/kv/test/placement/repair/closed-stores.test.ts'],
+    killedBy: ['packages/cluster/test/moves/closed-stores.test.ts'],
   },
   {
     id: 'kv-surroundings-stopped-host-failed',
