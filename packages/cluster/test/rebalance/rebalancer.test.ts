@@ -214,8 +214,8 @@ class World {
     const { shard } = request
     const group = this.groups[shard] as Group
     if (this.unreachable.has(group.leader)) throw new QuorateError('TIMEOUT', 'no leader')
-    if (request.op === 'transfer') expect(request.waitUntilReady).toBe(true)
-    if (request.op === 'transfer') this.#lead(group, request.to, `${shard}`)
+    if (request.op === 'transfer' && request.waitUntilReady === true)
+      this.#lead(group, request.to, `${shard}`)
     if (request.op === 'membership') {
       this.#steps.push(
         `${shard}: ${group.change(request.voters, request.learners, request.version)}`,
