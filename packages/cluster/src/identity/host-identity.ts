@@ -261,8 +261,11 @@ export class HostIdentity implements KvIdentity {
     const { layout, generation, state } = this.record
     const isFounder =
       generation === 0 && state !== 'joining' && layout?.mapHosts.includes(store.host.id)
-    const reason =
-      isFounder && layout?.managed && bootstrapConflict(options, layout, 'its stored data')
+    if (!isFounder || !layout?.managed) return undefined
+    // A single host raises `replicas` before others join, and may have stopped before the map's first snapshot. That is
+    // safe: it holds every shard with any replication factor, and no other host has seen its map.
+    const given = isSolitary(this.record) ? { ...options, replicas: layout.replicas } : options
+    const reason = bootstrapConflict(given, layout, 'its stored data')
     return reason ? this.#errorOf({ code: 'INVALID_OPTIONS', reason }) : undefined
   }
 

@@ -67,6 +67,26 @@ test.each([
   },
 )
 
+test('a single host that stopped before the first snapshot of its map can raise replicas and grow', async () => {
+  const cluster = new SetOnDisks('a')
+  cluster.failsSnapshots = true
+  await cluster.start(alone)
+  await cluster.kill('a')
+  cluster.failsSnapshots = false
+  for (const id of voters) await cluster.open(id, { replicas: 3 })
+  for (const id of ['b', 'c']) await cluster.run(cluster.admin.join(id))
+  await cluster.until(async () => (await cluster.placement()).shards[0]?.voters.length === 3)
+  expect((await cluster.placement()).shards[0]?.voters).toEqual(voters)
+})
+
+test('a host with peers and no snapshot of its map refuses other replicas', async () => {
+  const cluster = new SetOnDisks(...voters)
+  cluster.failsSnapshots = true
+  await cluster.start(three)
+  await cluster.kill('a')
+  await expect(cluster.open('a', { replicas: 1 })).rejects.toThrow('its stored data has replicas 3')
+})
+
 test('a removed host that returns with an empty disk reports no data loss', async () => {
   const cluster = await new SetOnDisks('a').start(alone)
   await cluster.open('b')
