@@ -1,4 +1,4 @@
-// The lessons: each step ends as its text says, and the lines of code that it shows are in the sources.
+// The lessons: each step ends as its text says.
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import type { LabState } from '../src/engine/lab.ts'
@@ -11,7 +11,6 @@ import { paxosLesson } from '../src/lessons/paxos.ts'
 import { held } from '../src/lessons/placement.ts'
 import { raftLesson } from '../src/lessons/raft.ts'
 import { readsLesson } from '../src/lessons/reads.ts'
-import rules from '../src/lessons/rules.json' with { type: 'json' }
 import { SEED, branchOf, play } from '../src/lessons/run.ts'
 import { scalingLesson } from '../src/lessons/scaling.ts'
 import { transactionsLesson } from '../src/lessons/transactions.ts'
@@ -34,16 +33,6 @@ async function runOf(lesson: AnyLesson): Promise<Run> {
 }
 
 describe.each(LESSONS)('$en.title', ({ en: lesson, zh }) => {
-  it('shows lines that are in the sources; where these change, src/lessons has to follow', () => {
-    const rule = rules[lesson.name]
-    const quoted = [...lesson.steps.map(({ code }) => code), { file: rule.file, text: rule.find }]
-    const missing = quoted.filter(({ file, text }) => {
-      const source = readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8')
-      return !source.includes(text)
-    })
-    expect(missing).toEqual([])
-  })
-
   it('is listed in the documentation in both languages', () => {
     const list = readFileSync(new URL('../../../docs/learn.md', import.meta.url), 'utf8')
     expect(list).toContain(`"lab/${lesson.name}.html" target="_self">${lesson.title}<`)

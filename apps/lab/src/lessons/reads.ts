@@ -90,8 +90,17 @@ export const readsLesson: Lesson = {
       ],
       code: {
         file: 'packages/runtime/src/replica/replica.ts',
-        text: `    if (mode === 'local') return this.#driver.appliedIndex`,
-        meaning: 'What this host has applied is enough. Every other kind of read waits for more.',
+        text: `    if (mode === 'local' || (options.signal?.aborted !== true && this.#isLastBarrierValid())) {
+      // These reads wait for no I/O, so a loop of them would starve timers and sockets.
+      const { readBudget } = this.#context
+      if (!readBudget.take()) {
+        await readBudget.renewed
+        this.#checkOpen()
+      }
+      return this.#driver.appliedIndex
+    }`,
+        meaning:
+          'What this host has applied is enough. With several voters, every other kind of read waits for more.',
       },
     },
     {
