@@ -172,7 +172,7 @@ export { withRecoveredSets } from './map/recovered-sets.ts'
 // Custom stores: what the server and the CLI need to host and call them.
 export { callBudgetOf } from './store/remote/call-budget.ts'
 export type { CallBudget } from './store/remote/call-budget.ts'
-export { callKeyOf } from './store/call-key.ts'
+export { markedForm, protocolOf } from './store/form-protocol.ts'
 export { PAGE_KEYS_MAX } from './store/keys/key-range.ts'
 export type { ShardCalls } from './store/store-client.ts'
 export { connectByName, listStores } from './store/remote/connect-store.ts'

@@ -106,7 +106,7 @@ export function defineStore<
     name,
     version: program.version,
     shards: partitioner.shards,
-    ...(program.isPerKey && { isPerKey: true }),
+    ...(given.perKey !== undefined && { isPerKey: true }),
     commands,
     queries,
   }
@@ -134,7 +134,7 @@ function versionedProgram(options: AnyOptions): Program {
   const { perKey, version = 1, migrations = {}, schemas = {}, internal = [] } = options
   if (perKey !== undefined && options.initial !== undefined)
     throw invalid('pass perKey for a state per key, or initial for a state per shard, not both')
-  const { initial, isPerKey, commands, queries, limits } =
+  const { initial, form, commands, queries, limits } =
     perKey === undefined ? programOf(options) : programOf({ ...options, initial: perKey }, 'perKey')
   checkInternal(internal, commands)
   if (Object.keys(options.tasks ?? {}).length > 0)
@@ -152,7 +152,7 @@ function versionedProgram(options: AnyOptions): Program {
   return {
     version,
     initial,
-    isPerKey,
+    form,
     internal: [...internal],
     migrations,
     commands,

@@ -12,11 +12,12 @@ import { readinessRuleOf } from '../sets/readiness.ts'
 import type { Obstacle } from '../sets/readiness.ts'
 import type { StoreSpec } from './spec.ts'
 import type { StoreShard } from './store-shard.ts'
+import { markedForm, protocolOf } from './form-protocol.ts'
 
 interface CheckContext {
   readonly cluster: Cluster
   readonly spec: StoreSpec
-  /** The definition's {@link storedHashing}. */
+  /** The fingerprint of the definition's partitioner, as it is stored. */
   readonly hashing: number
   /** The store's set in this host's copy of the shard map. */
   stored(): ShardSet | undefined
@@ -25,14 +26,6 @@ interface CheckContext {
 
 /** What the shard map records of a definition. */
 type StoreSettings = { readonly hashing: number; readonly perKey?: true }
-
-/**
- * The fingerprint of a partitioner in the shard map and in backups. Release 0.3.0 compares nothing else, so a store with
- * `perKey` inverts it. That release then neither calls the store nor restores its backup.
- */
-export function storedHashing(fingerprint: number, isPerKey: boolean): number {
-  return isPerKey ? ~fingerprint >>> 0 : fingerprint
-}
 
 /** The check of one custom store on one host. */
 export class DefinitionCheck {
@@ -49,7 +42,7 @@ export class DefinitionCheck {
   /** The settings of a new set. */
   get settings(): StoreSettings {
     const { hashing, spec } = this.#context
-    return spec.program.isPerKey ? { hashing, perKey: true } : { hashing }
+    return { hashing, ...protocolOf(spec).mark }
   }
 
   /** Follows the shard map until {@link DefinitionCheck.close}. */
@@ -136,9 +129,9 @@ export class DefinitionCheck {
   #conflictWith(set: ShardSet | undefined): QuorateError | undefined {
     if (set === undefined) return undefined
     const { name, partitioner, program } = this.#context.spec
-    const { hashing, perKey = false } = set.settings as StoreSettings
-    if (perKey !== program.isPerKey) {
-      const [stored, given] = perKey ? ['perKey', 'initial'] : ['initial', 'perKey']
+    const { hashing, ...mark } = set.settings as StoreSettings
+    const [stored, given] = [markedForm(mark), program.form]
+    if (stored !== given) {
       const message = `store "${name}" was created with ${stored}, but its definition has ${given}: keep ${stored}, or copy the data into a store with another name`
       return new QuorateError('INVALID_OPTIONS', message)
     }

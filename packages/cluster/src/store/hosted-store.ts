@@ -1,10 +1,11 @@
 // A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
 import { rejectUnknownOptions, requirePart } from '@quorate/core'
 import type { AbortOptions, CallOptions, QuorateError, ShardId } from '@quorate/core'
+import { TaskRunner } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
-import { DefinitionCheck, storedHashing } from './definition-check.ts'
+import { DefinitionCheck } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
 import { listStoreKeys } from './keys/store-keys.ts'
 import { subscriptionMemory } from './queries/subscription-memory.ts'
@@ -17,11 +18,12 @@ import { StoreMonitor } from './store-monitor.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
 import type { StoreShard } from './store-shard.ts'
-import { inFormOf } from './tags.ts'
-import { TaskRunner } from './tasks/task-runner.ts'
+import { TAGS, tagged } from './tags.ts'
+import { addClient, clientOf } from './tasks/host-clients.ts'
 import { StoreTimers } from './timers/store-timers.ts'
 import type { ClosableClient, PerKeyClientFor, PerKeyDefinition } from './typing/clients.ts'
 import { verifyStore } from './verify-store.ts'
+import { protocolOf } from './form-protocol.ts'
 
 /**
  * A custom store on one host. It reaches every shard, wherever its leader is.
@@ -136,13 +138,16 @@ export class CustomStore extends ShardCalls {
     const timers = new StoreTimers({ cluster, channel, shards: this.shards, exists })
     this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), timers)
     this.spec = spec
-    this.#hashing = storedHashing(this.gateway.hashing, spec.program.isPerKey)
+    this.#hashing = protocolOf(spec).storedHashing(this.gateway.hashing)
     this.#monitor = new StoreMonitor(cluster, spec)
     this.#tasks = new TaskRunner({
-      cluster,
+      host: cluster.host,
       spec,
-      channel,
-      client: this,
+      random: channel.random,
+      timeMs: () => cluster.timeMs(),
+      use: (definition) => clientOf(cluster.host, definition),
+      submit: (shard, requests, within) =>
+        this.send(shard, tagged(TAGS.commands, requests), within),
       onRun: (hasFailed) => this.#monitor.countTask(hasFailed),
     })
     this.#check = new DefinitionCheck({
@@ -174,13 +179,13 @@ export class CustomStore extends ShardCalls {
     }
     this.#monitor.start()
     this.#check.start()
-    this.#tasks.start()
+    addClient(cluster.host, spec.name, this)
   }
 
   /** Sends a tagged request to a shard. */
   async send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> {
     const { id } = await this.#set(options)
-    return this.handle.call(id, shard, inFormOf(this.spec.program, request), options)
+    return this.handle.call(id, shard, protocolOf(this.spec).wrap(request), options)
   }
 
   async close(options?: AbortOptions): Promise<void> {

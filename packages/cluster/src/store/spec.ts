@@ -2,7 +2,7 @@
 import { QuorateError, isId, requirePart } from '@quorate/core'
 import type { Partitioner } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
-import type { Program } from '@quorate/runtime/internal'
+import type { Program, TaskSettings } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
 import { isRanged } from '../routing/fingerprint.ts'
 import type { StoreDefinition } from './definition.ts'
@@ -17,10 +17,7 @@ export interface StoreSpec {
   readonly replicas: number | undefined
   readonly snapshots: SnapshotPolicy | undefined
   /** Set by `withTasks`. */
-  readonly tasks?: {
-    readonly functions: Readonly<Record<string, (this: never, ...args: never[]) => unknown>>
-    readonly concurrency: number
-  }
+  readonly tasks?: TaskSettings
 }
 
 /** Whether a value is a result of `defineStore`. */

@@ -13,13 +13,13 @@ import type {
 import type { Calls } from '@quorate/runtime'
 import { SessionClient, invocationOf, requestBatcher } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
-import { callKeyOf, queryKeyOf } from './call-key.ts'
 import { checkedRange, noKeysError } from './keys/key-range.ts'
 import type { KeyRange, ListedKeys } from './keys/key-range.ts'
 import { parsedValueOf, watchResults } from './queries/watch-results.ts'
 import type { Subscriber } from './queries/watch-results.ts'
 import type { StoreSpec } from './spec.ts'
 import { TAGS, tagged } from './tags.ts'
+import { protocolOf } from './form-protocol.ts'
 
 /** How long `close` waits for calls in flight. */
 const DRAIN_MS = 1_000
@@ -131,10 +131,8 @@ export interface StoreClient<Commands, Queries> {
 
 /** What a client needs of a definition. Of the functions, only the names count. */
 export interface ClientSpec extends Pick<StoreSpec, 'partitioner'> {
-  readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> & {
-    readonly hasContext: boolean
-    readonly isPerKey?: boolean | undefined
-  }
+  readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> &
+    Pick<StoreSpec['program'], 'hasContext' | 'form'>
 }
 
 /** How a client reaches the shards of one store. */
@@ -221,13 +219,13 @@ export class ShardCalls {
   }
 
   all(options: CallOptions = {}): UntypedCalls {
-    this.#requireKey(undefined)
+    const key = protocolOf(this.#spec).queryKey(undefined)
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
     const query = async (name: string, ...args: unknown[]): Promise<unknown[]> =>
       this.#active.run(() =>
         Promise.all(
           Array.from({ length: this.shards }, (_, shard) =>
-            this.#sessionOf(shard).query(name, args, options),
+            this.#sessionOf(shard).query(name, args, options, key),
           ),
         ),
       )
@@ -239,21 +237,21 @@ export class ShardCalls {
     rejectUnknownOptions(options, ['prefix', 'after', 'limit', 'timeoutMs', 'signal'], 'keys')
     const { prefix, after, limit, ...within } = options
     const { listKeys } = this.#channel
-    if (this.#spec.program.isPerKey !== true || listKeys === undefined) throw noKeysError()
+    if (!protocolOf(this.#spec).hasRecords || listKeys === undefined) throw noKeysError()
     const range = checkedRange({ prefix: flatPrefix(prefix), after: flatKey(after), limit })
     return this.#active.run(() => listKeys(range, within))
   }
 
   /** The commands and queries of a key whose shard the caller knows, or of a shard without a key. */
   at(shard: ShardId, key: string | undefined, options?: CallOptions): UntypedCalls {
-    this.#requireKey(key)
+    const queryKey = protocolOf(this.#spec).queryKey(key)
     if (options !== undefined) rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
     const session = this.#sessionOf(this.#checked(shard))
     // This runs for most calls, and copying an object is much faster than adding its members one by one.
     const calls: Record<string, unknown> = { ...this.#methods }
     for (const name of Object.keys(calls)) {
       const method = calls[name] as 'call' | 'query'
-      const sent = method === 'call' ? key : queryKeyOf(key, this.#spec.program.isPerKey)
+      const sent = method === 'call' ? key : queryKey
       calls[name] = async (...args: unknown[]) =>
         this.#active.run(() => session[method](name, args, options, sent))
     }
@@ -266,8 +264,7 @@ export class ShardCalls {
     key: string | undefined,
     options?: CallOptions,
   ): WatchedQueries<Calls<UntypedQueries>> {
-    const sent = queryKeyOf(key, this.#spec.program.isPerKey)
-    return this.#watchesOf([this.#checked(shard)], false, options, sent)
+    return this.#watchesOf([this.#checked(shard)], false, options, key)
   }
 
   /** Ends the subscriptions, refuses new calls, and waits for those in flight. */
@@ -290,14 +287,14 @@ export class ShardCalls {
     options: CallOptions = {},
     key?: string,
   ): Watches {
-    this.#requireKey(key)
+    const queryKey = protocolOf(this.#spec).queryKey(key)
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a subscription')
     const read = (responses: readonly string[]): unknown =>
       isAll ? responses.map(parsedValueOf) : parsedValueOf(responses[0] as string)
     const watched = { clock: this.#channel.clock, shards, read, closed: this.#closing.signal }
     const watch = (name: string, ...args: unknown[]): AsyncIterableIterator<unknown> => {
       this.#active.check()
-      const query = `{${invocationOf(name, args, key)}}`
+      const query = `{${invocationOf(name, args, queryKey)}}`
       const subscribe = (shard: ShardId, subscriber: Subscriber): Unsubscribe =>
         this.#channel.subscribe(shard, query, subscriber)
       return watchResults({ ...watched, subscribe }, options)
@@ -309,15 +306,8 @@ export class ShardCalls {
   /** The shard of a key, and the key that its calls carry. */
   #locate(key: Key): [ShardId, string | undefined] {
     const { program, partitioner } = this.#spec
-    const sent = program.hasContext ? callKeyOf(key, program.isPerKey) : undefined
+    const sent = program.hasContext ? protocolOf(this.#spec).callKey(key) : undefined
     return [partitioner.shardOf(key), sent]
-  }
-
-  #requireKey(key: string | undefined): void {
-    if (key !== undefined || this.#spec.program.isPerKey !== true) return
-    const message =
-      'a call to a store with perKey must have a key: use key(), or keys() to list the keys'
-    throw new QuorateError('INVALID_ARGUMENT', message)
   }
 
   #sessionOf(shard: ShardId): SessionClient {

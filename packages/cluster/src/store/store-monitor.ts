@@ -1,13 +1,7 @@
 // Connects the replicas of a custom store on one host to the status, the metrics and the quota.
 import { isQuorateError } from '@quorate/core'
 import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
-import { countFailures } from '@quorate/runtime/internal'
-import type {
-  FailureCounts,
-  ProgramEnvironment,
-  ProgramMachine,
-  ProgramReplica,
-} from '@quorate/runtime/internal'
+import type { ProgramEnvironment, ProgramMachine, ProgramReplica } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { SetShard } from '../api/sets.ts'
 import { indexInSet, shardNumber } from '../map/shards.ts'
@@ -16,6 +10,7 @@ import type { RecordReport, StoreReport } from '../sets/store-report.ts'
 import type { StoreSpec } from './spec.ts'
 import { storeMeters } from './store-meters.ts'
 import type { StoreMeters } from './store-meters.ts'
+import { protocolOf } from './form-protocol.ts'
 
 interface Watched {
   /** Its number in the shard map. */
@@ -138,7 +133,7 @@ export class StoreMonitor {
         machine.tree.bytes,
       ]),
       failedTimers: running.flatMap(countFailedTimers),
-      records: this.#spec.program.isPerKey ? running.map(reportRecords) : undefined,
+      records: protocolOf(this.#spec).hasRecords ? running.map(reportRecords) : undefined,
       tasks: running.flatMap(countTasks),
       implemented: Object.keys(this.#spec.tasks?.functions ?? {}),
       failure: cause === undefined ? undefined : { shards, cause },
@@ -159,8 +154,8 @@ export class StoreMonitor {
       led.flatMap(({ program }) => [...countsOf(program.machine)]).reduce((a, b) => a + b, 0)
     meters.pendingTimers.set(total(({ timers }) => [timers.size]))
     meters.pendingTasks.set(total(({ tasks }) => [tasks.size]))
-    meters.failedTimers.set(total((machine) => failuresOf(machine).timer.values()))
-    meters.failedTasks.set(total((machine) => failuresOf(machine).task.values()))
+    meters.failedTimers.set(total((machine) => machine.failureCounts.timer.values()))
+    meters.failedTasks.set(total((machine) => machine.failureCounts.task.values()))
     meters.stateVersion.set(versions.length === 0 ? 0 : Math.min(...versions))
     meters.failedMigrations.set(failure?.shards.length ?? 0)
   }
@@ -175,7 +170,7 @@ export class StoreMonitor {
 }
 
 function countFailedTimers({ number, program }: Watched): NonNullable<StoreReport['failedTimers']> {
-  return [...failuresOf(program.machine).timer].map(([command, count]) => [
+  return [...program.machine.failureCounts.timer].map(([command, count]) => [
     indexInSet(number),
     command,
     count,
@@ -183,18 +178,11 @@ function countFailedTimers({ number, program }: Watched): NonNullable<StoreRepor
 }
 
 function countTasks({ number, program: { machine } }: Watched): NonNullable<StoreReport['tasks']> {
-  const failed = failuresOf(machine).task
+  const failed = machine.failureCounts.task
   return [...new Set([...machine.tasks.names(), ...failed.keys()])].map((name) => [
     indexInSet(number),
     name,
     machine.tasks.countOf(name),
     failed.get(name) ?? 0,
   ])
-}
-
-function failuresOf(machine: ProgramMachine): FailureCounts {
-  if (machine.program.isPerKey) return machine.records.failureCounts
-  const counts: FailureCounts = { timer: new Map(), task: new Map() }
-  countFailures(counts, machine.timersOf(), 1)
-  return counts
 }

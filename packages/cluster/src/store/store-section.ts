@@ -21,6 +21,7 @@ import type { ShardBackupRequest, ShardDescription } from './shard-backup.ts'
 import { ShardUpload } from './shard-upload.ts'
 import type { StoreSpec } from './spec.ts'
 import { TAGS, tagged } from './tags.ts'
+import { protocolOf } from './form-protocol.ts'
 
 const PER_KEY_FORMAT = 3
 const ATTEMPTS_MAX = 5
@@ -76,7 +77,7 @@ export class StoreSection implements BackupSection {
     const sizes: number[] = []
     const { hashing, spec } = this.#store
     const manifest = { version: 1, storeVersion: 1, shards, sizes, hashing }
-    if (spec.program.isPerKey && shards > 0) {
+    if (protocolOf(spec).hasRecords && shards > 0) {
       manifest.version = PER_KEY_FORMAT
       yield tagged(RECORDS.layout, toJson({ shards, hashing }))
     }
@@ -133,14 +134,13 @@ export class StoreSection implements BackupSection {
         `${this.name} was backed up by a newer release: upgrade the hosts`,
       )
     }
-    const isPerKey = version === PER_KEY_FORMAT
-    if (isPerKey !== this.#store.spec.program.isPerKey) {
-      const form = isPerKey ? 'perKey' : 'initial'
+    const form = version === PER_KEY_FORMAT ? 'perKey' : 'initial'
+    if (form !== this.#store.spec.program.form) {
       const message = `${this.name} was backed up as a store with ${form}, and a store cannot change its form: define it with ${form}, or leave it out with skip (--skip)`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
     const hasSameShards = shards === this.#store.shards && hashing === this.#store.hashing
-    if (!hasSameShards && !isPerKey) {
+    if (!hasSameShards && !protocolOf(this.#store.spec).hasRecords) {
       const message = `${this.name} was backed up with another partitioner, of ${shards} shards: open the store with that partitioner`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
@@ -206,7 +206,7 @@ export class StoreSection implements BackupSection {
     section: AsyncIterable<Uint8Array>,
   ): Promise<{ readonly records: AsyncIterable<Uint8Array>; readonly isRepartitioned: boolean }> {
     const { cluster, spec, shards, hashing } = this.#store
-    if (!spec.program.isPerKey) return { records: section, isRepartitioned: false }
+    if (!protocolOf(spec).hasRecords) return { records: section, isRepartitioned: false }
     const records = inTurns(cluster.host.clock, section)
     const first = (await records.next()).value as Uint8Array | undefined
     // Any other first record belongs to a store with `initial`, which `check` refuses.

@@ -14,8 +14,9 @@ import { RestorableMachine } from './restorable-machine.ts'
 import { ShardBackup } from './shard-backup.ts'
 import type { StoreSpec } from './spec.ts'
 import type { StoreMonitor } from './store-monitor.ts'
-import { TAGS, inFormOf, tagged } from './tags.ts'
+import { TAGS, tagged } from './tags.ts'
 import { cancelShardTimer, listShardTimers } from './timers/shard-timers.ts'
+import { protocolOf } from './form-protocol.ts'
 
 /** What the shards of a store share on one host. */
 export interface StoreContext {
@@ -68,7 +69,7 @@ export async function openStoreShard(
     bytes: () => machine.tree.bytes,
     hasCaughtUp: () => !program.awaitsMigration,
     async answer(sent, timeoutMs) {
-      const request = spec.program.isPerKey && sent[0] === TAGS.records ? sent.subarray(1) : sent
+      const request = protocolOf(spec).unwrap(sent)
       const [body, within] = [request.subarray(1), { timeoutMs }]
       switch (request[0]) {
         case TAGS.command:
@@ -120,7 +121,7 @@ function environmentOf(
     tasks: spec.tasks && Object.keys(spec.tasks.functions),
     logFields: { store: spec.name, shard },
     ask: (host, request, options) =>
-      handle().call(set.id, shard, inFormOf(spec.program, tagged(TAGS.program, request)), {
+      handle().call(set.id, shard, protocolOf(spec).wrap(tagged(TAGS.program, request)), {
         ...options,
         host,
       }),

@@ -21,19 +21,6 @@ export const TAGS = {
   backup: 255,
 } as const
 
-/**
- * Wraps a request to a store with `perKey`.
- *
- * A host of release 0.3.0 opens the shards of any store with its own store's name. As the leader of an unused shard, it would
- * run the request, and give the shard its `initial`. It refuses the wrapper instead.
- */
-export function inFormOf(
-  { isPerKey }: { readonly isPerKey: boolean },
-  request: Uint8Array,
-): Uint8Array {
-  return isPerKey ? tagged(TAGS.records, request) : request
-}
-
 /** A request or log entry. */
 export function tagged(tag: number, body: Uint8Array = new Uint8Array(0)): Uint8Array {
   const bytes = pool.allocate(body.length + 1)

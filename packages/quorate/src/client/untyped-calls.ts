@@ -1,5 +1,5 @@
 // Calls a custom store by the names of its functions, for HTTP and the CLI.
-import { callKeyOf } from '@quorate/cluster/internal'
+import { markedForm, protocolOf } from '@quorate/cluster/internal'
 import type { ShardCalls, StoreDescription } from '@quorate/cluster/internal'
 import { QuorateError, exactJson } from '@quorate/core'
 import type { CallOptions, Key, ShardId } from '@quorate/core'
@@ -38,7 +38,7 @@ export function selectKey(
 ): string | undefined {
   if (perKey === true && key === undefined)
     throw invalid(`store "${name}" has a state per key, so a call must have ${selector}`)
-  return callKeyOf(key, perKey)
+  return protocolOf({ program: { form: markedForm({ perKey }) } }).callKey(key)
 }
 
 /**

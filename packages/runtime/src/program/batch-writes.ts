@@ -4,8 +4,6 @@
 import { deleteText, setText } from '../json/changes.ts'
 import { Draft } from '../json/draft.ts'
 import type { AddedKeys } from '../json/draft.ts'
-import { ROOT } from '../json/effects.ts'
-import type { Position } from '../json/effects.ts'
 import { footprint, withoutPrototypes } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import type { Scope } from './command-context.ts'
@@ -14,7 +12,6 @@ import type { ProgramMachine } from './machine.ts'
 import type { StoredRecord } from './records/record.ts'
 
 const STEPS_PER_LINE = 2_048
-const RECORDS: Position = { parent: ROOT, key: 'state', depth: 1 }
 const RECORDS_PATH = '["state"]'
 
 /** A moment of a batch that it can return to. */
@@ -57,11 +54,10 @@ export class BatchWrites {
     write: (scope: Scope) => unknown,
     guardsAssigned: boolean = false,
   ): boolean {
-    const { tree, program, state } = this.#machine
-    // Starting at the record saves each command two proxies.
-    const position = program.isPerKey ? { parent: RECORDS, key: key as string, depth: 2 } : ROOT
-    const scope = program.isPerKey ? (state[position.key] as Container) : tree.root
-    const draft = new Draft(scope, this.#added, guardsAssigned, tree.index, position)
+    const { tree, form } = this.#machine
+    // Starting at the scope saves each command on a record two proxies.
+    const scope = form.scopeOf(this.#machine, key) as Container
+    const draft = new Draft(scope, this.#added, guardsAssigned, tree.index, form.positionOf(key))
     this.#writes.push(draft)
     write(draft.root)
     const { changes, growth } = draft.finish()

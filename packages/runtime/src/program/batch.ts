@@ -10,6 +10,7 @@ import { withStack } from './stacks.ts'
 import { runTaskRequest } from './tasks/task-request.ts'
 import type { TaskRequest } from './tasks/task-steps.ts'
 import { cancelByOperator, fireTimer } from './timer-firing.ts'
+import { migrateRecord } from './records/record-commands.ts'
 
 export class Batch {
   readonly #context: BatchContext
@@ -51,7 +52,7 @@ export class Batch {
     if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
     if (request.type === 'migrate')
-      return this.#runner.migrate('command', request.key) ? MIGRATED : NOT_MIGRATED
+      return migrateRecord(this.#runner, 'command', request.key) ? MIGRATED : NOT_MIGRATED
     return request.type === 'open' ? this.#open(request) : this.#call(request)
   }
 

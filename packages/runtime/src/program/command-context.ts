@@ -15,6 +15,14 @@ export interface Scope {
   timers?: StoredTimers | undefined
 }
 
+/** The part of a function's context that depends on the form of the state. */
+export interface Target {
+  readonly exists?: boolean
+  /** The key that new timers store. A record's timers need none. */
+  readonly timerKey?: string | undefined
+  readonly delete: () => void
+}
+
 /** One run of a function. */
 export interface Run {
   /** A draft or a copy. */
@@ -22,29 +30,26 @@ export interface Run {
   readonly user: string | undefined
   readonly key: string | undefined
   readonly shard: number
-  /** `undefined` in a store with `initial`. */
-  readonly exists: boolean | undefined
+  readonly target: Target
   readonly now: () => number
   /** Absent in a migration whose result is not stored. */
   readonly identities?: Identities
-  /** Set by `this.delete()`. */
-  isDeleted: boolean
 }
 
 /** The members are closures, so that a function can destructure `this`. */
-export function commandContext({ commands, isPerKey }: Program, run: Run): object {
-  const { scope, user, key, shard, exists, now, identities } = run
+export function commandContext({ commands }: Program, run: Run): object {
+  const { scope, user, key, shard, target, now, identities } = run
   const store = (id: string, timer: StoredTimer): void => {
     if (id === FAILURES_ID)
       throw new QuorateError('INVALID_ARGUMENT', 'this timer id is reserved; use another id')
     forgetFailure(timersOf(scope), id)
-    timersOf(scope)[id] = { ...timer, user, key: isPerKey ? undefined : key }
+    timersOf(scope)[id] = { ...timer, user, key: target.timerKey }
   }
   return {
     user,
     key,
     shard,
-    exists,
+    exists: target.exists,
     now,
     schedule(id: string, delayMs: number, name: string, ...given: unknown[]): void {
       if (typeof id !== 'string' || !Number.isFinite(delayMs) || !Object.hasOwn(commands, name)) {
@@ -63,11 +68,7 @@ export function commandContext({ commands, isPerKey }: Program, run: Run): objec
       return id
     },
     cancel: (id: string): boolean => scope.timers !== undefined && cancelTimer(scope.timers, id),
-    delete(): void {
-      if (!isPerKey)
-        throw new TypeError('this.delete() needs perKey; with initial, delete a part of the state')
-      run.isDeleted = true
-    },
+    delete: target.delete,
   }
 }
 

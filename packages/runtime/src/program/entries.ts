@@ -5,7 +5,6 @@ import type { LogIndex, NodeId } from '@quorate/core'
 import type { Change } from '../json/changes.ts'
 import { bytesOf } from './messages.ts'
 import type { Request } from './messages.ts'
-import type { Program } from './program.ts'
 
 /** Room in an entry for its header. */
 const HEADER_BYTES = 256
@@ -56,10 +55,6 @@ export type Header = Declaration | Raise | Claim | Page
 export const APPLIED: Uint8Array = Uint8Array.of(1)
 /** The result of an entry that was made for another revision, and was ignored. */
 export const STALE: Uint8Array = Uint8Array.of(0)
-
-export function declarationOf({ isPerKey, version, initial }: Program): Declaration {
-  return { type: isPerKey ? 'declareRecords' : 'declare', version, initial }
-}
 
 export function encodeEntry(header: Header, text?: string): Uint8Array {
   return bytesOf(JSON.stringify(header) + (text === undefined ? '' : `\n${text}`))

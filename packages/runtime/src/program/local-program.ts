@@ -1,16 +1,16 @@
 // Runs a program without a replica, for tests of applications. Each batch is applied at once, as if it had been committed.
 import type { Clock, Random } from '@quorate/core'
 import { Batch } from './batch.ts'
-import { declarationOf, encodeEntry, lineOf } from './entries.ts'
+import { encodeEntry, lineOf } from './entries.ts'
 import type { Header, Step } from './entries.ts'
 import { ProgramMachine } from './machine.ts'
 import type { Ledger } from './machine.ts'
 import type { BatchRequest } from './messages.ts'
 import { migrationSteps } from './migration.ts'
 import type { Program } from './program.ts'
-import type { Placement } from './records/record.ts'
+import type { Placement } from './placement.ts'
 
-interface LocalContext {
+export interface LocalContext {
   readonly clock: Clock
   /** Shared by all shards, whose tasks would otherwise get equal idempotency keys. */
   readonly random: Random
@@ -29,7 +29,7 @@ export class LocalProgram {
     this.machine = new ProgramMachine(program, context.clock, context.placement)
     this.machine.random = context.random
     this.machine.timeMs = () => context.clock.wallNow()
-    this.#apply(declarationOf(program))
+    this.#apply(this.machine.declaration)
   }
 
   /** Returns the response to a request in JSON. */
@@ -48,14 +48,15 @@ export class LocalProgram {
     const { machine } = next
     await machine.restore(streamOf([...this.machine.snapshot()]))
     if (machine.version < program.version) next.#raiseVersion()
-    else if (!machine.fitsProgram) next.#apply(declarationOf(program))
+    else if (!machine.fitsProgram) next.#apply(machine.declaration)
     for (const key of Array.from(machine.records.keys()))
       next.#inBatch((batch) => batch.run({ type: 'migrate', key }))
     return next
   }
 
   #raiseVersion(): void {
-    const { program, ledger } = this.machine
+    const { program, ledger, form, declaration } = this.machine
+    if (form.migrationEntry === 'raise') return this.#apply({ ...declaration, type: 'raise' })
     const steps = migrationSteps(this, ledger as Ledger, (work) => {
       work()
       return true

@@ -48,7 +48,7 @@ import { ReplayDraft } from '../compat/replay-draft.ts'
 import { guardingBuiltIns } from '../json/built-ins.ts'
 import type { Change } from '../json/changes.ts'
 import { Draft } from '../json/draft.ts'
-import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
+import { missingFields, valueAt } from '../json/new-fields.ts'
 import type { Field } from '../json/new-fields.ts'
 import { decodeTree, encodeTree } from '../json/snapshot.ts'
 import { Tree } from '../json/tree.ts'
@@ -62,11 +62,9 @@ import { EXPIRED, errorResponse, parse, replayedErrorResponse, valueResponse } f
 import type { CallRequest, Invocation, Request, Response } from './messages.ts'
 import { invoke } from './program.ts'
 import type { Program } from './program.ts'
-import { fieldsToAdd } from './records/default-fields.ts'
 import { RecordIndex } from './records/record-index.ts'
-import { migratedCopy, notMigratedError } from './records/record-migration.ts'
-import { checkKey, needsMigration } from './records/record.ts'
-import type { Placement } from './records/record.ts'
+import { needsMigration } from './records/record.ts'
+import type { Placement } from './placement.ts'
 import { Sessions } from './sessions.ts'
 import type { SavedSessions } from './sessions.ts'
 import { withStack } from './stacks.ts'
@@ -74,6 +72,10 @@ import type { Failure } from './stacks.ts'
 import { TimersAndTasks } from './tasks/task-index.ts'
 import type { TaskIndex } from './tasks/task-index.ts'
 import type { StoredTimers } from './timers.ts'
+import { recordForm } from './records/record-form.ts'
+import { sharedForm } from './shared-form.ts'
+import type { StateForm } from './state-form.ts'
+import type { FailureCounts } from './failed-timers.ts'
 
 /** The result of a request that was proposed for replay after the group had switched to effects. */
 export const NOT_REPLAYED: string = errorResponse(
@@ -83,6 +85,7 @@ export const NOT_REPLAYED: string = errorResponse(
   ),
 )
 
+const FORMS = { initial: sharedForm, perKey: recordForm }
 const ONLY_SHARD: Placement = { shard: 0, shardOf: () => 0 }
 const NO_TIMERS = Object.freeze(emptyLike({})) as StoredTimers
 
@@ -116,6 +119,7 @@ interface Saved {
 export class ProgramMachine implements StateMachine {
   readonly restoresAtomically: boolean = true
   readonly program: Program
+  readonly form: StateForm
   /** Has the members `state` and `timers`. */
   tree: Tree = new Tree()
   timers: TimersAndTasks = new TimersAndTasks({})
@@ -139,15 +143,16 @@ export class ProgramMachine implements StateMachine {
   timeMs: () => number = () => 0
   /** For the identities of timers and tasks, and for backoff, in the batches that this host runs. */
   random: Random = createRandom(0)
-  readonly #placement: Placement
+  readonly placement: Placement
   readonly #recordListeners = new Set<(key: string | undefined) => void>()
   readonly #clock: Pick<Clock, 'defer'>
   /** A `ledger.initial` that has all fields of this program. */
   #declared: Container | undefined
 
   constructor(program: Program, clock: Pick<Clock, 'defer'>, placement: Placement = ONLY_SHARD) {
-    this.#placement = placement
+    this.placement = placement
     this.program = program
+    this.form = FORMS[program.form]
     this.#clock = clock
     this.tree.put(this.tree.root, 'state', this.#unusedState())
   }
@@ -156,8 +161,18 @@ export class ProgramMachine implements StateMachine {
     return this.timers.tasks
   }
 
+  /** The entry that declares this host's program. */
+  get declaration(): Declaration {
+    const { version, initial } = this.program
+    return { type: this.form.declarationType, version, initial }
+  }
+
+  get failureCounts(): FailureCounts {
+    return this.form.failureCounts(this)
+  }
+
   get shard(): number {
-    return this.#placement.shard
+    return this.placement.shard
   }
 
   get state(): Container {
@@ -172,8 +187,7 @@ export class ProgramMachine implements StateMachine {
   /** Whether the state has this program's version, and has got all fields of its `initial`. */
   get fitsProgram(): boolean {
     if (this.ledger?.version !== this.program.version) return false
-    // Each record gets its new fields by itself.
-    if (this.program.isPerKey) return true
+    const { newFields } = this.form
     const { initial } = this.ledger
     if (this.#declared !== initial && newFields(initial, this.program.initial).length === 0) {
       this.#declared = initial
@@ -186,22 +200,13 @@ export class ProgramMachine implements StateMachine {
 
   /** The timers of the shard, or of a key in a store with `perKey`, for reading. */
   timersOf(key?: string): StoredTimers {
-    const scope =
-      this.program.isPerKey && key !== undefined ? this.records.get(key) : this.tree.root
+    const scope = key === undefined ? this.tree.root : this.form.scopeOf(this, key)
     return (scope?.timers ?? NO_TIMERS) as StoredTimers
   }
 
   /** Whether a key has a record that has yet to reach the version of the shard. */
   isOld(key: string | undefined): boolean {
-    if (!this.program.isPerKey || key === undefined) return false
-    return needsMigration(this.records.get(key), this.version)
-  }
-
-  /** Throws unless a caller's key is valid for this shard. The key of an existing record has passed before. */
-  checkKey(key: unknown): void {
-    const { isPerKey } = this.program
-    const isKnown = isPerKey ? typeof key === 'string' && this.records.has(key) : key === undefined
-    if (!isKnown) checkKey(key, isPerKey, this.#placement)
+    return needsMigration(this.form.recordOf(this, key), this.version)
   }
 
   /**
@@ -241,8 +246,8 @@ export class ProgramMachine implements StateMachine {
    */
   answer(query: Invocation, guardsBuiltIns: boolean = true): string {
     try {
-      this.checkKey(query.key)
-      const run = (): string => this.#runQuery(query)
+      this.form.checkKey(this, query.key)
+      const run = (): string => this.form.runQuery(this, query)
       return guardsBuiltIns ? guardingBuiltIns(run) : run()
     } catch (error) {
       const failure = errorResponse(error)
@@ -253,7 +258,7 @@ export class ProgramMachine implements StateMachine {
 
   /** A copy of what `select` returns for the local state. */
   read<T>(select: (state: never) => T): T {
-    const response = valueResponse(select(this.#view() as never))
+    const response = valueResponse(select(this.view() as never))
     return (JSON.parse(response) as Response).value as T
   }
 
@@ -261,7 +266,7 @@ export class ProgramMachine implements StateMachine {
     const { ledger, tree, state } = this
     const sessions = this.sessions.save()
     if (ledger !== undefined) {
-      const format = this.program.isPerKey ? 3 : 2
+      const format = this.form.snapshotFormat
       const saved = { format, sessions, ledger, state, timers: tree.root['timers'] }
       return tree.captured((capture) => encodeTree(capture, saved))
     }
@@ -279,14 +284,14 @@ export class ProgramMachine implements StateMachine {
     const { root } = tree
     const { format, sessions, ledger } = root as unknown as Saved
     if (!(ledger === undefined ? [1] : [2, 3]).includes(format)) throw unknownFormat('snapshot')
-    if (root['state'] !== null) this.#checkForm(format === 3)
+    if (root['state'] !== null) this.#checkForm(format === 3 ? 'perKey' : 'initial')
     for (const key of ['format', 'sessions', 'ledger']) tree.put(root, key, undefined)
     if (root['state'] === null) tree.put(root, 'state', this.#unusedState())
     const timers = new TimersAndTasks((root['timers'] ?? {}) as StoredTimers)
     const records = new RecordIndex(tree, timers)
-    if (this.program.isPerKey) await records.load(this.#clock)
+    await this.form.load(records, this.#clock)
     Object.assign(this, { tree, ledger, timers, records, sessions: new Sessions(sessions) })
-    this.#reportRecord(undefined)
+    this.reportRecord(undefined)
     this.onChange()
   }
 
@@ -307,47 +312,25 @@ export class ProgramMachine implements StateMachine {
     this.ledger = { version: this.ledger.version, revision, initial: this.ledger.initial }
   }
 
-  #unusedState(): Container {
-    return this.program.isPerKey ? emptyLike({}) : this.program.initial
-  }
-
-  /** Functions of one form would corrupt a state of the other. */
-  #checkForm(hasRecords: boolean): void {
-    if (hasRecords === this.program.isPerKey) return
-    const option = hasRecords ? 'perKey' : 'initial'
-    const message = `the stored data belongs to a store with ${option}; restart the host with a definition that has ${option}`
-    throw new QuorateError('STATE_MACHINE_FAILED', message)
-  }
-
-  #reportRecord(key: string | undefined): void {
+  /** Calls the listeners of {@link onRecord}. */
+  reportRecord(key: string | undefined): void {
     for (const listener of this.#recordListeners) listener(key)
   }
 
-  #runQuery(query: Invocation): string {
-    const { program, shard } = this
-    const { user, key } = query
-    if (!program.isPerKey) return invoke(program, 'query', query, this.#view(), { user, shard })
-    const state = this.#currentStateOf(key as string, query)
-    const context = { user, key, shard, exists: state !== undefined }
-    return invoke(program, 'query', query, this.#view(state ?? program.initial), context)
-  }
-
-  /** The state of a key, or an updated copy if it is outdated. */
-  #currentStateOf(key: string, query: Invocation): Container | undefined {
-    const { program, shard } = this
-    const record = this.records.get(key)
-    if (record?.state === undefined) return undefined
-    if (!this.isOld(key) && fieldsToAdd(record, program.initial).length === 0) return record.state
-    try {
-      return migratedCopy(program, record, { key, shard, now: this.timeMs }).state
-    } catch (cause) {
-      throw notMigratedError(query, program.version, cause)
-    }
-  }
-
   /** The state for reading. Replayed commands bypass the tree, so its index holds only with a ledger. */
-  #view(state: Container = this.state): Container {
+  view(state: Container = this.state): Container {
     return new Draft(state, undefined, false, this.ledger && this.tree.index).root
+  }
+
+  #unusedState(): Container {
+    return this.form.firstState(this.program.initial)
+  }
+
+  /** Functions of one form would corrupt a state of the other. */
+  #checkForm(option: Program['form']): void {
+    if (option === this.program.form) return
+    const message = `the stored data belongs to a store with ${option}; restart the host with a definition that has ${option}`
+    throw new QuorateError('STATE_MACHINE_FAILED', message)
   }
 
   #applyEntry({ index, payload }: Command): MaybePromise<Uint8Array> {
@@ -357,7 +340,7 @@ export class ProgramMachine implements StateMachine {
         return this.#applyPage(header, text, index)
       case 'declare':
       case 'declareRecords':
-        this.#checkForm(header.type === 'declareRecords')
+        this.#checkForm(header.type === 'declareRecords' ? 'perKey' : 'initial')
         return this.#declare(header, index)
       case 'raise':
         return this.#raise(header, index)
@@ -432,7 +415,7 @@ export class ProgramMachine implements StateMachine {
       case 'version': {
         const initial = copyOf(step[2] as Container, 'initial')
         this.ledger = { ...(this.ledger as Ledger), version: step[1], initial }
-        this.#reportRecord(undefined)
+        this.reportRecord(undefined)
         return
       }
       case 'set':
@@ -451,8 +434,7 @@ export class ProgramMachine implements StateMachine {
       this.timers.remove(this.timersOf()[id])
       this.tree.apply(change)
       this.timers.add(this.timersOf()[id], id)
-    } else if (this.program.isPerKey) this.#reportRecord(this.records.apply(change))
-    else this.tree.apply(change)
+    } else this.form.apply(this, change)
   }
 
   /**
@@ -463,8 +445,7 @@ export class ProgramMachine implements StateMachine {
   #declare(declaration: Declaration, revision: LogIndex): Uint8Array {
     const { version } = declaration
     if (this.ledger === undefined) return this.#switchToEffects(declaration, revision)
-    if (this.program.isPerKey) return STALE
-    const fields = newFields(this.ledger.initial, declaration.initial)
+    const fields = this.form.newFields(this.ledger.initial, declaration.initial)
     if (version !== this.ledger.version || fields.length === 0) return STALE
     const initial = copyOf(this.ledger.initial, 'initial')
     for (const [path, key, value] of fields)
@@ -498,18 +479,15 @@ export class ProgramMachine implements StateMachine {
       'initial',
     )
     const [tree, timers] = [new Tree(), emptyLike({})]
-    tree.put(
-      tree.root,
-      'state',
-      isUsed || this.program.isPerKey ? this.state : copyOf(initial, 'initial'),
-    )
+    const state = isUsed ? this.state : this.form.firstState(copyOf(initial, 'initial'))
+    tree.put(tree.root, 'state', state)
     tree.put(tree.root, 'timers', timers)
     this.tree = tree
     this.timers = new TimersAndTasks(timers as StoredTimers)
     this.records = new RecordIndex(tree, this.timers)
     this.ledger = { version, revision, initial }
     if (isUsed) this.replayedUntil = revision
-    this.#reportRecord(undefined)
+    this.reportRecord(undefined)
     return APPLIED
   }
 
@@ -531,7 +509,7 @@ export class ProgramMachine implements StateMachine {
   /** Runs a logged request on this replica, as every replica of release 0.2.0 does. */
   #replay(request: Request): string {
     const { sessions, tree } = this
-    this.#checkForm(false)
+    this.#checkForm('initial')
     if (request.type === 'call') {
       const { session, seq, floor } = request
       return sessions.once(session, seq, floor, () => this.#replayCall(request)) ?? EXPIRED

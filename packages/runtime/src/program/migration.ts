@@ -27,8 +27,6 @@ export function* migrationSteps(
   limit: (work: () => void) => boolean,
 ): Generator<readonly string[]> {
   const { tree, state, program } = machine
-  // Records migrate one by one, after the version of their shard is raised.
-  if (program.isPerKey) return
   const fields = newFields(from.initial, program.initial)
   const migrations = Object.entries(program.migrations).flatMap(([version, migration]) =>
     Number(version) > from.version ? (migration ?? []) : [],

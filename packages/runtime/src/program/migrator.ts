@@ -148,7 +148,7 @@ export class Migrator {
     const limitMs = limits.migrationTimeoutMs
     await catchUp(this.#context)
     if (!(await this.#isDue())) return
-    if (machine.program.isPerKey) return this.#raiseVersion()
+    if (machine.form.migrationEntry === 'raise') return this.#raiseVersion()
     if (this.#exceeded === undefined) {
       await this.#claimAndUpload((work) => {
         if (!permits.runBriefly(limitMs, work)) this.#exceeded = 'short'

@@ -17,10 +17,10 @@ export type Functions = Readonly<Record<string, (state: never, ...args: never[])
 /** A checked definition. */
 export interface Program {
   readonly version: number
-  /** The state of a new shard, or with `isPerKey` of a new record. */
+  /** The state of a new shard, or with `perKey` of a new record. */
   readonly initial: Container
-  /** Whether each key has its own record. */
-  readonly isPerKey: boolean
+  /** The option that has defined the state. It selects the machine's `StateForm`. */
+  readonly form: 'initial' | 'perKey'
   /** The commands that remote callers must not reach. */
   readonly internal: readonly string[]
   readonly commands: Functions
@@ -44,7 +44,7 @@ export function programOf(
     readonly commands: Functions
     readonly queries?: Functions | undefined
   },
-  option: 'initial' | 'perKey' = 'initial',
+  option: Program['form'] = 'initial',
 ): Program {
   const { commands, queries = {} } = definition
   const initial = copyOf(definition.initial, option)
@@ -61,7 +61,7 @@ export function programOf(
     limits,
     migrations: {},
     hasContext: false,
-    isPerKey: option === 'perKey',
+    form: option,
     internal: [],
   }
 }

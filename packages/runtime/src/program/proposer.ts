@@ -2,7 +2,7 @@
 import type { CallOptions, LogIndex } from '@quorate/core'
 import { checkNoSlowClaim } from './claims.ts'
 import type { ProgramContext } from './context.ts'
-import { APPLIED, declarationOf, encodeEntry, pageLength } from './entries.ts'
+import { APPLIED, encodeEntry, pageLength } from './entries.ts'
 import type { Header } from './entries.ts'
 import { retry } from '../time/retry.ts'
 
@@ -30,7 +30,7 @@ export async function catchUp(
 /** Records this host's `initial`, and waits until the local state has it. */
 export async function declare(context: ProgramContext, options: CallOptions = {}): Promise<void> {
   checkNoSlowClaim(context)
-  await propose(context, declarationOf(context.machine.program), undefined, options)
+  await propose(context, context.machine.declaration, undefined, options)
   await catchUp(context, options)
 }
 

@@ -4,6 +4,7 @@ import type { CommandRunner } from './command-runner.ts'
 import { cancelTimer, forgetFailure, recordFailure } from './failed-timers.ts'
 import { isErrorResponse } from './messages.ts'
 import type { StoredTimer, TimerId } from './timers.ts'
+import { migrateRecord } from './records/record-commands.ts'
 
 /** A timer has no caller who could retry. It waits this long for free space, or for a host that has its command. */
 const POSTPONE_MS = 5_000
@@ -21,14 +22,12 @@ export function fireTimer(runner: CommandRunner, due: TimerId): void {
   if (runner.deferredKeys.has(due.key)) return
   if (!machine.isOld(due.key)) return runCommand(runner, due, timer)
   runner.deferredKeys.add(due.key)
-  if (!runner.migrate('timer', due.key as string)) postpone(runner, due, timer)
+  if (!migrateRecord(runner, 'timer', due.key as string)) postpone(runner, due, timer)
 }
 
 /** Deletes a timer or its failure, and returns whether there was one. */
 export function cancelByOperator(runner: CommandRunner, { id, key }: TimerId): boolean {
-  const { program, records } = runner.machine
-  if (program.isPerKey && (key === undefined || records.get(key)?.timers === undefined))
-    return false
+  if (runner.machine.form.scopeOf(runner.machine, key)?.timers === undefined) return false
   let existed = false
   runner.changeTimers(key, (timers) => {
     const hadFailed = forgetFailure(timers, id)

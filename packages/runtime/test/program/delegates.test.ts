@@ -2,7 +2,7 @@
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { declarationOf, encodeEntry } from '../../src/program/entries.ts'
+import { encodeEntry } from '../../src/program/entries.ts'
 import { ProgramMachine } from '../../src/program/machine.ts'
 import { PEER_REQUESTS } from '../../src/program/peers.ts'
 import type { Report } from '../../src/program/peers.ts'
@@ -24,7 +24,7 @@ async function hostWith(reports: Record<NodeId, Report | undefined>, version = 1
   const barrier = vi.spyOn(replica, 'readBarrier').mockResolvedValue(1)
   const program = { ...programOf({ initial: {}, commands: {} }), version }
   const machine = new ProgramMachine(program, clock)
-  const payload = encodeEntry(declarationOf({ ...program, version: 2 }))
+  const payload = encodeEntry({ type: 'declare', version: 2, initial: program.initial })
   await machine.apply([{ index: 1, payload }])
   const ask = (to: NodeId, [type]: Uint8Array): Promise<Uint8Array> =>
     new Promise((resolve) => {

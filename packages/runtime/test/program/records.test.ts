@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import { QuorateError, createRandom, decodeUtf8 } from '@quorate/core'
 import { assert, expect, test } from 'vitest'
 import { Batch } from '../../src/program/batch.ts'
-import { declarationOf, encodeEntry } from '../../src/program/entries.ts'
+import { encodeEntry } from '../../src/program/entries.ts'
 import type { Header } from '../../src/program/entries.ts'
 import { failedTimers } from '../../src/program/failed-timers.ts'
 import { interruptionChange, wasInterrupted } from '../../src/program/interruptions.ts'
@@ -92,7 +92,7 @@ class Shard {
 
   constructor(changes: Partial<Program> = {}) {
     this.machine = machineOf(changes)
-    this.apply(declarationOf(this.machine.program))
+    this.apply(this.machine.declaration)
     this.batch((batch) => batch.run({ type: 'open', nonce: 7, initial: {} }))
   }
 
@@ -191,7 +191,7 @@ test.each([
 })
 
 test('with initial, the key is checked and passed on to timers but not to queries, and nothing can be deleted', () => {
-  const shard = new Shard({ isPerKey: false })
+  const shard = new Shard({ form: 'initial' })
   expect(() => shard.call('foreign', 'add')).toThrow('belongs to shard 4')
   expect(() => shard.call('a', 'remove')).toThrow('needs perKey')
   shard.call('a', 'plan', 'sign')
@@ -325,14 +325,15 @@ test('a full host creates no record, postpones a growing migration, and still de
   expect([shard.migrate('a'), shard.query('a')]).toMatchObject([MIGRATED, { count: 1 }])
 })
 
-test.each([true, false])(
-  'entries and snapshots of the other form stop a replica (perKey: %s)',
-  async (isPerKey) => {
-    const [shard, other] = [new Shard({ isPerKey }), { isPerKey: !isPerKey }]
+test.each([
+  ['perKey', 'initial'],
+  ['initial', 'perKey'],
+] as const)(
+  'a replica with %s stops at entries and snapshots of a store with %s',
+  async (form, otherForm) => {
+    const [shard, other] = [new Shard({ form }), { form: otherForm }]
     await expect(shard.deploy(other)).rejects.toThrow('belongs to a store with')
-    expect(() => shard.apply(declarationOf(machineOf(other).program))).toThrow(
-      'belongs to a store with',
-    )
+    expect(() => shard.apply(machineOf(other).declaration)).toThrow('belongs to a store with')
   },
 )
 
@@ -369,7 +370,7 @@ test('one entry raises the version, but never lowers it or ends a claim', async 
   const machine = machineOf({})
   const raise = (version: number): Header => ({ type: 'raise', version, initial: {} })
   const claim: Header = { type: 'claim', host: '{}', version: 3, base: 0 }
-  const headers = [declarationOf(machine.program), raise(3), raise(2), claim, raise(4)]
+  const headers = [machine.declaration, raise(3), raise(2), claim, raise(4)]
   const results = await machine.apply(
     headers.map((header, at) => ({ index: at + 1, payload: encodeEntry(header) })),
   )

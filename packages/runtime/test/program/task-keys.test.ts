@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import { createRandom, systemClock } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { Batch } from '../../src/program/batch.ts'
-import { declarationOf, encodeEntry, lineOf } from '../../src/program/entries.ts'
+import { encodeEntry, lineOf } from '../../src/program/entries.ts'
 import { ProgramMachine } from '../../src/program/machine.ts'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
@@ -36,11 +36,12 @@ const commands = {
 /** One shard. `seed` is also its first time, and with `perKey` its number. */
 function shardOf(isPerKey: boolean, seed: number, changes: Partial<Program> = {}) {
   const base = programOf({ initial: { customers: ['ann'] }, commands })
-  const program = { ...base, hasContext: true, isPerKey, ...changes }
+  const form = isPerKey ? 'perKey' : 'initial'
+  const program: Program = { ...base, hasContext: true, form, ...changes }
   const shard = isPerKey ? seed : 0
   const machine = new ProgramMachine(program, systemClock(), { shard, shardOf: () => shard })
   machine.random = createRandom(seed)
-  void machine.apply([{ index: 1, payload: encodeEntry(declarationOf(program)) }])
+  void machine.apply([{ index: 1, payload: encodeEntry(machine.declaration) }])
   const context = { machine, store: 'shop', nowMs: seed, checkGrowth(): void {} }
   /** @param isOld - whether to store timers as release 0.3.0 does */
   const commit = (fill: (batch: Batch) => unknown, isOld = false): void => {

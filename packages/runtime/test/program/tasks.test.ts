@@ -2,7 +2,7 @@
 import { systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { Batch } from '../../src/program/batch.ts'
-import { declarationOf, encodeEntry } from '../../src/program/entries.ts'
+import { encodeEntry } from '../../src/program/entries.ts'
 import { ProgramMachine } from '../../src/program/machine.ts'
 import { programOf } from '../../src/program/program.ts'
 
@@ -20,10 +20,14 @@ const commands = {
 
 /** A shard with one waiting task, and space for 5,000 more bytes per batch. */
 function withTask() {
-  const program = { ...programOf({ initial: [], commands }), hasContext: true, isPerKey: true }
+  const program = {
+    ...programOf({ initial: [], commands }),
+    hasContext: true,
+    form: 'perKey' as const,
+  }
   const machine = new ProgramMachine(program, systemClock())
   let [index, seq] = [1, 0]
-  void machine.apply([{ index, payload: encodeEntry(declarationOf(program)) }])
+  void machine.apply([{ index, payload: encodeEntry(machine.declaration) }])
   const session = machine.sessions.open(0)
   const checkGrowth = (bytes: number): void => {
     if (bytes > 5_000) throw new Error('full')

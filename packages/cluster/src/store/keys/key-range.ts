@@ -1,6 +1,6 @@
 // A request for one page of a store's keys, and its response, as clients and hosts exchange them.
 import { QuorateError, checkInteger } from '@quorate/core'
-import { isCallKey } from '../call-key.ts'
+import { isCallKey } from '../form-protocol.ts'
 
 /** Most keys in a page. */
 export const PAGE_KEYS_MAX = 1_000

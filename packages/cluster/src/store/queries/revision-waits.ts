@@ -4,6 +4,7 @@ import type { CallOptions, Clock, NodeId, Replica } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { ProgramReplica } from '@quorate/runtime/internal'
 import { KeyChanges } from './key-changes.ts'
+import { protocolOf } from '../form-protocol.ts'
 
 /** The longest hold. The next request finds out whether the replica still reaches a quorum. */
 export const HOLD_MS = 4_000
@@ -30,7 +31,7 @@ export class RevisionWaits {
     this.#clock = clock
     this.#replica = replica
     this.#program = program
-    if (program.machine.program.isPerKey) {
+    if (protocolOf(program.machine).hasRecords) {
       const ids = random.fork(`changes/${replica.group}`)
       this.#keys = new KeyChanges(() => `${id}/${clock.wallNow()}/${ids.uint32()}`)
       program.machine.onRecord((key) => this.#keys?.add(key))

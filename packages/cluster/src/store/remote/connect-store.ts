@@ -50,6 +50,7 @@ import { RemoteHosts } from './remote-hosts.ts'
 import type { RemoteContext } from './remote-hosts.ts'
 import { RemoteSubscriptions } from './remote-subscriptions.ts'
 import { withToken } from './token-dialer.ts'
+import { markedForm } from '../form-protocol.ts'
 
 /** Options of {@link connectStore}. `signal` and `timeoutMs` apply to connecting. */
 export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
@@ -212,7 +213,7 @@ export async function connectByName(
     queries: keyed(queries),
     initial: {},
     hasContext: true,
-    isPerKey: description.perKey,
+    form: markedForm(description),
   }
   const partitioner = routesKeys
     ? (options.partitioner ?? hashRing({ members: [], shards }))

@@ -10,7 +10,7 @@ import {
 } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { fingerprint } from '../../routing/fingerprint.ts'
-import { queryKeyOf } from '../call-key.ts'
+import { protocolOf } from '../form-protocol.ts'
 import { QueryQueue } from '../queries/query-queue.ts'
 import { ShardSubscriptions } from '../queries/shard-subscriptions.ts'
 import type { SubscriptionMemory } from '../queries/subscription-memory.ts'
@@ -69,7 +69,7 @@ export class StoreGateway {
       shards: partitioner.shards,
       commands: Object.keys(program.commands).filter((one) => !program.internal.includes(one)),
       queries: Object.keys(program.queries),
-      ...(program.isPerKey && { perKey: true }),
+      ...protocolOf(spec).mark,
     }
     this.hashing = fingerprint(partitioner)
     this.timers = timers
@@ -169,7 +169,7 @@ export class StoreGateway {
     },
     { onOutdated, ...options }: CallOptions & Pick<Watched<unknown>, 'onOutdated'>,
   ): AsyncIterable<readonly (string | undefined)[]> {
-    const query = `{${invocationOf(name, args, queryKeyOf(key, this.spec.program.isPerKey))}}`
+    const query = `{${invocationOf(name, args, protocolOf(this.spec).queryKey(key))}}`
     return watchResults(
       {
         clock: this.#channel.clock,

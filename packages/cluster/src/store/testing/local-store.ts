@@ -73,10 +73,10 @@ export class LocalStore {
     const { program, partitioner, tasks } = this.spec
     if (
       next.program.version < program.version ||
-      next.program.isPerKey !== program.isPerKey ||
+      next.program.form !== program.form ||
       next.partitioner.shards !== partitioner.shards
     ) {
-      const message = `upgrade: the definition must have ${program.isPerKey ? 'perKey' : 'initial'}, ${partitioner.shards} shards, and version ${program.version} or later`
+      const message = `upgrade: the definition must have ${program.form}, ${partitioner.shards} shards, and version ${program.version} or later`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
     const shards = new Map<ShardId, LocalProgram>()

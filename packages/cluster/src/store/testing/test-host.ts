@@ -5,8 +5,8 @@ import type { StoreDefinition } from '../definition.ts'
 import { specOf } from '../spec.ts'
 import { LocalStore } from './local-store.ts'
 import type { TestContext } from './local-store.ts'
-import { LocalTasks } from './local-tasks.ts'
-import type { Attempt } from './local-tasks.ts'
+import { LocalTasks } from '@quorate/runtime/internal'
+import type { Attempt } from '@quorate/runtime/internal'
 import { ManualClock } from './manual-clock.ts'
 
 /** An endless chain would never yield to the event loop, so the test's own timeout could not end it. */

@@ -70,10 +70,8 @@ export function pageOf(sorted: readonly TimerRow[], limit: number): TimerPage {
 }
 
 function* rowsOfShard(machine: ProgramMachine, onlyKey: string | undefined): Generator<TimerRow> {
-  const { program, records, shard } = machine
-  if (!program.isPerKey) return yield* rowsOf(machine.timersOf(), shard)
-  for (const key of onlyKey === undefined ? records.withTimers : [onlyKey])
-    yield* rowsOf(machine.timersOf(key), shard, key)
+  for (const key of machine.form.timerScopes(machine, onlyKey))
+    yield* rowsOf(machine.timersOf(key), machine.shard, key)
 }
 
 function* rowsOf(timers: StoredTimers, shard: ShardId, recordKey?: string): Generator<TimerRow> {

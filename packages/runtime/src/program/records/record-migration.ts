@@ -30,14 +30,16 @@ export function migratedCopy(
   // Nested fields wait, since their parent may still have its old meaning.
   const outermost = fieldsToAdd(record, initial).filter(([path]) => path.length === 0)
   addFields(record.state as Container, outermost)
+  let isDeleted = false
+  const target = { exists: true, delete: () => void (isDeleted = true) }
   for (let next = stored.version + 1; next <= version; next++) {
     const migration = migrations[next]
     if (typeof migration !== 'function') continue
-    const run: Run = { ...where, scope: record, user: undefined, exists: true, isDeleted: false }
+    const run: Run = { ...where, scope: record, user: undefined, target }
     runMigration(migration, record.state, commandContext(program, run))
     // The next migration gets no shared objects or prototypes, as if it were deployed on its own.
     record = asStored(record)
-    if (run.isDeleted) return { version, timers: record.timers }
+    if (isDeleted) return { version, timers: record.timers }
   }
   const neverHad = fieldsToAdd(record, initial).filter(
     ([path, key]) => valueAt(state as Container, [...path, key]) === undefined,

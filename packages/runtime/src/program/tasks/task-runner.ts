@@ -2,42 +2,31 @@
 //
 // A task that waits for a slot is only an entry of an index. A backlog therefore writes nothing to the log, and takes no turn
 // from timers or commands.
-import { QuorateError } from '@quorate/core'
-import type { AbortOptions, Random, Unsubscribe } from '@quorate/core'
-import {
-  BackgroundJob,
-  EXPIRED,
-  TASK_LEASE_MS,
-  requestBatcher,
-  within,
-} from '@quorate/runtime/internal'
-import type { StoredTask, TaskRequest, TaskStep } from '@quorate/runtime/internal'
-import type { Cluster } from '../../api/cluster.ts'
-import { specOf } from '../spec.ts'
-import type { StoreSpec } from '../spec.ts'
-import type { ShardChannel } from '../store-client.ts'
-import { TAGS, tagged } from '../tags.ts'
+import type { AbortOptions, CallOptions, Random, ShardId, Unsubscribe } from '@quorate/core'
+import { BackgroundJob } from '../background.ts'
+import { EXPIRED } from '../messages.ts'
+import { TASK_LEASE_MS } from './task-steps.ts'
+import { requestBatcher } from '../request-batcher.ts'
+import { within } from '../../time/waiting.ts'
+import type { StoredTask } from './stored-task.ts'
+import type { TaskRequest, TaskStep } from './task-steps.ts'
 import { ShardTasks } from './shard-tasks.ts'
-import type { LocalShard } from './shard-tasks.ts'
-import { TaskAttempt } from './task-attempt.ts'
-import type { AttemptContext } from './task-attempt.ts'
+import type { LocalShard, ShardTasksContext } from './shard-tasks.ts'
+import { TaskAttempt, callTask } from './task-attempt.ts'
+import type { AttemptContext, TaskSettings, UseStore } from './task-attempt.ts'
 import { TaskLog } from './task-log.ts'
-import type { TaskContext } from './with-tasks.ts'
 
 const RENEW_EVERY_MS = TASK_LEASE_MS / 4
 const REQUEST_MS = TASK_LEASE_MS / 2
 /** How long `close` waits for outcomes and released leases to be stored. */
 const CLOSE_MS = 1_000
 
-/** The clients of each host's stores, by name. A closed client stays until it is replaced, and rejects calls. */
-const clientsByHost = new WeakMap<object, Map<string, object>>()
-
-interface RunnerContext {
-  readonly cluster: Cluster
-  readonly spec: StoreSpec
-  readonly channel: ShardChannel
-  /** What tasks on this host get from `this.use` for this store. */
-  readonly client: object
+interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
+  readonly spec: { readonly name: string; readonly tasks?: TaskSettings }
+  readonly random: Random
+  readonly use: UseStore
+  /** Sends a message of `requestBatcher` to the leader of a shard. */
+  submit(shard: ShardId, requests: Uint8Array, options: CallOptions): Promise<Uint8Array>
   /** An attempt has returned, thrown or timed out. */
   onRun(hasFailed: boolean): void
 }
@@ -65,11 +54,11 @@ export class TaskRunner {
   #renewAtMs = 0
 
   constructor(context: RunnerContext) {
-    const { host } = context.cluster
+    const { host } = context
     const { clock } = host
     this.#context = context
     this.#log = new TaskLog(host, context.spec.name)
-    this.#random = context.channel.random.fork(`leases/${clock.wallNow()}`)
+    this.#random = context.random.fork(`leases/${clock.wallNow()}`)
     this.#starter = new BackgroundJob(clock, {
       dueInMs: () => Math.min(...this.#readySources().map(({ tasks }) => tasks.dueInMs())),
       run: async () => {
@@ -87,19 +76,13 @@ export class TaskRunner {
     })
   }
 
-  /** Makes the store available to the tasks of all stores on this host. */
-  start(): void {
-    const { cluster, spec, client } = this.#context
-    const clients = clientsByHost.get(cluster.host) ?? new Map<string, object>()
-    clientsByHost.set(cluster.host, clients.set(spec.name, client))
-  }
-
   /** Starts the tasks of a replica until the returned function is called. Running attempts continue after that. */
   watch(local: LocalShard): Unsubscribe {
-    const { cluster, spec, channel } = this.#context
+    const { host, timeMs, spec, submit } = this.#context
     const tasks = new ShardTasks(
       {
-        cluster,
+        host,
+        timeMs,
         names: Object.keys(spec.tasks?.functions ?? {}),
         wake: () => this.#starter.update(),
         onMissing: (name) => this.#log.missing(name),
@@ -107,8 +90,8 @@ export class TaskRunner {
       local,
     )
     const send = requestBatcher(
-      (requests, _, options) => channel.send(local.shard, tagged(TAGS.commands, requests), options),
-      channel.commandBytesMax,
+      (requests, _, options) => submit(local.shard, requests, options),
+      host.limits.commandBytesMax,
     )
     const source: Source = { tasks, send, attempts: new Map(), starting: 0 }
     const update = (): void => this.#update(source)
@@ -123,7 +106,7 @@ export class TaskRunner {
 
   /** Aborts the running attempts, and hands their tasks to other hosts. */
   async close(options?: AbortOptions): Promise<void> {
-    const { clock } = this.#context.channel
+    const { clock } = this.#context.host
     this.#starter.close()
     this.#renewer.close()
     for (const attempt of this.#slots.keys()) attempt.release()
@@ -153,7 +136,7 @@ export class TaskRunner {
     if (this.#freeSlots === 0) return
     const due = tasks.due(this.#freeSlots).slice(0, this.#freeSlots)
     if (due.length === 0) return
-    if (this.#slots.size === 0) this.#renewAtMs = this.#context.channel.clock.now() + RENEW_EVERY_MS
+    if (this.#slots.size === 0) this.#renewAtMs = this.#context.host.clock.now() + RENEW_EVERY_MS
     for (const key of due) {
       const stored = tasks.index.copyOf(key)
       const attempt = new TaskAttempt(this.#attemptContext(source, stored), stored)
@@ -177,40 +160,27 @@ export class TaskRunner {
   }
 
   #attemptContext(source: Source, stored: StoredTask): AttemptContext {
-    const { cluster, spec, channel, onRun } = this.#context
-    const use = (definition: unknown): never => clientOf(cluster, definition) as never
-    const { name, args, key, user } = stored
-    const { idempotencyKey, started } = stored.task
+    const { host, spec, use, onRun } = this.#context
+    const { idempotencyKey } = stored.task
     const lease = `${this.#random.uint32()}`
     const closed = this.#closed.signal
     return {
-      clock: channel.clock,
-      requestBytesMax: channel.commandBytesMax,
+      clock: host.clock,
+      requestBytesMax: host.limits.commandBytesMax,
       closed,
       send: async (step: TaskStep) => {
         const request: TaskRequest = { type: 'task', idempotencyKey, lease, ...step }
         const response = await source
           .send(JSON.stringify(request), { timeoutMs: REQUEST_MS, signal: closed })
           .catch(() => '{}')
-        if (response === EXPIRED) this.#log.oldLeader(name)
+        if (response === EXPIRED) this.#log.oldLeader(stored.name)
         return (JSON.parse(response) as { readonly value?: boolean }).value
       },
-      call: (signal) => {
-        const self: TaskContext = { idempotencyKey, signal, attempt: started + 1, key, user, use }
-        return spec.tasks?.functions[name]?.apply(self as never, Array.from(args) as never[])
-      },
+      call: (signal) => callTask(spec.tasks, stored, signal, use),
       onOutcome: (outcome, thrown) => {
         onRun(outcome.step === 'fail')
         this.#log.outcome(stored, outcome, thrown)
       },
     }
   }
-}
-
-function clientOf({ host }: Cluster, definition: unknown): object {
-  const { name } = specOf(definition)
-  const client = clientsByHost.get(host)?.get(name)
-  if (client !== undefined) return client
-  const message = `host ${host.id} does not run the store "${name}": add it to the stores of every host`
-  throw new QuorateError('INVALID_ARGUMENT', message)
 }

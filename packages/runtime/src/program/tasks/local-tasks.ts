@@ -1,11 +1,22 @@
 // Runs the tasks of a store in a test. Attempts take the steps that they take on a host, but nothing polls or renews a lease.
 import { QuorateError, defaultLimits } from '@quorate/core'
-import type { ShardId } from '@quorate/core'
-import { outcomeOfError, outcomeOfResult } from '@quorate/runtime/internal'
-import type { StoredTask, TaskOutcome, TaskRequest, TaskStep } from '@quorate/runtime/internal'
-import { taskTimeoutError } from '../tasks/task-attempt.ts'
-import type { TaskContext } from '../tasks/with-tasks.ts'
-import type { LocalStore, TestContext } from './local-store.ts'
+import type { ShardId, Unsubscribe } from '@quorate/core'
+import { outcomeOfError, outcomeOfResult } from './task-outcome.ts'
+import type { StoredTask } from './stored-task.ts'
+import type { TaskOutcome } from './task-outcome.ts'
+import type { TaskRequest, TaskStep } from './task-steps.ts'
+import type { LocalContext, LocalProgram } from '../local-program.ts'
+import { callTask, taskTimeoutError } from './task-attempt.ts'
+import type { TaskSettings, UseStore } from './task-attempt.ts'
+
+type TestContext = Pick<LocalContext, 'clock' | 'onFailure'>
+
+interface LocalStore {
+  readonly spec: { readonly name: string; readonly tasks?: TaskSettings }
+  readonly shards: ReadonlyMap<ShardId, LocalProgram>
+  programOf(shard: ShardId): LocalProgram
+  onChange(listener: () => void): Unsubscribe
+}
 
 const { commandBytesMax } = defaultLimits
 
@@ -19,9 +30,9 @@ export class LocalTasks {
   readonly running: Set<Attempt> = new Set()
   readonly #store: LocalStore
   readonly #context: TestContext
-  readonly #use: TaskContext['use']
+  readonly #use: UseStore
 
-  constructor(store: LocalStore, context: TestContext, use: TaskContext['use']) {
+  constructor(store: LocalStore, context: TestContext, use: UseStore) {
     this.#store = store
     this.#context = context
     this.#use = use
@@ -89,20 +100,10 @@ export class LocalTasks {
   }
 
   /** Rejects when `signal` aborts, even if the function ignores it. */
-  #call({ name, args, key, user, task }: StoredTask, signal: AbortSignal): Promise<unknown> {
-    const { idempotencyKey, started } = task
-    const context: TaskContext = {
-      idempotencyKey,
-      signal,
-      attempt: started + 1,
-      key,
-      user,
-      use: this.#use,
-    }
-    const run = this.#store.spec.tasks?.functions[name]
+  #call(stored: StoredTask, signal: AbortSignal): Promise<unknown> {
     return new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason as Error))
-      Promise.resolve(run?.apply(context as never, Array.from(args) as never[])).then(
+      Promise.resolve(callTask(this.#store.spec.tasks, stored, signal, this.#use)).then(
         resolve,
         reject,
       )

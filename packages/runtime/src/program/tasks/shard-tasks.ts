@@ -4,9 +4,10 @@
 // state. Replicas that see overdue tasks therefore ask all members, and the first capable one stands in. Two hosts that
 // disagree only waste a request, because an attempt needs the lease.
 import type { Replica, ShardId } from '@quorate/core'
-import { BackgroundJob } from '@quorate/runtime/internal'
-import type { ProgramReplica, TaskIndex } from '@quorate/runtime/internal'
-import type { Cluster } from '../../api/cluster.ts'
+import { BackgroundJob } from '../background.ts'
+import type { ProgramReplica } from '../program-replica.ts'
+import type { TaskIndex } from './task-index.ts'
+import type { Host } from '../../api/host.ts'
 
 const OVERDUE_MS = 1_000
 const SURVEY_EVERY_MS = 1_000
@@ -15,7 +16,9 @@ const PAUSE_MS = 250
 
 /** What the shards of a store share on one host. */
 export interface ShardTasksContext {
-  readonly cluster: Cluster
+  readonly host: Host
+  /** The cluster's time; `undefined` while it is unknown. */
+  timeMs(): number | undefined
   /** The tasks that this host implements. */
   readonly names: readonly string[]
   /** More tasks may be startable. */
@@ -45,7 +48,7 @@ export class ShardTasks {
     this.shard = local.shard
     this.#context = context
     this.#local = local
-    this.survey = new BackgroundJob(context.cluster.host.clock, {
+    this.survey = new BackgroundJob(context.host.clock, {
       dueInMs: () => {
         const foreign = this.index.names().filter((name) => !this.#startsAsLeader(name))
         return this.#firstDueInMs(foreign) + OVERDUE_MS
@@ -63,13 +66,13 @@ export class ShardTasks {
 
   /** The time until this host has a task to start; `Infinity` without one. */
   dueInMs(): number {
-    const pauseMs = this.#pausedUntilMs - this.#context.cluster.host.clock.now()
+    const pauseMs = this.#pausedUntilMs - this.#context.host.clock.now()
     return Math.max(pauseMs, this.#firstDueInMs(this.#ownNames()))
   }
 
   /** The idempotency keys of up to `countMax` due tasks per name. Names take turns, so a backlog of one delays no other. */
   due(countMax: number): readonly string[] {
-    const nowMs = this.#context.cluster.timeMs()
+    const nowMs = this.#context.timeMs()
     if (nowMs === undefined || this.dueInMs() > 0) return []
     const names = this.#ownNames()
     names.push(...names.splice(0, this.#turn++ % names.length))
@@ -77,12 +80,12 @@ export class ShardTasks {
   }
 
   pause(): void {
-    this.#pausedUntilMs = this.#context.cluster.host.clock.now() + PAUSE_MS
+    this.#pausedUntilMs = this.#context.host.clock.now() + PAUSE_MS
   }
 
   #ownNames(): string[] {
     const { names = [], untilMs = 0 } = this.#standIn ?? {}
-    const standsIn = this.#context.cluster.host.clock.now() < untilMs
+    const standsIn = this.#context.host.clock.now() < untilMs
     return this.index
       .names()
       .filter((name) => this.#startsAsLeader(name) || (standsIn && names.includes(name)))
@@ -97,13 +100,13 @@ export class ShardTasks {
 
   #firstDueInMs(names: readonly string[]): number {
     if (names.length === 0 || this.#local.replica.status !== 'open') return Infinity
-    const nowMs = this.#context.cluster.timeMs()
+    const nowMs = this.#context.timeMs()
     if (nowMs === undefined || this.#local.program.machine.applying !== undefined) return PAUSE_MS
     return names.reduce((at, name) => Math.min(at, this.index.nextAt(name)), Infinity) - nowMs
   }
 
   async #survey(): Promise<void> {
-    const { cluster, wake, onMissing } = this.#context
+    const { host, wake, onMissing } = this.#context
     const { replica, program } = this.#local
     // This also makes a hibernating group notice the loss of its leader.
     await replica.readBarrier('quorum', { timeoutMs: SURVEY_EVERY_MS })
@@ -115,9 +118,9 @@ export class ShardTasks {
         return version >= program.machine.version && tasks.includes(name)
       })
       if (capable === undefined && !this.#context.names.includes(name)) onMissing(name)
-      return capable === cluster.host.id
+      return capable === host.id
     })
-    this.#standIn = { names, untilMs: cluster.host.clock.now() + 3 * SURVEY_EVERY_MS }
+    this.#standIn = { names, untilMs: host.clock.now() + 3 * SURVEY_EVERY_MS }
     wake()
   }
 }

@@ -1,8 +1,9 @@
 // The log lines about the tasks of one store on a host, rate-limited, because an outage fails every task alike.
 import type { LogFields } from '@quorate/core'
-import type { Host } from '@quorate/runtime'
-import { stackOf } from '@quorate/runtime/internal'
-import type { StoredTask, TaskOutcome } from '@quorate/runtime/internal'
+import type { Host } from '../../api/host.ts'
+import { stackOf } from '../stacks.ts'
+import type { StoredTask } from './stored-task.ts'
+import type { TaskOutcome } from './task-outcome.ts'
 
 const LOG_EVERY_MS = 10_000
 

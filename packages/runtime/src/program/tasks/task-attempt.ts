@@ -3,12 +3,25 @@
 // Requests go to whichever host leads the shard, so an attempt continues through elections and moves.
 import { QuorateError, sleep } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
-import { TASK_LEASE_MS, outcomeOfError, outcomeOfResult, within } from '@quorate/runtime/internal'
-import type { StoredTask, TaskOutcome, TaskStep } from '@quorate/runtime/internal'
+import { TASK_LEASE_MS } from './task-steps.ts'
+import { outcomeOfError, outcomeOfResult } from './task-outcome.ts'
+import { within } from '../../time/waiting.ts'
+import type { StoredTask } from './stored-task.ts'
+import type { TaskOutcome } from './task-outcome.ts'
+import type { TaskStep } from './task-steps.ts'
 
 const RETRY_MS = 250
 /** An aborted function keeps its slot this long, so that one that never returns cannot stop all other tasks. */
 const ABORT_GRACE_MS = 10_000
+
+/** The functions that a host has for the tasks of a store, and how many may run at once. */
+export interface TaskSettings {
+  readonly functions: Readonly<Record<string, (this: never, ...args: never[]) => unknown>>
+  readonly concurrency: number
+}
+
+/** What a task gets as `this.use`: returns this host's client of a store. */
+export type UseStore = (definition: never) => unknown
 
 /** What an attempt needs of its host. */
 export interface AttemptContext {
@@ -123,6 +136,18 @@ export class TaskAttempt {
     this.#end = undefined
     if (abortReason !== undefined) this.#abort.abort(abortReason)
   }
+}
+
+/** Calls the function of a task. Its `this` is the `TaskContext` of `@quorate/cluster`. */
+export function callTask(
+  settings: TaskSettings | undefined,
+  { name, args, key, user, task }: StoredTask,
+  signal: AbortSignal,
+  use: UseStore,
+): unknown {
+  const { idempotencyKey, started } = task
+  const self = { idempotencyKey, signal, attempt: started + 1, key, user, use }
+  return settings?.functions[name]?.apply(self as never, Array.from(args) as never[])
 }
 
 export function taskTimeoutError({ name, task }: StoredTask): QuorateError {

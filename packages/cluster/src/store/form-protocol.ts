@@ -1,0 +1,74 @@
+// How the form of a store, `initial` or `perKey`, shows in calls, in the shard map and in backups.
+// The engine has the behaviour of each form, which clients must not load; see `StateForm`.
+import { QuorateError, encodeUtf8 } from '@quorate/core'
+import type { Program } from '@quorate/runtime/internal'
+import { TAGS, tagged } from './tags.ts'
+
+const KEY_BYTES_MAX = 1_024
+
+interface FormProtocol {
+  /** What the shard map and a store's description say of the form. */
+  readonly mark: { readonly perKey?: true }
+  /** Whether each key is stored by itself, so that keys can be listed, counted, watched and repartitioned. */
+  readonly hasRecords: boolean
+  /** The key that a command carries to its shard, where functions read it as `this.key`. */
+  callKey(flatKey: unknown): string | undefined
+  /** The key that a query carries. Throws if a call needs a key, and has none. */
+  queryKey(callKey: string | undefined): string | undefined
+  /** The fingerprint of a partitioner in the shard map and in backups. */
+  storedHashing(fingerprint: number): number
+  /** A request as hosts send it to each other. */
+  wrap(request: Uint8Array): Uint8Array
+  unwrap(sent: Uint8Array): Uint8Array
+}
+
+const initial: FormProtocol = {
+  mark: {},
+  hasRecords: false,
+  // Bytes and long strings are accepted, but only select the shard.
+  callKey: (key) => (isCallKey(key) ? key : undefined),
+  // Equal subscriptions to a shard thus share one run and its memory.
+  queryKey: () => undefined,
+  storedHashing: (fingerprint) => fingerprint,
+  wrap: (request) => request,
+  unwrap: (sent) => sent,
+}
+
+const perKey: FormProtocol = {
+  mark: { perKey: true },
+  hasRecords: true,
+  callKey(key) {
+    if (isCallKey(key)) return key
+    if (typeof key === 'string')
+      throw new QuorateError('LIMIT_EXCEEDED', `a key must have at most ${KEY_BYTES_MAX} bytes`)
+    const got = key instanceof Uint8Array ? 'bytes' : typeof key
+    throw new QuorateError('INVALID_ARGUMENT', `a key must be a string or a tuple, got ${got}`)
+  },
+  queryKey(key) {
+    if (key !== undefined) return key
+    const message =
+      'a call to a store with perKey must have a key: use key(), or keys() to list the keys'
+    throw new QuorateError('INVALID_ARGUMENT', message)
+  },
+  // Release 0.3.0 compares nothing else. It then neither calls the store nor restores its backup.
+  storedHashing: (fingerprint) => ~fingerprint >>> 0,
+  // A host of release 0.3.0 opens the shards of any store with its own store's name. As the leader of
+  // an unused shard, it would run the request, and give the shard its `initial`. It refuses the wrapper.
+  wrap: (request) => tagged(TAGS.records, request),
+  unwrap: (sent) => (sent[0] === TAGS.records ? sent.subarray(1) : sent),
+}
+
+export function protocolOf(spec: { readonly program: Pick<Program, 'form'> }): FormProtocol {
+  return spec.program.form === 'perKey' ? perKey : initial
+}
+
+/** The form that a {@link FormProtocol.mark} names. */
+export function markedForm(mark: { readonly perKey?: boolean | undefined }): Program['form'] {
+  return mark.perKey === true ? 'perKey' : 'initial'
+}
+
+/** Whether a call can carry this key. */
+export function isCallKey(key: unknown): key is string {
+  if (typeof key !== 'string' || key.length > KEY_BYTES_MAX) return false
+  return key.length <= KEY_BYTES_MAX / 3 || encodeUtf8(key).length <= KEY_BYTES_MAX
+}

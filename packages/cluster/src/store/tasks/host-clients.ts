@@ -1,0 +1,19 @@
+// The clients of the stores that a host runs, which tasks get from `this.use`.
+import { QuorateError } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import { specOf } from '../spec.ts'
+
+/** By name. A closed client stays until it is replaced, and rejects calls. */
+const clientsByHost = new WeakMap<Host, Map<string, object>>()
+
+export function addClient(host: Host, name: string, client: object): void {
+  clientsByHost.set(host, (clientsByHost.get(host) ?? new Map<string, object>()).set(name, client))
+}
+
+export function clientOf(host: Host, definition: unknown): object {
+  const { name } = specOf(definition)
+  const client = clientsByHost.get(host)?.get(name)
+  if (client !== undefined) return client
+  const message = `host ${host.id} does not run the store "${name}": add it to the stores of every host`
+  throw new QuorateError('INVALID_ARGUMENT', message)
+}

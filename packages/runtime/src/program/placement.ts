@@ -1,0 +1,20 @@
+// Checks that a request's key belongs to the shard that has received it.
+import { QuorateError } from '@quorate/core'
+
+/** The place of a group among the shards of its store. */
+export interface Placement {
+  readonly shard: number
+  shardOf(key: string): number
+}
+
+/** Throws unless this shard may serve `key`. A key in the wrong shard would get a second record. */
+export function checkPlacement(key: unknown, placement: Placement): void {
+  if (typeof key !== 'string') {
+    const message = `the call must have a string as its key, got ${typeof key}; call it through client.key(key)`
+    throw new QuorateError('INVALID_ARGUMENT', message)
+  }
+  const shard = placement.shardOf(key)
+  if (shard === placement.shard) return
+  const message = `the key belongs to shard ${shard}, but was sent to shard ${placement.shard}; give the client the partitioner of the hosts`
+  throw new QuorateError('INVALID_ARGUMENT', message)
+}
