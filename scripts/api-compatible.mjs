@@ -2,16 +2,32 @@
 // declarations from git history, and the current exports must be assignable to them.
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 import { cached } from './cache.mjs'
 import { declarationFile, declarationsOf, findParts } from './declarations.mjs'
-import { RELEASES, extractRelease, hasReleases } from './releases.mjs'
+import { RELEASES, V0_4_0, extractRelease, hasReleases, releasedFile } from './releases.mjs'
 import { main, root } from './setup.mjs'
 
 // Unions that get more members: a program that names faults goes on to compile, one that has to know them all does not.
 const GROWING = ['Fault']
+// Since 0.4.0, TypeScript cannot relate even two identical copies of these generic functions. The check compiles the
+// released programs that call them instead.
+const UNRELATABLE = ['defineStore', 'withTasks', 'testStore']
+/** @type {Record<string, string[]>} */
+const PROGRAMS = {
+  [V0_4_0]: [
+    'examples/chat/host.ts',
+    'examples/chat/rooms.ts',
+    'examples/orders/host.ts',
+    'examples/orders/orders.ts',
+    'examples/orders/stock.ts',
+    'examples/test/orders.test.ts',
+    'packages/create-quorate/templates/store/src/seats.ts',
+    'packages/create-quorate/templates/store/test/seats.test.ts',
+  ],
+}
 // What the cached declarations of a release depend on, besides its commit.
 const RECIPE = [
   'scripts/api-compatible.mjs',
@@ -20,13 +36,15 @@ const RECIPE = [
   'node_modules/oxc-transform/package.json',
 ]
 // The files of the check lie here only in the compiler's eyes; what is outside of it is read from the disk.
-const place = join(root, 'api-compatible')
+// Under `examples`, released programs find their dependencies.
+const place = join(root, 'examples', 'api-compatible')
 
 /**
  * What packages export.
  * @typedef {object} Surface
  * @property {Record<string, string>} entries the file of each entry point, such as `@quorate/raft/trace`
  * @property {Map<string, string>} files declarations by their path; they refer to each other by relative paths
+ * @property {Map<string, string> | undefined} [programs] sources that call the functions of `UNRELATABLE`, by their path
  */
 
 /**
@@ -65,7 +83,9 @@ export function releasedSurface(commit) {
     }
   })
   const { entries, files } = JSON.parse(json.toString())
-  return { entries, files: new Map(files) }
+  const paths = PROGRAMS[commit]
+  const programs = paths && new Map(paths.map((path) => [path, releasedFile(commit, path)]))
+  return { entries, files: new Map(files), programs }
 }
 
 /**
@@ -127,6 +147,8 @@ export function breaks(before, now) {
       ...checker.getExportsOfModule(symbol).map((exported) => {
         const isAlias = (exported.flags & ts.SymbolFlags.Alias) !== 0
         const { flags } = isAlias ? checker.getAliasedSymbol(exported) : exported
+        if (before.programs && UNRELATABLE.includes(exported.name))
+          return `void now${at}.${exported.name} // ${name}`
         // A class may be exported as a type alone.
         const isType = exported.declarations?.some(ts.isTypeOnlyExportDeclaration)
         return isType || (flags & ts.SymbolFlags.Value) === 0
@@ -137,17 +159,39 @@ export function breaks(before, now) {
   })
   const check = join(place, 'check.ts')
   files.set(check, checks.join('\n'))
-  const program = compile(files, [check])
-  const found = ts.getPreEmitDiagnostics(program, program.getSourceFile(check))
+  const roots = [check]
+  for (const [path, text] of before.programs ?? []) {
+    files.set(join(place, path), text)
+    roots.push(join(place, path))
+  }
+  const program = compile(files, roots, importPaths(now))
+  const found = roots.flatMap((path) =>
+    ts.getPreEmitDiagnostics(program, program.getSourceFile(path)),
+  )
   return [
     ...missing.map((name) => `${name}: there is no such entry point any more`),
     ...found.map(({ file, start = 0, messageText }) => {
       const line = checks[file?.getLineAndCharacterOfPosition(start).line ?? 0] ?? ''
       const text = ts.flattenDiagnosticMessageText(messageText, '\n')
       const what = text.replace(/(?:typeof )?import\("[^"]*"[^)]*\)\.?/g, '').split('\n')
-      return `${line.split(' // ').at(-1)}: ${[...what.slice(0, 3), ...what.slice(3).slice(-5)].join('\n')}`
+      const isProgram = file !== undefined && file !== program.getSourceFile(check)
+      const where = isProgram ? relative(place, file.fileName) : line.split(' // ').at(-1)
+      return `${where}: ${[...what.slice(0, 3), ...what.slice(3).slice(-5)].join('\n')}`
     }),
   ]
+}
+
+/**
+ * The current declarations by the names under which programs import them, such as `@quorate/kv` and `quorate/kv`.
+ * @param {Surface} now
+ * @returns {Record<string, string[]>}
+ */
+function importPaths({ entries }) {
+  return Object.fromEntries(
+    Object.entries(entries).flatMap(([name, file]) =>
+      [name, name.replace('@', '')].map((alias) => [alias, [join(place, 'now', file)]]),
+    ),
+  )
 }
 
 /**
@@ -159,12 +203,15 @@ const parsed = new Map()
 /**
  * @param {Map<string, string>} files
  * @param {string[]} roots
+ * @param {Record<string, string[]>} paths
  */
-function compile(files, roots) {
+function compile(files, roots, paths = {}) {
   /** @type {ts.CompilerOptions} */
   const options = {
     strict: true,
     noEmit: true,
+    allowImportingTsExtensions: true,
+    paths,
     skipLibCheck: true,
     module: ts.ModuleKind.NodeNext,
     target: ts.ScriptTarget.ES2023,

@@ -9,6 +9,8 @@ export const V0_1_0 = '3c9153111383b80b94d58b0f994d9b95392e1cd5'
 export const V0_2_0 = '1d641818d653bf8ea7ec6767d4ca5fdba920d927'
 /** The commit of version 0.3.0. */
 export const V0_3_0 = '994ffc9b7eacf6a066e4a2acae94059e1fecfd06'
+/** The commit of version 0.4.0. */
+export const V0_4_0 = '5b5ea1ea42ec80e7c0a894c03f0ec334070a2b4d'
 
 /**
  * The commits that later versions must stay compatible with, newest first. Source comments call the last one "the first
@@ -16,6 +18,7 @@ export const V0_3_0 = '994ffc9b7eacf6a066e4a2acae94059e1fecfd06'
  * @type {readonly [string, ...string[]]}
  */
 export const RELEASES = [
+  V0_4_0,
   V0_3_0,
   V0_2_0,
   '2562ad3cd8a48b717fce82adf7eb04a95b06ab42',
@@ -53,4 +56,14 @@ export function extractRelease(commit, directory) {
   const paths = ['packages', 'apps', ':(exclude,glob)*/*/test/**']
   execFileSync('git', ['archive', '-o', archive, commit, ...paths], { cwd: root })
   execFileSync('tar', ['-xf', archive, '-C', directory])
+}
+
+/**
+ * The text of a file in a commit.
+ * @param {string} commit
+ * @param {string} path
+ * @returns {string}
+ */
+export function releasedFile(commit, path) {
+  return execFileSync('git', ['show', `${commit}:${path}`], { cwd: root, encoding: 'utf8' })
 }

@@ -31,15 +31,20 @@ it('programs for a release may get more, and have to give no more', () => {
 })
 
 // A shallow clone has no release to compare with.
-it.skipIf(!hasReleases())('reports an export that was removed since the latest release', () => {
-  const released = releasedSurface(RELEASES[0])
-  const now = surfaceOf(root)
-  const index = released.entries.quorate as string
-  now.files.set(index, String(now.files.get(index)).replace('{ openStore }', '{}'))
-  expect(breaks({ ...released, entries: { quorate: index } }, now)).toEqual([
-    expect.stringContaining("quorate: Property 'openStore' does not exist"),
-  ])
-})
+it.skipIf(!hasReleases())(
+  'reports a removed export, and the released programs that need it',
+  () => {
+    const released = releasedSurface(RELEASES[0])
+    const now = surfaceOf(root)
+    const index = released.entries.quorate as string
+    now.files.set(index, String(now.files.get(index)).replace('{ openStore }', '{}'))
+    const found = breaks({ ...released, entries: { quorate: index } }, now)
+    expect(found.filter((text) => text.startsWith('quorate:'))).toEqual([
+      expect.stringContaining("quorate: Property 'openStore' does not exist"),
+    ])
+    expect(found).toContainEqual(expect.stringMatching(/orders.host\.ts: .*'openStore'/))
+  },
+)
 
 it('a release missing from git history fails in CI, and is skipped with a warning elsewhere', () => {
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})

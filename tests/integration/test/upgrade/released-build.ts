@@ -25,7 +25,13 @@ export { replicate } from '@quorate/runtime'
 `
 const SINCE_0_3_0 = `
 export { defineStore } from '@quorate/cluster'
+export { createKv } from '@quorate/kv'
+export { hashRing } from '@quorate/ring'
+export { createHost } from '@quorate/runtime'
 export { sqliteStorage } from '@quorate/storage-sqlite'
+`
+const SINCE_0_4_0 = `
+export { withTasks } from '@quorate/cluster'
 `
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -68,7 +74,8 @@ export async function buildRelease(commit: string): Promise<Release> {
       library,
       ifHas('packages/blobs', LIBRARY) +
         ifHas('packages/cluster/src/store', CUSTOM_STORES) +
-        ifHas('packages/storage-sqlite', SINCE_0_3_0),
+        ifHas('packages/storage-sqlite', SINCE_0_3_0) +
+        ifHas('packages/cluster/src/store/testing', SINCE_0_4_0),
     )
     const unfinished = join(sources, 'built')
     const cli = COMMANDS.map((path) => join(sources, path)).find((path) =>

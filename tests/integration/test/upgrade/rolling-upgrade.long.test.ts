@@ -3,7 +3,14 @@
 import { describe, expect, it } from 'vitest'
 import { sleep, systemClock } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
-import { hasReleases, RELEASES, V0_1_0, V0_2_0, V0_3_0 } from '../../../../scripts/releases.mjs'
+import {
+  hasReleases,
+  RELEASES,
+  V0_1_0,
+  V0_2_0,
+  V0_3_0,
+  V0_4_0,
+} from '../../../../scripts/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
 import type { Release } from './released-build.ts'
@@ -16,8 +23,14 @@ const PHASE_REQUESTS = 100
 const WORKERS = 4
 /** Between phases, workers pause, so that the load leaves processor time to hosts that start. */
 const PAUSE_MS = 60
-/** CI upgrades from the latest release with both algorithms, and from 0.2.0 and 0.1.0 with one each. */
-const IN_CI = [`raft ${V0_3_0}`, `paxos ${V0_3_0}`, `raft ${V0_2_0}`, `paxos ${V0_1_0}`]
+/** CI upgrades from the latest release with both algorithms, and from earlier versions with one each. */
+const IN_CI = [
+  `raft ${V0_4_0}`,
+  `paxos ${V0_4_0}`,
+  `paxos ${V0_3_0}`,
+  `raft ${V0_2_0}`,
+  `paxos ${V0_1_0}`,
+]
 const ALL = RELEASES.flatMap((commit) => [`raft ${commit}`, `paxos ${commit}`])
 const UPGRADES = [...new Set([...IN_CI, ...ALL])].map((text) => text.split(' ') as [string, string])
 
