@@ -154,7 +154,7 @@ export interface Replica extends Closeable, EventSource<ReplicaEvents> {
    * @returns The final membership, once it is committed.
    * @throws `CONFLICT` if the version is not `expectedVersion` or another change is in progress.
    * @throws `INVALID_MEMBERSHIP` if the target is invalid.
-   * @throws `UNAVAILABLE` if this host has no address of a new voter.
+   * @throws `UNAVAILABLE` if this host gets no address of a new voter within the timeout, or ten seconds.
    * @throws `NOT_LEADER` if the replica is not the leader.
    * @throws `OUTCOME_UNKNOWN` if the call ends while the change may still commit.
    * @example

@@ -56,6 +56,10 @@ import { lowOnSpace } from '../space/peer-space.ts'
 import { ignore, isPromise, timeoutOf, within } from '../time/waiting.ts'
 import { ResultPacer } from './result-pacer.ts'
 
+/** How long a change of membership waits for a new voter's address, even if the call has no timeout. */
+const ADDRESS_WAIT_MS = 10_000
+const ADDRESS_POLL_MS = 50
+
 /** How long a host may take to answer whether it can lead. */
 const READINESS_TIMEOUT_MS = 1_000
 /** How often a transfer asks whether its target has caught up. */
@@ -420,12 +424,34 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#checkOpen()
     membershipOf(target)
     const added = target.voters.filter((id) => !this.#membership.voters.includes(id))
-    const missing = this.leads ? this.#context.missingAddresses(this.group, added) : []
-    if (missing.length > 0) {
-      const message = `host ${this.id} has no address of ${missing.join(', ')}; use addMember(id, address) of replicate, or first call setPeer on every host`
-      throw new Failure('UNAVAILABLE', message)
+    const missing = (): readonly NodeId[] =>
+      this.leads ? this.#context.missingAddresses(this.group, added) : []
+    if (missing().length === 0) return this.#callsOf().changeMembership(target, options)
+    // The target must not undo a change that commits during the wait.
+    const { signal, expectedVersion = this.#membership.version } = options
+    const timeoutMs = await this.#waitForAddresses(missing, options)
+    this.#checkOpen()
+    return this.#callsOf().changeMembership(target, { signal, timeoutMs, expectedVersion })
+  }
+
+  /** Polls, because a program may call `setPeer` on the transport itself. Resolves with the time that the call has left. */
+  async #waitForAddresses(missing: () => readonly NodeId[], options: CallOptions): Promise<number> {
+    const { clock } = this.#context
+    const deadline = clock.now() + timeoutOf(options)
+    const waitUntil = Math.min(deadline, clock.now() + ADDRESS_WAIT_MS)
+    while (missing().length > 0) {
+      if (clock.now() >= waitUntil) {
+        const message = `host ${this.id} has no address of ${missing().join(', ')}; use addMember(id, address) of replicate, or first call setPeer on every host`
+        throw new Failure('UNAVAILABLE', message)
+      }
+      await sleep(
+        clock,
+        Math.min(ADDRESS_POLL_MS, Math.ceil(waitUntil - clock.now())),
+        options.signal,
+      )
+      this.#checkOpen()
     }
-    return this.#callsOf().changeMembership(target, options)
+    return Math.max(1, deadline - clock.now())
   }
 
   async transferLeadership(to?: NodeId, options: TransferOptions = {}): Promise<void> {

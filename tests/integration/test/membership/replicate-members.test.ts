@@ -85,6 +85,22 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     expect(await world.run(world.counters['d']!.add(1))).toBe(1)
   })
 
+  test('changeMembership waits for an address that setPeer supplies later', async () => {
+    const world = await started(FOUR)
+    world.clock.setTimer(200, () => world.hosts['a']!.setPeer('d', 'at:d'))
+    const change = world.counters['a']!.replica.changeMembership({ voters: FOUR })
+    expect((await world.run(change)).voters).toEqual(FOUR)
+  })
+
+  test('a change that has waited for an address does not undo a later change', async () => {
+    const world = await started(FOUR)
+    const { replica } = world.counters['a']!
+    const waiting = replica.changeMembership({ voters: FOUR })
+    await world.run(replica.changeMembership({ voters: ['a', 'b'] }))
+    world.hosts['a']!.setPeer('d', 'at:d')
+    await expect(world.run(waiting)).rejects.toMatchObject({ code: 'CONFLICT' })
+  })
+
   test('a voter without an address is refused, or reported until addMember supplies it', async () => {
     const world = await started(FOUR)
     const change = (): Promise<unknown> =>
@@ -197,7 +213,7 @@ test('over WebSockets, a missing or invalid address and the removal of the last 
   await using host = await createHost({ id: 'a', storage: memoryStorage(), transport })
   const group = await replicate(host, { group: 'g', consensus: raft(), voters: ['a'], ...counter })
   await group.add(1)
-  await expect(group.replica.changeMembership({ voters: ['a', 'b'] })).rejects.toThrow('no address')
+  await expect(group.replica.changeMembership({ voters: ['a', 'b'] }, { timeoutMs: 100 })).rejects.toThrow('no address')
   await expect(group.addMember('b', undefined as never)).rejects.toThrow('must be a string')
   await expect(group.addMember('b', 'no URL')).rejects.toThrow('must be a ws:// URL')
   await expect(group.removeMember('a')).rejects.toMatchObject({ code: 'INVALID_MEMBERSHIP' })
