@@ -21,9 +21,10 @@ const GROUP_OUTAGES = [
   },
   {
     state: 'leaderless',
+    // Log alerts written for 0.3.0 match only "quorum lost" and "quorum restored".
     began:
-      'no leader: these groups are unavailable although a majority of their hosts runs; look for overload, packet loss, and full or damaged disks',
-    ended: 'leader elected',
+      'no leader: these groups are unavailable although a majority of their hosts runs; look for overload, packet loss, and full or damaged disks (same effect as quorum lost)',
+    ended: 'leader elected: quorum restored',
   },
 ] as const
 

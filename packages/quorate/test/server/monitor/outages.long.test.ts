@@ -21,7 +21,9 @@ async function cluster(members: string[], shards: number, consensus: ConsensusFa
   const links = new SlowLinks(clock)
   const stores = new Map<string, Store>()
   const lines: string[] = []
+  const messages: string[] = []
   const log = ({ peer = '' }: { peer?: string }, message: string): void => {
+    messages.push(message)
     if (/^(peer is|quorum|no leader|leader elected)/.test(message))
       lines.push(`${message.split(':')[0]} ${peer}`.trim())
   }
@@ -59,6 +61,7 @@ async function cluster(members: string[], shards: number, consensus: ConsensusFa
     network,
     links,
     lines,
+    messages,
     run,
     start,
     stores,
@@ -134,14 +137,18 @@ it('two frozen hosts that stay connected are reported as a lost quorum within se
   expect(lines).toEqual(['quorum lost'])
 })
 
-it('elections that fail between responding hosts are not reported as a lost quorum', async () => {
+it('elections that fail between responding hosts are reported as no leader, and match alerts on quorum lost', async () => {
   const hasty = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 100 })
-  const { clock, links, lines } = await cluster(['a', 'b', 'c'], 1, hasty)
+  const { clock, links, lines, messages } = await cluster(['a', 'b', 'c'], 1, hasty)
   links.delayMs = 400
   await clock.advance(12_000)
   links.delayMs = 0
   await clock.advance(8_000)
   expect(lines).toEqual(['no leader', 'leader elected'])
+  expect(messages.join().match(/quorum (lost|restored)/g)).toEqual([
+    'quorum lost',
+    'quorum restored',
+  ])
 })
 
 it.each([
