@@ -50,7 +50,7 @@ import type {
   KvTransaction,
   TransactOptions,
 } from './kv-transaction.ts'
-import type { KvSchema } from './schema.ts'
+import type { KvSchema, KvSchemaOptions } from './schema.ts'
 import type { KvKey } from './tuple.ts'
 
 /**
@@ -215,7 +215,7 @@ export interface KvView<In = KvValue, Out = Uint8Array> {
    * @param schema A Standard Schema, such as one of Zod, Valibot or ArkType. The schema must be
    * synchronous, and must accept the JSON of its own output.
    */
-  at<I, O>(prefix: KvKey, schema: KvSchema<I, O>): KvView<I, O>
+  at<I, O>(prefix: KvKey, schema: KvSchema<I, O>, options?: KvSchemaOptions): KvView<I, O>
   /**
    * Returns a view whose values a codec encodes.
    *

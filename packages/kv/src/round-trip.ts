@@ -19,8 +19,8 @@ interface Write {
 }
 
 /** Whether `reread`, the result of reading a write's text, has all the data of its output. */
-export function isRestored(write: Write, reread: unknown): boolean {
-  const comparison = new Comparison()
+export function isRestored(write: Write, reread: unknown, trustToJSON: boolean): boolean {
+  const comparison = new Comparison(trustToJSON)
   const isPlaceholder = (instance: object): boolean => writesPlaceholder(instance, write)
   if (
     comparison.isSame(write.output, reread) &&
@@ -45,6 +45,11 @@ class Comparison {
   readonly samples = new Map<unknown, object>()
   /** Fields that `toJSON` omits can form cycles. */
   readonly #visited = new Map<object, Set<object>>()
+  readonly #trustToJSON: boolean
+
+  constructor(trustToJSON: boolean = false) {
+    this.#trustToJSON = trustToJSON
+  }
 
   isSame(a: unknown, b: unknown): boolean {
     if (a === b || Object.is(a, b)) return true
@@ -62,6 +67,7 @@ class Comparison {
   #isSameWithJson(a: Members, b: Members): boolean {
     const text = jsonOf(a)
     if (text !== jsonOf(b)) return false
+    if (this.#trustToJSON) return true
     if (ArrayBuffer.isView(a) || kindOf(a) === 'URL') return true
     const json: unknown = JSON.parse(text ?? 'null')
     // The dates of libraries also remember how they were parsed, which is no part of their value.

@@ -25,6 +25,19 @@ export interface KvSchema<In = unknown, Out = In> {
   }
 }
 
+/** Options of a view with a {@link KvSchema}. */
+export interface KvSchemaOptions {
+  /**
+   * Whether a write accepts an object whose `toJSON` omits fields, such as a cache.
+   *
+   * The omitted fields are not stored. The schema must still accept the JSON, and restore an object
+   * of the same class with the same JSON.
+   *
+   * @defaultValue `false`
+   */
+  readonly trustToJSON?: boolean | undefined
+}
+
 const SHOWN_ISSUES_MAX = 3
 const ISSUE_LENGTH_MAX = 200
 
@@ -34,16 +47,17 @@ export function isSchema(given: unknown): given is KvSchema {
 }
 
 /** Validates a value and encodes the output. It refuses an output that a read would reject or change. */
-export function encodeChecked(schema: KvSchema, value: unknown): Uint8Array {
+export function encodeChecked(schema: KvSchema, value: unknown, trustToJSON: boolean): Uint8Array {
   const output = valid(schema, value, 'INVALID_ARGUMENT')
   const text = jsonOf(output)
   const read = (json: string): Validation => validate(schema, JSON.parse(json))
   const reread = text === undefined ? undefined : read(text)
   if (text !== undefined && reread && !reread.issues) {
-    if (isRestored({ input: value, output, text, read }, reread.value)) return encodeUtf8(text)
+    if (isRestored({ input: value, output, text, read }, reread.value, trustToJSON))
+      return encodeUtf8(text)
   }
   const { issues } = reread ?? {}
-  const message = `the value would not be read back unchanged${issues ? ` (${shown(issues)})` : ''}; the schema must accept the JSON of its own output, so coerce dates from strings, transform values before the write, and use no toJSON that omits or hides data`
+  const message = `the value would not be read back unchanged${issues ? ` (${shown(issues)})` : ''}; the schema must accept the JSON of its own output, so coerce dates from strings, transform values before the write, and use no toJSON that omits or hides data; if a toJSON omits only what need not be stored, such as a cache, use at(prefix, schema, { trustToJSON: true })`
   throw new QuorateError('INVALID_ARGUMENT', message, { details: { issues } })
 }
 

@@ -8,6 +8,7 @@ import {
   flatKey,
   flatPrefix,
   isQuorateError,
+  checkOptionNames,
 } from '@quorate/core'
 import type { Codec, Key } from '@quorate/core'
 import { strictCodec } from '../codecs.ts'
@@ -15,7 +16,7 @@ import { boundBytes, checkKeyLength, checkedValue, keyBytes, shownKey, valueByte
 import type { KvEntry, KvValue } from '../kv.ts'
 import type { FoundValue } from '../machine/result.ts'
 import { checkIncrement, decodeChecked, encodeChecked } from '../schema.ts'
-import type { KvSchema } from '../schema.ts'
+import type { KvSchema, KvSchemaOptions } from '../schema.ts'
 import { checkSinglePart, isTuple } from '../tuple.ts'
 import type { KvKey } from '../tuple.ts'
 import { Readable } from './readable.ts'
@@ -79,12 +80,15 @@ export function codecValues<T>(
 export function schemaValues<In, Out>(
   schema: KvSchema<In, Out>,
   prefix: Uint8Array,
+  options: KvSchemaOptions = {},
 ): ValueFormat<In, Out> {
+  checkOptionNames('at', options, { trustToJSON: true })
+  const trustToJSON = options.trustToJSON === true
   return {
     prefix,
     isStrict: true,
     hasSchema: true,
-    toBytes: (value, limit) => checkedValue(encodeChecked(schema, value), limit),
+    toBytes: (value, limit) => checkedValue(encodeChecked(schema, value, trustToJSON), limit),
     fromBytes: (bytes) => decodeChecked(schema, bytes),
     checkIncrement: (by) => checkIncrement(schema, by),
   }

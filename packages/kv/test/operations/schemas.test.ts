@@ -240,3 +240,26 @@ test.each<[string, KvSchema, unknown, unknown]>([
   await view.put('', value)
   expect(JSON.stringify((await view.get(''))?.value)).toBe(JSON.stringify(json))
 })
+
+test('trustToJSON stores a value whose toJSON omits a cache, and keeps the other checks', async () => {
+  class Page {
+    text: string
+    cache: string | undefined
+    constructor(text: string) {
+      this.text = text
+    }
+    toJSON(): object {
+      return { text: this.text }
+    }
+  }
+  const schema = z
+    .instanceof(Page)
+    .or(z.object({ text: z.string() }).transform(({ text }) => new Page(text)))
+  const page = Object.assign(new Page('hi'), { cache: '<p>hi</p>' })
+  const [kv, options] = [store(), { trustToJSON: true }]
+  await expect(kv.at('p/', schema).put('a', page)).rejects.toThrow('{ trustToJSON: true }')
+  await kv.at('p/', schema, options).at('nested/').put('a', page)
+  expect((await kv.at('p/', schema).get('nested/a'))?.value).toStrictEqual(new Page('hi'))
+  await expect(kv.at('d', z.any(), options).put('', new Date(0))).rejects.toThrow('unchanged')
+  expect(() => kv.at('p/', schema, { trustToJson: true } as never)).toThrow('"trustToJSON" meant')
+})
