@@ -43,7 +43,7 @@ import type {
 } from '@quorate/core'
 import type { Cluster, KvIdentity } from '@quorate/cluster'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
-import { layoutOf } from './embedded/layout.ts'
+import { earlierPlacement, layoutOf } from './embedded/layout.ts'
 import { startManagedPlacement } from './embedded/managed-placement.ts'
 import { kvAdmin } from './placement/admin.ts'
 import { MANAGED, RANGES } from './placement/managed-options.ts'
@@ -404,6 +404,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     store,
     sets,
     options: layout,
+    earlierPlacement: () => earlierPlacement(store, layout),
     hosts: () => [...new Set([...store.hosts, ...(managed?.unlistedHosts() ?? mapHosts)])],
     rejoin: options.rejoin === true,
     mayBootstrap: options.bootstrap !== false,

@@ -2,6 +2,7 @@
 // order in the options.
 import { QuorateError, rejectMisspeltOptions, rejectStringForList } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { warnOfMisspeltOptions } from './spelling.ts'
 
 /** The most members that one snapshot can have; the owner of a point is a 16-bit index. */
 const MEMBERS_MAX = 65_535
@@ -14,6 +15,7 @@ const WEIGHT_MAX = 1e6
 const PRINTABLE = /^[!-~]{1,255}$/
 
 const FIXED_OPTIONS = ['members', 'shards', 'replicas', 'virtualNodes', 'zones']
+const MEMBER_OPTIONS = ['id', 'weight', 'zone']
 const MEMBER_HINTS = { unrelated: ['height', 'done'] }
 const CHANGE_HINTS = {
   synonyms: {
@@ -65,7 +67,7 @@ export interface MembershipChange {
    * Whether a table changes the owners of as few shards as it can.
    *
    * `false` gives exactly the table that releases up to 0.3.0 computed. Use it to repeat a change
-   * that such a release made, if the resulting table was not stored.
+   * that such a release made, if the resulting table was not stored. A store detects this by itself.
    *
    * @defaultValue `true`
    */
@@ -86,7 +88,7 @@ function readMember(given: NodeId | MemberOptions): Member {
       id,
     )
   }
-  rejectMisspeltOptions(options, ['id', 'weight', 'zone'], `member ${id}`, MEMBER_HINTS)
+  warnOfMisspeltOptions(options, MEMBER_OPTIONS, `member ${id}`, MEMBER_HINTS)
   const zone = typeof options.zone === 'string' ? [options.zone] : [...(options.zone ?? [])]
   if (
     zone.length > ZONE_LEVELS_MAX ||
@@ -159,6 +161,14 @@ export function changeMembers(
     byId.set(id, { ...member, weight: readWeight(id, weight) })
   }
   return readMembers([...byId.values(), ...(change.add ?? [])])
+}
+
+/** Refuses the misspelt options of members, of which {@link readMembers} only warns. */
+export function rejectMisspeltMembers(members: readonly (NodeId | MemberOptions)[]): void {
+  for (const member of members) {
+    if (typeof member === 'object' && member !== null)
+      rejectMisspeltOptions(member, MEMBER_OPTIONS, `member ${member.id}`, MEMBER_HINTS)
+  }
 }
 
 function checkChange(change: MembershipChange): void {

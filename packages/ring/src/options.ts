@@ -1,13 +1,15 @@
 // The check of option names that all placements share.
 import { rejectMisspeltOptions, rejectUnknownOptions } from '@quorate/core'
+import { rejectMisspeltMembers } from './members.ts'
+import { warnOfMisspeltOptions } from './spelling.ts'
 
 /** The option that decides how a placement treats unknown options. */
 export interface StrictOption {
   /**
    * Whether every unknown option is refused.
    *
-   * By default, a name that resembles an option, such as `replica` or `vnodes`, is refused, and other
-   * names are ignored, so that an application can pass its whole configuration.
+   * By default, unknown names are ignored, so that an application can pass its whole configuration.
+   * A name that resembles an option, such as `replica` or `vnodes`, causes one `console.warn`.
    *
    * @defaultValue `false`
    */
@@ -34,10 +36,15 @@ const UNRELATED = ['zone', 'token']
  */
 export function checkPlacementOptions(
   of: string,
-  options: StrictOption,
+  options: StrictOption & { readonly members?: unknown },
   own: readonly string[],
 ): void {
   const known = ['members', 'zones', 'version', 'strictOptions', ...own]
-  rejectMisspeltOptions(options, known, of, { synonyms: SYNONYMS, unrelated: UNRELATED })
-  if (options.strictOptions === true) rejectUnknownOptions(options, known, of)
+  const isStrict = options?.strictOptions === true
+  // Without members the call fails anyway, and a misspelt name is the likely cause.
+  const check = isStrict || !options?.members ? rejectMisspeltOptions : warnOfMisspeltOptions
+  check(options, known, of, { synonyms: SYNONYMS, unrelated: UNRELATED })
+  if (!isStrict) return
+  rejectUnknownOptions(options, known, of)
+  if (Array.isArray(options.members)) rejectMisspeltMembers(options.members)
 }

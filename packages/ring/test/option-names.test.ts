@@ -1,5 +1,5 @@
 // Mistakes that a JavaScript program or a JSON configuration can make in options and changes.
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import * as ring from '../src/index.ts'
 
 const members = ['a', 'b', 'c']
@@ -18,9 +18,11 @@ const factories = [
 describe.each(factories)('%s', (name) => {
   const create = (options: object) => ({ ...ring })[name]({ members, ...options })
 
-  it('refuses a misspelt option and names the intended one', () => {
-    expect(() => create({ verison: 2 })).toThrow('is "version" meant?')
-    expect(() => create({ members: [{ id: 'a', wieght: 2 }] })).toThrow('is "weight" meant?')
+  it('refuses a misspelt option if it is strict, and names the intended one', () => {
+    expect(() => create({ verison: 2, strictOptions: true })).toThrow('is "version" meant?')
+    expect(() => create({ members: [{ id: 'a', wieght: 2 }], strictOptions: true })).toThrow(
+      'is "weight" meant?',
+    )
   })
 
   it("ignores an application's other settings, unless it is strict", () => {
@@ -49,8 +51,8 @@ it.each<[object, string]>([
   [{ shard: 16 }, 'shards'],
   [{ shards: 16, replica: 1 }, 'replicas'],
   [{ shards: 16, replication_factor: 1 }, 'replicas'],
-])('hashRing refuses %j and suggests %s', (options, nearest) => {
-  expect(() => ring.hashRing({ members, ...options })).toThrow(
+])('a strict hashRing refuses %j and suggests %s', (options, nearest) => {
+  expect(() => ring.hashRing({ members, strictOptions: true, ...options })).toThrow(
     expect.objectContaining({
       code: 'INVALID_OPTIONS',
       details: expect.objectContaining({ nearest }),
@@ -64,4 +66,17 @@ it('refuses a string in place of a list of keys or members', () => {
   expect(() => ring.rangeTable({ members, splits: text })).toThrow('write ["ab"]')
   expect(() => ring.ringSvg(placement, { highlight: text })).toThrow('write ["ab"]')
   expect(() => ring.diffKeys(placement, placement, text)).toThrow('write ["ab"]')
+})
+
+it('hashRing ignores misspelt options, and warns once of each', () => {
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  onTestFinished(() => warn.mockRestore())
+  const options = { members: members.map((id) => ({ id, wieght: 2 })), vnodes: 40, partitions: 8 }
+  for (const placement of [ring.hashRing(options), ring.hashRing(options)])
+    expect(placement.fingerprint).toBe(ring.hashRing({ members }).fingerprint)
+  expect(warn.mock.calls).toEqual(
+    ['virtualNodes', 'shards', 'weight'].map((name) => [
+      expect.stringContaining(`is "${name}" meant?`),
+    ]),
+  )
 })

@@ -1,7 +1,7 @@
 // A change of members gives few shards another owner, which is the point of consistent hashing.
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { diff, rangeTable, shardTable } from '../src/index.ts'
+import { diff, rangeTable, redisSlots, shardTable } from '../src/index.ts'
 import type { MembershipChange, ShardTable } from '../src/index.ts'
 import { cases } from './seeds.ts'
 
@@ -106,3 +106,34 @@ it('repeats the changes of release 0.3.0 with keepOwners: false', () => {
     .with({ remove: ['m1'], reweight: { m2: 2 }, keepOwners: false })
   expect(table.fingerprint).toBe('9e1a142f4bebd68a')
 })
+
+// The releases computed these fingerprints. Stored data depends on both, so they must never change.
+it.each([
+  [
+    'shards',
+    () => shardTable({ members: ids(3), shards: 16 }),
+    '5fa8981eba90b294',
+    '0086f4f59b8381cd',
+  ],
+  [
+    'slots',
+    () => redisSlots({ members: ids(3), replicas: 2 }),
+    '0919b33aaa26cd3a',
+    '3328d9d0f32775ff',
+  ],
+  [
+    'ranges',
+    () => rangeTable({ members: ids(3), splits: ids(23) }),
+    '5032b70da47a394f',
+    '6f999d732b04d9a1',
+  ],
+])(
+  'changes a table of %s as 0.4.0 did, or with keepOwners: false as 0.3.0 did',
+  (_, create, earlier, later) => {
+    const changed = (keepOwners?: boolean): string =>
+      create()
+        .with({ add: ['n'], keepOwners })
+        .with({ remove: ['m1'], reweight: { m2: 2 }, keepOwners }).fingerprint
+    expect([changed(false), changed()]).toEqual([earlier, later])
+  },
+)

@@ -4,7 +4,7 @@ import type { GroupId, NodeId, Replica, Timer } from '@quorate/core'
 import type { GuardHandle } from '@quorate/runtime'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { adoptsPeer, decideStart, hasOtherInitialMap, relationOf, sharesHistory } from './decide.ts'
-import type { Refusal, Start, StartFacts } from './decide.ts'
+import type { Decision, Refusal, Start, StartFacts } from './decide.ts'
 import { Exchange } from './exchange.ts'
 import type { Contact } from './exchange.ts'
 import { HistoryWatch } from './history-watch.ts'
@@ -31,6 +31,10 @@ const WARN_AFTER_MS = 5_000
 const TICK_MS = 250
 /** An existing connection is reported after one turn of the transport and one of the host. */
 const CONNECT_TURNS = 3
+const WAIT_FOR_OWNERS: Decision = {
+  action: 'wait',
+  reason: 'its disk is empty, and it is waiting for a host that knows the owners of the shards',
+}
 
 /**
  * The way in which a host has started.
@@ -75,6 +79,13 @@ export interface KvIdentity {
   status(): KvIdentityStatus
 }
 
+/** Other owners of the same shards. */
+interface EarlierPlacement {
+  readonly layout: Layout
+  /** Makes the store use these owners. No replica has started yet. */
+  adopt(): void
+}
+
 /** What an identity works with. */
 export interface IdentityContext extends Pick<
   StartFacts,
@@ -82,6 +93,8 @@ export interface IdentityContext extends Pick<
 > {
   readonly store: PlacedStore
   readonly options: Layout
+  /** Computes the placement that the same program had up to release 0.3.0, if it differs. */
+  readonly earlierPlacement?: (() => EarlierPlacement | undefined) | undefined
   /** The groups of sets, which the record protects too. */
   readonly sets: {
     owns(group: string): boolean
@@ -104,7 +117,8 @@ export class HostIdentity implements KvIdentity {
   readonly #delayed = deferred<void>()
   readonly decided: Promise<KvStart> = this.#decided.promise
   readonly refused: Promise<QuorateError> = this.#refused.promise
-  readonly #context: IdentityContext
+  #context: IdentityContext
+  #earlier: { readonly placement: EarlierPlacement | undefined } | undefined
   readonly #groups: RegExp
   readonly #handle: GuardHandle | undefined
   readonly #exchange: Exchange
@@ -375,6 +389,7 @@ export class HostIdentity implements KvIdentity {
       ? withUnknownDisks(migrated, [host.id, ...options.members])
       : (stored ?? empty)
     this.#initial = latest
+    this.#adoptPlacement(latest.layout)
     measureBackup(store, latest.backup)
     this.#writer = new RecordWriter(
       { latest, durable: migrated ? undefined : stored },
@@ -436,11 +451,42 @@ export class HostIdentity implements KvIdentity {
     }
   }
 
+  #earlierPlacement(): EarlierPlacement | undefined {
+    return (this.#earlier ??= { placement: this.#context.earlierPlacement?.() }).placement
+  }
+
+  /** Switches to the placement of 0.3.0 if the store was created with it. Returns whether it has switched. */
+  #adoptPlacement(known: Layout | undefined): boolean {
+    if (known === undefined || known.placement === this.#context.options.placement) return false
+    const earlier = this.#earlierPlacement()
+    if (earlier?.layout.placement !== known.placement) return false
+    this.#context = { ...this.#context, options: earlier.layout }
+    earlier.adopt()
+    return true
+  }
+
+  /** An empty disk first learns from a peer which placement the store was created with. */
+  #decide(): Decision {
+    if (this.record.state !== 'new') return decideStart(this.#facts())
+    const { own, peers, legacy } = this.#facts()
+    const witness = peers.find(
+      (peer) => isEstablished(peer.record) && relationOf(own, peer) !== 'unrelated',
+    )
+    const known = this.record.layout ?? witness?.record.layout ?? witness?.options
+    if (this.#adoptPlacement(known)) this.#exchange.broadcast()
+    const decision = decideStart(this.#facts())
+    // Only `rejoin` starts without a peer. An unmanaged store has no shard map that would correct the owners later.
+    const isUninformed = known === undefined && legacy.length === 0 && !own.options.managed
+    const waits = decision.action === 'rejoin' && isUninformed && this.#earlierPlacement()
+    return waits ? WAIT_FOR_OWNERS : decision
+  }
+
   #evaluate(): void {
     if (this.#startReplicas === undefined || this.#isStopped || this.#isHalted) return
-    const decision = decideStart(this.#facts())
+    const decision = this.#decide()
     if (decision.action === 'refuse') return this.#refuse(decision)
-    this.#meetPeers()
+    // If a rejoining host recorded empty peers, they would count it towards a new cluster.
+    if (decision !== WAIT_FOR_OWNERS) this.#meetPeers()
     this.#recordLayout()
     if (this.#starting === undefined) {
       const contacts = [...this.#exchange.contacts.values()]

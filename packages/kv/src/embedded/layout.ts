@@ -3,6 +3,8 @@ import { fingerprint, isRanged } from '@quorate/cluster/internal'
 import type { Layout } from '@quorate/cluster/internal'
 import { compareIds, crc32c, encodeUtf8 } from '@quorate/core'
 import type { NodeId, Partitioner } from '@quorate/core'
+import { earlierTable } from '../compat/earlier-table.ts'
+import type { Store } from '../replica/store.ts'
 import { hostsOf, shardsOf } from '../replica/initial-placement.ts'
 
 /** The layout that options describe. `mapHosts` is empty unless the store is managed. */
@@ -25,4 +27,16 @@ export function layoutOf(
     mapHosts: mapHosts.toSorted(compareIds),
     placement: crc32c(encodeUtf8(JSON.stringify(placed))),
   }
+}
+
+/** The layout that the store's program had up to release 0.3.0, and a function that switches to it; `undefined` if it equals `given`. */
+export function earlierPlacement(
+  store: Store,
+  given: Layout,
+): { readonly layout: Layout; adopt(): void } | undefined {
+  const table = earlierTable(store.partitioner)
+  if (table === undefined) return undefined
+  const layout = layoutOf(given.consensus, table, given.mapHosts)
+  if (layout.placement === given.placement) return undefined
+  return { layout, adopt: () => store.useOwnersOf(table) }
 }

@@ -92,7 +92,7 @@ export interface StoreContext {
 export class Store implements PlacedStore {
   readonly host: Host
   readonly name: string
-  readonly partitioner: Partitioner
+  partitioner: Partitioner
   readonly routes: RouteTable
   readonly router: ClusterRouter
   readonly events: Emitter<KvEvents>
@@ -339,6 +339,13 @@ export class Store implements PlacedStore {
   /** The data of a shard's replica is deleted here, so that a new one may start. */
   dropped(shard: ShardId): void {
     this.#failed.delete(shard)
+  }
+
+  /** Replaces the partitioner by one that differs only in the owners of shards, before any replica starts. */
+  useOwnersOf(partitioner: Partitioner): void {
+    this.partitioner = partitioner
+    for (const [shard, { owners }] of shardsOf(partitioner).entries())
+      this.routes.route(shard).members = owners
   }
 
   /** Uses a newer map, with its hosts. */

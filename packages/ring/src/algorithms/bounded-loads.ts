@@ -1,6 +1,6 @@
 // Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, arXiv:1608.01350): no
 // member has more than (1 + epsilon) times its share, in slots or in current requests.
-import { QuorateError, checkInteger, rejectMisspeltOptions } from '@quorate/core'
+import { QuorateError, checkInteger } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
 import { checkKey } from '../key.ts'
 import { indexById } from '../members.ts'
@@ -18,6 +18,7 @@ import type {
 import { Picker } from '../preference.ts'
 import { zoneMap } from '../zones.ts'
 import type { ZoneRule } from '../zones.ts'
+import { warnOfMisspeltOptions } from '../spelling.ts'
 
 const SLOT_LIMIT = 65_536
 
@@ -99,7 +100,7 @@ export function checkEpsilon(epsilon: number): number {
  * ```
  */
 export function boundedLoads(base: Placement, options: BoundedLoadsOptions = {}): BoundedLoads {
-  rejectMisspeltOptions(options, ['epsilon', 'slots'], 'boundedLoads')
+  warnOfMisspeltOptions(options, ['epsilon', 'slots'], 'boundedLoads')
   const epsilon = checkEpsilon(options.epsilon ?? 0.25)
   return new Bounded(base, epsilon, checkInteger('slots', options.slots ?? 4096, 1, SLOT_LIMIT))
 }

@@ -1,9 +1,10 @@
 // Tokens chosen with the others in view, so that few virtual nodes balance as well as very many
 // random ones. The aim is that of Cassandra's replica-aware allocation (CASSANDRA-7032): what a
 // member holds over all replicas, no more than 1 + 4 / (tokens * replicas) times its share.
-import { checkInteger, rejectMisspeltOptions } from '@quorate/core'
+import { checkInteger } from '@quorate/core'
 import { REPLICAS_MAX } from '../zones.ts'
 import type { TokenAllocator, TokenRequest } from './tokens.ts'
+import { warnOfMisspeltOptions } from '../spelling.ts'
 
 const CIRCLE = 4_294_967_296
 
@@ -48,7 +49,7 @@ export interface AllocatedTokensOptions {
  * ```
  */
 export function allocatedTokens(options: AllocatedTokensOptions = {}): TokenAllocator {
-  rejectMisspeltOptions(options, ['replicas'], 'allocatedTokens')
+  warnOfMisspeltOptions(options, ['replicas'], 'allocatedTokens')
   const replicas = checkInteger('replicas', options.replicas ?? 1, 1, REPLICAS_MAX)
   return {
     name: `allocated/${replicas}`,

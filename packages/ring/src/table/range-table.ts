@@ -3,6 +3,7 @@
 import { QuorateError, checkInteger, flatKey, rejectStringForList } from '@quorate/core'
 import type { Key, KeyPart, NodeId, Partitioner, ShardId } from '@quorate/core'
 import { NONE } from './assignment.ts'
+import { derived, earlierChange } from '../compat/table-history.ts'
 import { checkKey } from '../key.ts'
 import { changeMembers, readMembers } from '../members.ts'
 import type { Member, MemberOptions, MembershipChange } from '../members.ts'
@@ -365,7 +366,8 @@ class Ranges implements RangeTable {
     }
     let shard = 0
     while (this.#byShard.has(shard)) shard++
-    return this.#next(entries.toSpliced(at + 1, 0, { ...entries[at]!, shard, start }))
+    const next = this.#next(entries.toSpliced(at + 1, 0, { ...entries[at]!, shard, start }))
+    return derived(this, ['split', start], next)
   }
 
   merge(key: Key): RangeTable {
@@ -380,7 +382,7 @@ class Ranges implements RangeTable {
         details: { left: this.#names(left.row), right: this.#names(right.row) },
       })
     }
-    return this.#next(entries.toSpliced(at + 1, 1))
+    return derived(this, ['merge', left.start], this.#next(entries.toSpliced(at + 1, 1)))
   }
 
   place(key: Key, owners: readonly NodeId[]): RangeTable {
@@ -395,7 +397,8 @@ class Ranges implements RangeTable {
       )
     }
     const { entries } = this.#parts
-    return this.#next(entries.with(at, { ...entries[at]!, row: Uint16Array.from(row) }))
+    const next = this.#next(entries.with(at, { ...entries[at]!, row: Uint16Array.from(row) }))
+    return derived(this, ['place', entries[at]!.start, [...owners]], next)
   }
 
   with(change: MembershipChange): RangeTable {
@@ -404,10 +407,11 @@ class Ranges implements RangeTable {
       const rows = { width: entry.row.length, owners: entry.row }
       return { ...entry, row: renumber(rows, this.members, members).owners }
     })
-    return placed(
+    const next = placed(
       { ...this.#parts, members, entries, version: this.version + 1 },
       change.keepOwners,
     )
+    return derived(this, earlierChange(change), next)
   }
 
   toJSON(): RangeTableJson {

@@ -4,6 +4,7 @@ import { QuorateError, checkInteger } from '@quorate/core'
 import type { Key, NodeId, Partitioner, ShardId } from '@quorate/core'
 import { NONE } from './assignment.ts'
 import type { KeyHash } from '../hashes/hash.ts'
+import { derived, earlierChange } from '../compat/table-history.ts'
 import { checkKey } from '../key.ts'
 import { changeMembers, indexById, readMembers } from '../members.ts'
 import type { Member, MemberOptions, MembershipChange } from '../members.ts'
@@ -361,7 +362,8 @@ class Table implements ShardTable {
   with(change: MembershipChange): ShardTable {
     const members = readTableMembers(changeMembers(this.members, change))
     const before = renumber(this.parts.rows, this.members, members)
-    return solved({ ...this.parts, members, version: this.version + 1 }, before, change.keepOwners)
+    const parts = { ...this.parts, members, version: this.version + 1 }
+    return derived(this, earlierChange(change), solved(parts, before, change.keepOwners))
   }
 
   ownership(): ReadonlyMap<NodeId, number> {
