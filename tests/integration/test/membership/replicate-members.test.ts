@@ -213,7 +213,9 @@ test('over WebSockets, a missing or invalid address and the removal of the last 
   await using host = await createHost({ id: 'a', storage: memoryStorage(), transport })
   const group = await replicate(host, { group: 'g', consensus: raft(), voters: ['a'], ...counter })
   await group.add(1)
-  await expect(group.replica.changeMembership({ voters: ['a', 'b'] }, { timeoutMs: 100 })).rejects.toThrow('no address')
+  await expect(
+    group.replica.changeMembership({ voters: ['a', 'b'] }, { timeoutMs: 100 }),
+  ).rejects.toThrow('no address')
   await expect(group.addMember('b', undefined as never)).rejects.toThrow('must be a string')
   await expect(group.addMember('b', 'no URL')).rejects.toThrow('must be a ws:// URL')
   await expect(group.removeMember('a')).rejects.toMatchObject({ code: 'INVALID_MEMBERSHIP' })
