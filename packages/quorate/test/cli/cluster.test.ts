@@ -1,8 +1,10 @@
 // What a cluster is made of before any process runs: tables of hosts, addresses, the overview that
 // commands and the dashboard share, transfers of leaders, and transactions as JSON.
-import { readFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { Command } from 'commander'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { silentLogger } from '@quorate/core'
 import type { KvStatus, Placement } from '@quorate/kv'
 import { clientAddresses } from '../../src/cli/options/cluster-file.ts'
@@ -146,8 +148,10 @@ describe('how long a shard is idle before it sleeps', () => {
   })
 
   it.each(['raft', 'paxos'])('reaches %s, which has the last word', async (consensus) => {
-    const options = { ...parse('--consensus', consensus), storage: 'memory' }
-    const ports = { peerPort: 7_501, clientPort: 7_401 }
+    const data = await mkdtemp(join(tmpdir(), 'quorate-hibernate-'))
+    onTestFinished(() => rm(data, { recursive: true }))
+    const options = { ...parse('--consensus', consensus), data, storage: 'memory' }
+    const ports = { peerPort: 0, clientPort: 0 }
     const settings = { ...options, ...ports, id: 'a', peers: {} }
     const started = runHost({ ...settings, hibernateAfter: 86_400_001 }, silentLogger)
     await expect(started).rejects.toMatchObject({

@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { unwritable } from '../../src/output/output-error.ts'
 import { writeWhole } from '../../src/output/whole-file.ts'
+import { needsPosix } from '../platform.ts'
 
 let folder = ''
 beforeAll(async () => {
@@ -40,7 +41,10 @@ describe('writeWhole', () => {
     expect(await readdir(folder)).toEqual(['a'])
   })
 
-  it('keeps two at a time apart, and replaces a readable file with a private one', async () => {
+  it('keeps two at a time apart, and replaces a readable file with a private one', async ({
+    skip,
+  }) => {
+    needsPosix(skip, 'file modes')
     const path = join(folder, 'both')
     await writeFile(path, 'old', { mode: 0o644 })
     await Promise.all([writeWhole(path, () => chunks()), writeWhole(path, () => chunks())])
@@ -49,7 +53,8 @@ describe('writeWhole', () => {
     await rm(path)
   })
 
-  it('writes the file that a link leads to, and leaves the link', async () => {
+  it('writes the file that a link leads to, and leaves the link', async ({ skip }) => {
+    needsPosix(skip, 'unprivileged symbolic links')
     const [file, link] = [join(folder, 'monday'), join(folder, 'latest')]
     await writeFile(file, 'old')
     await symlink('monday', link)
@@ -58,7 +63,8 @@ describe('writeWhole', () => {
     expect(await readlink(link)).toBe('monday')
   })
 
-  it('writes into a pipe, and leaves it one', async () => {
+  it('writes into a pipe, and leaves it one', async ({ skip }) => {
+    needsPosix(skip, 'mkfifo')
     const path = join(folder, 'pipe')
     execFileSync('mkfifo', [path])
     const [read] = await Promise.all([readFile(path, 'utf8'), writeWhole(path, () => chunks())])

@@ -8,6 +8,7 @@ import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { addCert } from '../../src/cli/host/cert.ts'
 import { certificateProblems, expiryOf } from '../../src/tls/host-certificate.ts'
+import { needsOpenssl, needsPosix } from '../platform.ts'
 
 let dir: string
 const read = (name: string): string => readFileSync(join(dir, name), 'utf8')
@@ -31,7 +32,8 @@ afterEach(() => {
   rmSync(dir, { recursive: true })
 })
 
-it('writes private keys, and certificates that pass strict verification and end with the CA', async () => {
+it('writes certificates that pass strict verification and end with the CA', async ({ skip }) => {
+  needsOpenssl(skip)
   await cert('host a_1 10.0.0.1,db.example ::1 ::ffff:10.0.0.2 --cluster orders')
   await cert('client ada@example.com')
   expect(openssl('verify -x509_strict -purpose sslserver -CAfile ca.crt a_1.crt')).toContain('OK')
@@ -46,6 +48,11 @@ it('writes private keys, and certificates that pass strict verification and end 
     ['1.3.6.1.5.5.7.3.2'],
   ])
   expect(validTo).toBe(parsed('ca.crt').validTo)
+})
+
+it('writes keys that only their owner can read', async ({ skip }) => {
+  needsPosix(skip, 'file modes')
+  await cert('host a_1 db --cluster orders')
   for (const name of ['ca.key', 'a_1.key'])
     expect(statSync(join(dir, name)).mode & 0o777).toBe(0o600)
 })
@@ -59,12 +66,13 @@ it('replaces no file, and leaves no key without its certificate', async () => {
   expect(readdirSync(dir).sort()).toEqual(['ada.crt', 'ca.crt', 'ca.key'])
 })
 
-it.each([
+it.for([
   'rsa:2048',
   'ed25519',
   'ec -pkeyopt ec_paramgen_curve:P-384',
   'ec -pkeyopt ec_paramgen_curve:P-521',
-])('issues from an OpenSSL CA (%s) that is second in ca.crt', async (type) => {
+])('issues from an OpenSSL CA (%s) that is second in ca.crt', async (type, { skip }) => {
+  needsOpenssl(skip)
   openssl(
     `req -x509 -newkey ${type} -nodes -utf8 -subj /O=Müller,Inc/CN=own -keyout ca.key -out own.crt`,
   )
@@ -74,7 +82,10 @@ it.each([
   expect(openssl('verify -purpose sslclient -CAfile own.crt ada.crt')).toContain('OK')
 })
 
-it('an intermediate CA needs its root, whose expiry counts until it is renewed', async () => {
+it('an intermediate CA needs its root, whose expiry counts until it is renewed', async ({
+  skip,
+}) => {
+  needsOpenssl(skip)
   const create = 'req -x509 -newkey ed25519 -nodes'
   openssl(`${create} -days 2 -subj /CN=root -keyout root.key -out root.crt`)
   openssl('req -x509 -days 20 -subj /CN=root -key root.key -out renewed.crt')
@@ -111,7 +122,8 @@ it('refuses invalid names and addresses', async () => {
   })
 })
 
-it('refuses an expired, encrypted or missing CA', async () => {
+it('refuses an expired, encrypted or missing CA', async ({ skip }) => {
+  needsOpenssl(skip)
   vi.spyOn(Date, 'now').mockReturnValue(Date.parse(parsed('ca.crt').validTo))
   await expect(cert('client ada')).rejects.toThrow('ca.crt expired')
   writeFileSync(join(dir, 'ca.key'), openssl('pkey -in ca.key -aes256 -passout pass:test'))

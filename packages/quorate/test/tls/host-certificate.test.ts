@@ -1,14 +1,13 @@
 // Certificates that an operator can put in place by mistake.
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { Certificates } from '../../src/tls/credentials.ts'
 import { certificateProblems, checkReplacement, expiryOf } from '../../src/tls/host-certificate.ts'
+import { needsOpenssl } from '../platform.ts'
 
 const HOST = { cluster: 'orders', id: 'a' }
 const OWN = 'URI:quorate://orders/a'
 const DAY_MS = 86_400_000
-const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
-const present = spawnSync('openssl', ['version']).status === 0
 
 /** A certificate for one day that is its own authority. */
 function issued(names: string, usages = 'serverAuth,clientAuth', days = 1): Certificates {
@@ -18,7 +17,7 @@ function issued(names: string, usages = 'serverAuth,clientAuth', days = 1): Cert
   return { cert, key: cert, ca: cert }
 }
 
-beforeEach(({ skip }) => skip(!present && !required, 'needs the Debian package openssl'))
+beforeEach(({ skip }) => needsOpenssl(skip))
 afterEach(() => void vi.restoreAllMocks())
 
 it.each([

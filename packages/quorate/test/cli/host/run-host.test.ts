@@ -1,5 +1,5 @@
 // A host with the settings of `serve`, in this process: what reaches its parts, and what it says.
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { request } from 'node:http'
 import { tmpdir } from 'node:os'
@@ -15,6 +15,7 @@ import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
 import { statusLines } from '../../../src/cli/cluster/status.ts'
 import { runHost } from '../../../src/cli/host/run-host.ts'
 import type { RunningHost } from '../../../src/cli/host/run-host.ts'
+import { needsOpenssl } from '../../platform.ts'
 
 let data: string
 let host: RunningHost | undefined
@@ -104,12 +105,7 @@ it('uses data that another process has locked only with --no-lock, and warns', a
 })
 
 it('names the certificate file that other hosts would refuse', async ({ skip }) => {
-  const isMissing = spawnSync('openssl', ['version']).status !== 0
-  // The certificate is created with a system tool.
-  skip(
-    isMissing && process.env['QUORATE_REQUIRE_TOOLS'] !== '1',
-    'needs the Debian package openssl',
-  )
+  needsOpenssl(skip)
   const [cert, key] = [join(data, 'ada.crt'), join(data, 'ada.key')]
   const issue = 'req -x509 -newkey ed25519 -nodes -subj /CN=ada'.split(' ')
   execFileSync('openssl', [...issue, '-out', cert, '-keyout', key], { stdio: 'pipe' })

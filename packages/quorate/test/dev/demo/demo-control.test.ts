@@ -12,6 +12,7 @@ import type { ClusterOptions } from '../../../src/config/host-options.ts'
 import type { LocalCluster } from '../../../src/dev/supervisor/local-cluster.ts'
 import { planHosts, startLocalCluster } from '../../../src/dev/supervisor/local-cluster.ts'
 import { withCluster } from '../../../src/cli/host/node.ts'
+import { needsPosix } from '../../platform.ts'
 
 const HOST = `
   import { writeFileSync } from 'node:fs'
@@ -52,7 +53,8 @@ const pidOf = async (id: string): Promise<number> =>
 const stateOf = async (pid: number): Promise<string> =>
   (await promisify(execFile)('ps', ['-o', 'stat=', '-p', String(pid)])).stdout.slice(0, 1)
 
-it('pauses a host and lets it go on', async () => {
+it('pauses a host and lets it go on', async ({ skip }) => {
+  needsPosix(skip, 'SIGSTOP')
   const [a, b] = [await pidOf('a'), await pidOf('b')]
   await askDemo(data, 'pause', 'b')
   while ((await stateOf(b)) !== 'T');
@@ -61,7 +63,8 @@ it('pauses a host and lets it go on', async () => {
   while ((await stateOf(b)) === 'T');
 })
 
-it('restarts a host at once, a paused one too, and leaves the others alone', async () => {
+it('restarts a host at once, a paused one too, and leaves the others alone', async ({ skip }) => {
+  needsPosix(skip, 'SIGSTOP')
   const [a, b] = [await pidOf('a'), await pidOf('b')]
   await askDemo(data, 'pause', 'b')
   await askDemo(data, 'restart', 'b')

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { withRereadable } from '../../../src/import/files/rereadable.ts'
+import { needsPosix } from '../../platform.ts'
 
 let folder = ''
 beforeAll(async () => {
@@ -21,7 +22,8 @@ it('gives a file as it is', async () => {
   expect(await withRereadable(path, signal, async (file) => file)).toEqual({ path, size: 7 })
 })
 
-it('copies a pipe, and deletes the copy also after a failure', async () => {
+it('copies a pipe, and deletes the copy also after a failure', async ({ skip }) => {
+  needsPosix(skip, 'mkfifo')
   const path = join(folder, 'pipe')
   execFileSync('mkfifo', [path])
   let copy = ''
