@@ -1,7 +1,7 @@
 // The types of all packages as declarations, made file by file from the sources in a moment. The packages
 // ship them, and the report of the public surface is made of them.
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, posix, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isolatedDeclarationSync } from 'oxc-transform'
 
@@ -34,7 +34,7 @@ export function findParts(packages = PACKAGES) {
       const { name, exports = {} } = manifestOf(join(packages, folder))
       return Object.entries(exports).flatMap(([key, target]) => {
         const source = target['@quorate/source']
-        return source === undefined ? [] : [[join(name, key), join(packages, folder, source)]]
+        return source === undefined ? [] : [[posix.join(name, key), join(packages, folder, source)]]
       })
     }),
   )

@@ -14,7 +14,8 @@ const groups = new Set()
 function killGroup(pid) {
   if (pid === undefined) return
   try {
-    process.kill(-pid, 'SIGKILL')
+    // Windows has no process groups.
+    process.kill(process.platform === 'win32' ? pid : -pid, 'SIGKILL')
   } catch {
     // The group has already ended.
   }

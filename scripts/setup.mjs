@@ -98,7 +98,8 @@ function install(filters) {
       // On a terminal its progress is seen as it happens.
       stdio: ['ignore', process.stdout.isTTY ? 'inherit' : 'pipe', 'pipe'],
       maxBuffer: 1 << 28,
-      shell: process.platform === 'win32',
+      // A shell would split the path of Node at the space in "Program Files".
+      shell: command.endsWith('.cmd'),
     },
   )
   if (result.status !== 0) {

@@ -1,11 +1,11 @@
 // `npm run soak -- 20m [PATH…]`: runs mutants, then sweeps at full size with new seeds until the time is used up.
 // SOAK_SEED repeats a run.
-import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { runVitest } from './run-vitest.mjs'
 import { main, root, setup } from './setup.mjs'
+import { endWithNpm, runNode } from './signals.mjs'
 import { commandOf, parseBudget, soakJobs } from './soak-jobs.mjs'
 
 /** The part of the budget that mutants get, unless paths are given. */
@@ -29,7 +29,7 @@ function* rounds(seed, filters) {
  * @param {number} seed
  * @param {number} seconds
  */
-function runMutants(seed, seconds) {
+async function runMutants(seed, seconds) {
   const args = [
     join(root, 'tests/mutations/src/run.mjs'),
     '--first',
@@ -38,7 +38,7 @@ function runMutants(seed, seconds) {
   ]
   // Killers are known to find their mutants with the fixed seeds.
   const env = { ...process.env, SOAK_SEED: undefined }
-  return spawnSync(process.execPath, args, { stdio: 'inherit', env }).status === 0
+  return (await runNode(args, { env })) === 0
 }
 
 /**
@@ -74,6 +74,7 @@ async function runSweeps(jobs, secondsLeft) {
   return counts
 }
 
+endWithNpm()
 await main(async () => {
   const [budget = '', ...filters] = process.argv.slice(2)
   const seconds = parseBudget(budget)
@@ -86,7 +87,7 @@ await main(async () => {
   const { bundle } = await import('./bundle.mjs')
   await bundle()
   console.log(`SOAK_SEED=${seed}, ${roundSize} jobs in a round`)
-  const mutantsHold = filters.length > 0 || runMutants(seed, seconds * MUTANT_SHARE)
+  const mutantsHold = filters.length > 0 || (await runMutants(seed, seconds * MUTANT_SHARE))
   const { passed, failed, unfinished } = await runSweeps(
     rounds(seed, filters),
     () => seconds - performance.now() / 1_000,

@@ -1,15 +1,16 @@
 // `npm test`: installs, builds the command, and runs the quick tests. `--long` runs the others of CI,
 // `--soak` the endurance tests and `--all` every file, with a sample of each sweep. Other arguments go to vitest, as in
 // `npm test -- packages/raft`, and then sweeps have their full size. TEST_REPORT names a file for the results in JSON.
-import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { main, root, setup } from './setup.mjs'
+import { endWithNpm, runNode } from './signals.mjs'
 
 const options = ['--all', '--long', '--soak']
 const given = process.argv.slice(2).filter((argument) => !options.includes(argument))
 const named = options.find((option) => process.argv.includes(option))?.slice(2)
 const tier = named ?? (given.length > 0 ? undefined : 'quick')
 
+endWithNpm()
 await main(async () => {
   setup()
   const { bundle } = await import('./bundle.mjs')
@@ -27,11 +28,5 @@ await main(async () => {
       ? []
       : ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`]
   const vitest = join(root, 'node_modules', 'vitest', 'vitest.mjs')
-  const result = spawnSync(process.execPath, [vitest, 'run', ...reporters, ...given], {
-    cwd: root,
-    stdio: 'inherit',
-    env,
-  })
-  if (result.error !== undefined) throw result.error
-  process.exitCode = result.status ?? 1
+  process.exitCode = await runNode([vitest, 'run', ...reporters, ...given], { cwd: root, env })
 })

@@ -69,5 +69,5 @@ async function save(links?: Link[]): Promise<void> {
   await using directory = await fs.open(data)
   await fs.writeFile(`${file}.new`, JSON.stringify({ choice, links }), { flush: true })
   await fs.rename(`${file}.new`, file)
-  await directory.sync().catch(fail)
+  if (process.platform !== 'win32') await directory.sync().catch(fail)
 }

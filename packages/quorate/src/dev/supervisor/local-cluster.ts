@@ -248,9 +248,14 @@ export function hasEnded({ exitCode, signalCode }: ChildProcess): boolean {
 async function ended(child: ChildProcess): Promise<void> {
   if (hasEnded(child)) return
   const exited = once(child, 'exit')
-  child.kill('SIGTERM')
-  // One that is paused gets the request only then.
-  if (process.platform !== 'win32') child.kill('SIGCONT')
+  if (process.platform === 'win32') {
+    // Every signal kills at once there. A host also shuts down when its parent disconnects.
+    if (child.connected) child.disconnect()
+  } else {
+    child.kill('SIGTERM')
+    // One that is paused gets the request only then.
+    child.kill('SIGCONT')
+  }
   const late = setTimeout(() => child.kill('SIGKILL'), KILLED_AFTER_MS)
   await exited
   clearTimeout(late)
