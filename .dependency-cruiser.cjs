@@ -259,7 +259,7 @@ module.exports = {
       from: { path: '^examples/' },
       to: {
         path: '^(packages|apps|tests|scripts)/',
-        pathNot: [...entryPoints, '^scripts/chromium-flags'],
+        pathNot: [...entryPoints, '^scripts/(chromium-flags|signals)'],
       },
     },
     {

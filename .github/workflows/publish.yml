@@ -1,0 +1,34 @@
+# Publishes the packages of a release tag, with provenance. CONTRIBUTING.md lists the steps that come first.
+name: Publish
+
+on: workflow_dispatch
+
+permissions:
+  contents: read
+  id-token: write
+
+concurrency: publish
+
+jobs:
+  publish:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    environment: npm
+    steps:
+      - if: github.ref_type != 'tag'
+        run: echo '::error::Start this workflow on a release tag.' && exit 1
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - run: npm run setup
+      - run: npm run pack -- --for-registry
+      - run: npm run pack-check
+      - name: Publish
+        env:
+          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: |
+          registry=$(npm config get registry)
+          npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
+          for file in packed/*.tgz; do npm publish "./$file"; done
