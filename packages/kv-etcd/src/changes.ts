@@ -39,6 +39,7 @@ export async function* changesOf(
   let refusals = 0
   try {
     while (!time.signal.aborted) {
+      const address = client.current
       try {
         for await (const changes of reported(context, { ...watch, after }, time.signal)) {
           after = changes.revision
@@ -54,7 +55,8 @@ export async function* changesOf(
         const isToken = verdict === 'sign-in' || isUnauthorized(verdict)
         if (verdict instanceof QuorateError && (!isToken || ++refusals > REFUSALS_MAX))
           throw verdict
-        client.avoid({ token: isToken })
+        if (isToken) client.forgetToken()
+        else client.avoid(address)
       }
       await time.pause(backoffMs(retries++, PAUSE_MIN_MS, PAUSE_MAX_MS))
     }

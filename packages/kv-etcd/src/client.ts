@@ -73,10 +73,18 @@ export class Client {
     kind: CallKind = {},
   ): Promise<Response> {
     const bytes = method.request.encode(request)
+    const { signal } = time
     let signIns = 0
     for (let retries = 0; ; retries++) {
+      let address: string | undefined
       try {
-        return method.response.decode(await this.#attempt(method.name, bytes, kind, time.signal))
+        const response = await this.#gate.run(signal, async () => {
+          address = kind.address ?? this.current
+          const channel = await this.#channel(address, signal)
+          const headers = await this.#headers(kind.local === true, signal)
+          return channel.ask({ method: method.name, request: bytes, headers, signal })
+        })
+        return method.response.decode(response)
       } catch (failure) {
         // An answer that cannot be read is one to a request that was done.
         if (!(failure instanceof CallFailure)) {
@@ -84,10 +92,12 @@ export class Client {
         }
         const verdict = judge(failure, time.what, kind.write)
         if (verdict instanceof QuorateError) throw verdict
+        // Also if this call ends here, or the next call would wait for the same member.
+        if (verdict === 'sign-in') this.forgetToken()
+        else if (!signal.aborted || time.ended().code !== 'ABORTED') this.avoid(address)
         if (verdict === 'lost' && kind.write === true) throw time.unknown(failure)
         if (time.signal.aborted) throw time.ended()
         time.last = failure
-        this.avoid({ token: verdict === 'sign-in' })
         if (verdict === 'sign-in' && ++signIns > SIGN_INS_MAX)
           throw refusedToken(failure, time.what)
       }
@@ -102,7 +112,7 @@ export class Client {
     request: Partial<Request>,
     signal: AbortSignal,
   ): AsyncGenerator<Response> {
-    const channel = await this.#channel(undefined, signal)
+    const channel = await this.#channel(this.current, signal)
     const call = { method: method.name, request: method.request.encode(request), signal }
     const headers = await this.#headers(false, signal)
     for await (const answer of channel.messages({ ...call, headers, isBidirectional: true })) {
@@ -110,10 +120,20 @@ export class Client {
     }
   }
 
-  /** Uses another member for the next calls or, where the token may be why one has failed, another token. */
-  avoid({ token }: { readonly token: boolean }): void {
-    if (token) this.#token = undefined
-    else this.#turn++
+  /** The address of the member that gets the next call. */
+  get current(): string {
+    const { addresses } = this.#options
+    return addresses[this.#turn % addresses.length] as string
+  }
+
+  /** Moves on from a member that has failed. Calls that fail together move only once, or they could return to it. */
+  avoid(address: string | undefined): void {
+    if (address === this.current) this.#turn++
+  }
+
+  /** Makes the next call sign in again. */
+  forgetToken(): void {
+    this.#token = undefined
   }
 
   /** Where members are. */
@@ -134,19 +154,6 @@ export class Client {
     for (const channel of this.#channels) channel.close()
   }
 
-  #attempt(
-    method: string,
-    request: Uint8Array,
-    kind: CallKind,
-    signal: AbortSignal,
-  ): Promise<Uint8Array> {
-    return this.#gate.run(signal, async () => {
-      const channel = await this.#channel(kind.address, signal)
-      const headers = await this.#headers(kind.local === true, signal)
-      return channel.ask({ method, request, headers, signal })
-    })
-  }
-
   async #headers(local: boolean, signal: AbortSignal): Promise<Readonly<Record<string, string>>> {
     // A member that has lost the others refuses then, instead of letting the call wait.
     const headers = local ? {} : { hasleader: 'true' }
@@ -161,7 +168,7 @@ export class Client {
     const request = authRequest.encode({ name, password })
     const signal = this.#closed.signal
     try {
-      const channel = await this.#channel(undefined, signal)
+      const channel = await this.#channel(this.current, signal)
       const answer = await channel.ask({ method: AUTHENTICATE, request, headers: {}, signal })
       return authResponse.decode(answer).token
     } catch (error) {
@@ -174,9 +181,7 @@ export class Client {
   }
 
   /** A connection with room for a call. */
-  async #channel(only: string | undefined, signal: AbortSignal): Promise<Channel> {
-    const { addresses } = this.#options
-    const address = only ?? (addresses[this.#turn % addresses.length] as string)
+  async #channel(address: string, signal: AbortSignal): Promise<Channel> {
     for (;;) {
       for (const channel of this.#channels) {
         if (channel.address === address && channel.hasRoom) return channel
