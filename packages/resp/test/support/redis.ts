@@ -31,7 +31,7 @@ export async function startRedis(): Promise<Redis> {
     child.once('exit', () => reject(new Error(`redis-server has ended: ${log}`)))
     child.stdout.on('data', (chunk: Buffer) => {
       log += chunk.toString()
-      if (log.includes('ready to accept connections')) resolve()
+      if (/ready to accept connections/i.test(log)) resolve()
     })
   })
   return {
