@@ -59,6 +59,14 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
     | ((action: StoreAction, connection: Connection) => MaybePromise<void>)
     | undefined
   /**
+   * Whether `authorize` also runs for each call in a request, with its `name` and `key`.
+   *
+   * With `false`, `authorize` runs once per request and never gets a name or key, as in 0.3.0.
+   *
+   * @defaultValue `true`
+   */
+  readonly authorizeCalls?: boolean | undefined
+  /**
    * Authorizes an operator's request to list or cancel timers, instead of `authorize`.
    *
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
@@ -76,6 +84,7 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
   listener: true,
   advertise: true,
   authorize: true,
+  authorizeCalls: true,
   authorizeAdmin: true,
 }
 
@@ -155,6 +164,7 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
     listener,
     advertise = '',
     authorize = () => {},
+    authorizeCalls = true,
     authorizeAdmin = refuseAdmin,
   } = options
   requirePart(
@@ -173,12 +183,17 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
     const message = `${of}: stores must be an array, advertise a string, and authorize and authorizeAdmin functions`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
+  if (typeof authorizeCalls !== 'boolean') {
+    const message = `${of}: authorizeCalls must be true or false, got ${typeof authorizeCalls}`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
   const cluster = options.cluster as Cluster & Pick<ServerContext, 'clusterIds'>
   const { host } = cluster
   return {
     host,
     authorizeAdmin,
-    authorize,
+    authorize: (action, connection) =>
+      authorizeCalls || action.name === undefined ? authorize(action, connection) : undefined,
     gateways: new Map(stores.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
     frames: new FrameBuilder(),
     streams: new StreamServer<Watcher>({

@@ -34,7 +34,7 @@ export interface StoreAction {
   /**
    * The command or query; `keys()` for a listing of keys.
    *
-   * A request is first authorized without a name, and then once for each call in it.
+   * A request is first authorized without a name, and then once for each call in it, unless `authorizeCalls` is `false`.
    */
   readonly name?: string | undefined
   /** The key of the call, which the function gets as `this.key`. With `initial`, only commands through `key()` have one. */

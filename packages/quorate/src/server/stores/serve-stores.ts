@@ -70,8 +70,8 @@ export async function serveCustomStores(
       listener,
       advertise,
       // Permissions apply to whole stores, so the check of the request covers its calls.
-      authorize: (action, connection) =>
-        action.name === undefined ? authorize(action, connection) : undefined,
+      authorizeCalls: false,
+      authorize,
       authorizeAdmin: authorize,
     }),
   )
