@@ -187,3 +187,4 @@ export type { TimerAdmin, TimerPage, TimerRef, TimerRow } from './store/timers/p
 // Schemas: views validate their values as custom stores validate their arguments.
 export { issuePath, validateSync } from './standard-schema.ts'
 export type { Validation } from './standard-schema.ts'
+export { isTokenRequest } from './store/remote/token-frames.ts'

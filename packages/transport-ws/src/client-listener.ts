@@ -65,6 +65,14 @@ export interface WebSocketListenerOptions extends ListenOptions {
    */
   readonly userOf?: ((identity: string) => string | undefined) | undefined
   /**
+   * Serves `/readyz` for load balancers: status 200 if the function returns `true`, and otherwise 503, without a body.
+   *
+   * Must not be combined with `server`.
+   *
+   * @defaultValue Every plain HTTP request gets status 426.
+   */
+  readonly isReady?: (() => boolean) | undefined
+  /**
    * Maximum number of concurrent connections.
    *
    * @defaultValue `10_000`
@@ -149,6 +157,7 @@ const OPTIONS = [
   'hosts',
   'authenticate',
   'userOf',
+  'isReady',
   'connectionsMax',
   'connectionsPerAddressMax',
   'frameBytesMax',
@@ -176,6 +185,13 @@ class WsListener implements WebSocketListener {
 
   constructor(options: WebSocketListenerOptions) {
     rejectUnknownOptions(options, OPTIONS, 'webSocketListener')
+    if (
+      options.isReady !== undefined &&
+      (typeof options.isReady !== 'function' || options.server)
+    ) {
+      const message = 'isReady must be a function; with the option server, serve /readyz yourself'
+      throw new QuorateError('INVALID_OPTIONS', `webSocketListener: ${message}`)
+    }
     this.#options = options
     this.#firstTls = { ...options.tls }
     this.#checkIntervalMs = positive('checkIntervalMs', options.checkIntervalMs, 10_000)
@@ -219,6 +235,7 @@ class WsListener implements WebSocketListener {
         .flatMap((name) => (typeof name === 'string' ? name.toLowerCase() : [])),
       authenticate: options.authenticate,
       userOf: options.userOf,
+      isReady: options.isReady,
       payloadBytesMax: payloadBytesMax(this.#frameBytesMax(context)),
     }
     this.#listening = new Listening(options, gate, {

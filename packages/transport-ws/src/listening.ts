@@ -70,6 +70,8 @@ export interface GateOptions {
     | undefined
   /** The user of an identity. Default: the identity itself. */
   readonly userOf?: ((identity: string) => string | undefined) | undefined
+  /** Decides the status of `/readyz` on an own port. Default: no such route. */
+  readonly isReady?: (() => boolean) | undefined
 }
 
 /** An accepted connection, with a deadline until {@link Accepted.settled}. */
@@ -408,12 +410,23 @@ function ownServer(gate: GateOptions, tls: TlsOptions | undefined): Server | Sec
     tls === undefined
       ? createServer(http)
       : createSecureServer({ ...tls, ...http, handshakeTimeout: gate.handshakeTimeoutMs })
-  server.on('request', (_request, response) => {
-    response.writeHead(426, { connection: 'close', 'content-length': 0 }).end()
+  server.on('request', (request, response) => {
+    response.writeHead(statusOf(request, gate), { connection: 'close', 'content-length': 0 }).end()
   })
   // Invalid requests only cause the end of their socket.
   server.on('clientError', (_error, socket) => void socket.destroy())
   return server
+}
+
+/** The status for a request that is no upgrade. Load balancers probe with `GET`, `HEAD` or `OPTIONS`. */
+function statusOf({ url = '' }: IncomingMessage, { isReady }: GateOptions): number {
+  if (isReady === undefined || url.split('?', 1)[0] !== '/readyz') return 426
+  try {
+    return isReady() ? 200 : 503
+  } catch {
+    // A stranger's request must not end the process.
+    return 503
+  }
 }
 
 function bindError(error: NodeJS.ErrnoException, host: string, port: number): QuorateError {

@@ -78,6 +78,7 @@ export class Channel<
   #roundTripMs = Infinity
   #measurements = 0
   #measureAfterMs = -Infinity
+  #redialCheckAfterMs = -Infinity
 
   constructor(context: ChannelContext<Request, Welcome>) {
     this.#context = context
@@ -280,7 +281,7 @@ export class Channel<
 
   /** Closes a dead connection, which a browser would keep for a quarter of an hour, with all that is sent into it. */
   #noteStall(): void {
-    const { clock, codec } = this.#context
+    const { clock } = this.#context
     this.#stall ??= {
       sinceMs: clock.now(),
       calls: Array.from(this.#pending.matching(), ({ attempts, dueMs }) =>
@@ -289,7 +290,16 @@ export class Channel<
     }
     const isStalled = (this.#heartbeat?.quietMs ?? 0) > STALLED_AFTER_MS
     if (isDead(this.#stall, clock.now())) this.end('it has stopped answering')
-    else if (codec.redialsOnTimeout === true && isStalled) this.#heartbeat?.suspectEarly()
+    else if (isStalled && !this.isSuspect && this.#redialsEarly()) this.#heartbeat?.suspectEarly()
+  }
+
+  /** Looks at the pending requests only now and then, since thousands of them can time out at once. */
+  #redialsEarly(): boolean {
+    const now = this.#context.clock.now()
+    if (now < this.#redialCheckAfterMs) return false
+    this.#redialCheckAfterMs = now + CHECK_MS
+    const seesProgress = this.#connection?.receivedBytes !== undefined
+    return this.#context.codec.redialsOnTimeout?.(this.#pending.matching(), seesProgress) === true
   }
 
   #onTick(): void {

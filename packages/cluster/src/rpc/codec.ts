@@ -44,6 +44,13 @@ export interface Codec<Request, Welcome> {
   readonly ping?: Request
   /** Whether the host may hold a request for minutes. It fails while the connection is suspect. */
   readonly isParked?: (request: Request) => boolean
-  /** Whether a working host never misses a timeout, so that one timeout makes the connection suspect. */
-  readonly redialsOnTimeout?: boolean
+  /**
+   * Whether one timeout makes a silent connection suspect, because a working host would have responded.
+   *
+   * @param seesProgress - whether the transport reports parts of frames, so that a large response is not silence
+   */
+  readonly redialsOnTimeout?: (
+    pending: Iterable<{ readonly request: Request }>,
+    seesProgress: boolean,
+  ) => boolean
 }

@@ -4,13 +4,18 @@ import type { ClientDialer, Clock, Connection, ConnectionHandlers } from '@quora
 
 /** Above the default timeout of the WebSocket dialers, which therefore rarely need a second attempt. */
 const HEDGE_EVERY_MS = 7_000
+/** A load balancer may pass a dial to the frozen host that the client is leaving, while calls wait. */
+const URGENT_PAUSES_MS = [1_000, 1_000, 1_000, 1_000]
 
 /** Resolves with the first connection that opens, and rejects if the first attempt fails before that. */
 export function hedgedDial(
   { dialer, address, clock }: { dialer: ClientDialer; address: string; clock: Clock },
   handlers: ConnectionHandlers,
   signal: AbortSignal,
+  isUrgent: boolean,
 ): Promise<Connection> {
+  const pausesMs = isUrgent ? [...URGENT_PAUSES_MS] : []
+  const nextPauseMs = (): number => pausesMs.shift() ?? HEDGE_EVERY_MS
   return new Promise((resolve, reject) => {
     const first = new AbortController()
     let second: AbortController | undefined
@@ -32,8 +37,8 @@ export function hedgedDial(
       stopOthers()
       resolve(connection)
     }
-    let timer = clock.setTimer(HEDGE_EVERY_MS, function hedge() {
-      timer = clock.setTimer(HEDGE_EVERY_MS, hedge)
+    let timer = clock.setTimer(nextPauseMs(), function hedge() {
+      timer = clock.setTimer(nextPauseMs(), hedge)
       second?.abort()
       second = new AbortController()
       dial(second).catch(() => {})

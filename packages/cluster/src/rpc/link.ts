@@ -137,7 +137,8 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
     })
     this.#channels.add(channel)
     try {
-      const connection = await hedgedDial(this.#context, channel, signal)
+      const isUrgent = this.open && this.#failures === 0
+      const connection = await hedgedDial(this.#context, channel, signal, isUrgent)
       if (signal.aborted) return connection.close('the client is closed')
       await channel.shakeHands(connection, (welcome) => this.#adopt(channel, connection, welcome))
     } catch (error) {

@@ -283,3 +283,53 @@ test('authorize refuses single calls and subscriptions by their name and key', (
     },
   )
 })
+
+test.each([
+  [undefined, [undefined, 'add', undefined, 'get']],
+  [false, [undefined, undefined]],
+])(
+  'with authorizeCalls %s, a command and a query are authorized as %j',
+  (authorizeCalls, expected) => {
+    const names: (string | undefined)[] = []
+    return simulated(
+      (cluster) =>
+        serveStores({
+          cluster,
+          stores: [hostStore(cluster, counters)],
+          listener: listenerOf(cluster),
+          authorizeCalls,
+          authorize({ operation, name }) {
+            if (operation !== 'describe') names.push(name)
+          },
+        }),
+      async (world) => {
+        const counter = (await connect(world, {})).key('k')
+        await counter.add()
+        names.length = 0
+        await counter.add()
+        await counter.get()
+        expect(names).toEqual(expected)
+      },
+    )
+  },
+)
+
+test('a command runs once within its default timeout if its host freezes and the balancer chooses that host twice more', () =>
+  simulated(serving({}), async (world) => {
+    const { dialer, ...parts } = partsOf(world)
+    const hosts = ['a', 'a', 'a']
+    let isFrozen = false
+    const balancer: typeof dialer = {
+      dial(_address, handlers, options) {
+        const host = hosts.shift()
+        if (host === undefined) return dialer.dial('b', handlers, options)
+        if (isFrozen) return new Promise(() => {})
+        const onFrame = (frame: Uint8Array) => (isFrozen ? undefined : handlers.onFrame(frame))
+        return dialer.dial(host, { ...handlers, onFrame }, options)
+      },
+    }
+    const counter = (await connect(world, { ...parts, dialer: balancer, token: 'ada' })).key('k')
+    await counter.add()
+    isFrozen = true
+    expect([await counter.add(), await counter.get()]).toEqual([2, 2])
+  }))

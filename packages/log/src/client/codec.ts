@@ -55,5 +55,5 @@ export const logCodec: Codec<LogRequest, LogWelcome> = {
   isSame: (pending, retry, isStalled) =>
     pending === retry || (isStalled && pending.bytes === retry.bytes),
   ping: { bytes: pack({ op: 'endpoint' }), timeoutMs: PING_TIMEOUT_MS },
-  redialsOnTimeout: true,
+  redialsOnTimeout: () => true,
 }

@@ -13,6 +13,7 @@ import { connect } from '@quorate/kv'
 import type { ConnectOptions, KvClient } from '@quorate/kv'
 import type { WebSocketDialerOptions } from '@quorate/transport-ws'
 import { STORES_PATH, storesAddress } from './addresses.ts'
+import { withHeaderFallback } from './header-fallback.ts'
 import { withProxyPath } from './proxy-path.ts'
 
 /**
@@ -99,6 +100,8 @@ export async function connectWith<Commands, Queries>(
   const credentials =
     typeof token === 'function' ? renewing(token, fixed, dialerOf) : { token: token?.trim() }
   const parts = { ...prepared, ...credentials, partitioner }
+  if (typeof token === 'string' && !CLUSTER_TOKEN.test(token.trim()))
+    parts.dialer = withHeaderFallback(dialerOf(undefined, fixed), parts.dialer)
   const dialer = withProxyPath(parts.dialer, addresses, STORES_PATH)
   const store = definition as StoreDefinition<Commands, Queries>
   return connectStore(store, addresses.map(storesAddress), { ...parts, dialer }).catch(
@@ -107,8 +110,8 @@ export async function connectWith<Commands, Queries>(
 }
 
 /**
- * The client gets a token before each dial. The client port needs it in a header. An end user's token travels only in
- * messages, because proxies log headers and limit their size.
+ * The client gets a token before each dial. The client port needs it in a header. Any other token from a function travels
+ * only in messages, because proxies log headers and limit their size.
  */
 function renewing(
   getToken: Exclude<RemoteStoreOptions['token'], string | undefined>,

@@ -5,6 +5,7 @@ import { endUserLimits } from '@quorate/cluster/internal'
 import { webSocketListener } from '@quorate/transport-ws'
 import { STORES_PATH } from '../client/addresses.ts'
 import { isLoopback, isWildcard, urlHost } from '../net/address.ts'
+import { readinessOf } from '../server/monitor/readiness.ts'
 import { KnownUsers } from '../server/permissions/known-users.ts'
 import { invalid } from './checks.ts'
 import type { EndUsersOptions } from './end-user-options.ts'
@@ -45,6 +46,7 @@ export function planEndUsers(
       path: STORES_PATH,
       tls,
       origins,
+      isReady: () => readinessOf(kv).evaluate().ready,
       // A page gains nothing by DNS rebinding, because every connection needs a token.
       hosts: ['*'],
       frameBytesMax: FRAME_BYTES + 2 * limits.callBytesMax,

@@ -3,14 +3,16 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { hostStore, serveStores } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
 import { memoryStorage } from '@quorate/storage-memory'
-import { webSocketDialer } from '@quorate/transport-ws'
+import { webSocketDialer, webSocketListener } from '@quorate/transport-ws'
 import { Command } from 'commander'
 import { build } from 'esbuild'
 import { expect, it, onTestFinished } from 'vitest'
 import { runHost } from '../../src/cli/host/run-host.ts'
 import { servedHost, withServe } from '../../src/cli/host/serve.ts'
+import { markShuttingDown } from '../../src/server/monitor/readiness.ts'
 import { connect, connectStore, defineStore, openStore } from '../../src/index.ts'
 import type { EndUsersOptions, StoreClientOptions } from '../../src/index.ts'
 import { hashPassword } from '../../src/server/auth/passwords.ts'
@@ -71,6 +73,39 @@ it('the port serves only the listed stores and origins, and no cluster user', as
   expect(await outcome(ring(address, { token: 'root' }))).toBe('UNAUTHORIZED')
   expect(await ring(address, { token: 'ada' })).toBe('ada')
 })
+
+it('the port serves /readyz without a body, and fails it during a shutdown', async () => {
+  const store = await open({})
+  const probe = async (path: string) => {
+    const response = await fetch(store.endUsersAddress!.replace('ws', 'http') + path)
+    return `${response.status}${await response.text()}`
+  }
+  await store.ready()
+  expect([await probe('/readyz'), await probe('/metrics')]).toEqual(['200', '426'])
+  markShuttingDown(store.kv)
+  expect(await probe('/readyz')).toBe('503')
+})
+
+it('a string token that is too large for a header signs an end user in', async () => {
+  const { endUsersAddress } = await open({ authenticate: ({ length }) => ({ user: `${length}` }) })
+  expect(await ring(endUsersAddress, { token: 'x'.repeat(9_000) })).toBe('9000')
+})
+
+it.each([undefined, 'guest'])(
+  'a composed listener whose anonymous user is %s gets a string token in a header',
+  async (anonymous) => {
+    const store = await openStore({ storage: memoryStorage(), shards: 1 })
+    onTestFinished(() => store.close())
+    const { cluster } = store.kv
+    const listener = webSocketListener({
+      path: '/stores',
+      authenticate: ({ headers }) => headers.authorization ?? anonymous,
+    })
+    const server = await serveStores({ cluster, stores: [hostStore(cluster, doors)], listener })
+    onTestFinished(() => server.close())
+    expect(await ring(`ws://127.0.0.1:${listener.port}`, { token: 'ada' })).toBe('Bearer ada')
+  },
+)
 
 it('HTTP refuses an internal command, and a client by name needs a custom partitioner', async () => {
   const { httpAddress, clientAddress = '' } = await open({})

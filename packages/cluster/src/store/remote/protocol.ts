@@ -99,7 +99,30 @@ export function storeCodec(store: string): Codec<StoreRequest, StoreWelcome> {
     // Only equal requests share their attempts.
     isSame: () => true,
     ping: { kind: 'locate', shard: 0, timeoutMs: PING_TIMEOUT_MS, payload: encodeUtf8('ping') },
+    redialsOnTimeout,
   }
+}
+
+/** Even a link of 64 kbit/s sends this much within a call's first attempt. */
+const QUICKLY_SENT_BYTES = 8_192
+
+/**
+ * Behind a load balancer, only a new connection leads away from a frozen host, and a call ends before the usual silence
+ * limit. The client still waits if a slow link may explain the silence, because a second copy would delay the first.
+ */
+function redialsOnTimeout(
+  pending: Iterable<{ readonly request: StoreRequest }>,
+  seesProgress: boolean,
+): boolean {
+  let bytes = 0
+  let hasCommands = false
+  for (const { request } of pending) {
+    bytes += request.payload.length
+    if (bytes > QUICKLY_SENT_BYTES) return false
+    hasCommands ||= request.kind === 'commands'
+  }
+  // A command is worth the risk of a second response, since its outcome would be unknown.
+  return seesProgress || hasCommands
 }
 
 /** Clients check this too, because an oversized frame would end the connection for all their calls. */
