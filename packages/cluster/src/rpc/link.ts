@@ -47,6 +47,8 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
   #dialing: Promise<void> | undefined
   #redialTimer: Timer | undefined
   #failures = 0
+  /** The deadline of the latest call that was sent here. */
+  #callUntilMs = -Infinity
 
   constructor(context: LinkContext<Request, Welcome>) {
     this.#context = context
@@ -93,7 +95,10 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
 
   /** As `RequestExchange.send`. The host forwards the request to `target`, unless that is empty. */
   send(request: Request, target: string, respond: Respond, attempts?: Attempts): void {
-    if (this.open) return this.#current?.send(request, target, respond, attempts)
+    if (this.open) {
+      if (attempts && attempts.untilMs < Infinity) this.#callUntilMs = attempts.untilMs
+      return this.#current?.send(request, target, respond, attempts)
+    }
     const resume = (): void => {
       if (this.open && attempts?.hasEnded !== true)
         this.#current?.send(request, target, respond, attempts)
@@ -137,7 +142,8 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
     })
     this.#channels.add(channel)
     try {
-      const isUrgent = this.open && this.#failures === 0
+      // Idle clients do not hurry, or the loss of a host would multiply the dials to the others.
+      const isUrgent = this.#failures <= 1 && this.#context.clock.now() < this.#callUntilMs
       const connection = await hedgedDial(this.#context, channel, signal, isUrgent)
       if (signal.aborted) return connection.close('the client is closed')
       await channel.shakeHands(connection, (welcome) => this.#adopt(channel, connection, welcome))
