@@ -13,22 +13,24 @@ async function cluster() {
     await store.close()
     for (const one of members) one.close()
   })
+  const calls = () => members.map((one) => one.calls)
   return {
+    calls,
     store,
     disconnect: () => held[0]?.session?.destroy(),
     untilCalls: (...counts: number[]) =>
-      vi.waitFor(() => expect(members.map(({ calls }) => calls)).toEqual(counts), 4_000),
+      vi.waitFor(() => expect(calls()).toEqual(counts), 4_000),
   }
 }
 
 const codeOf = (call: Promise<unknown>) => call.catch(({ code }: { code: string }) => code)
 
 test('three watches that fail together all move to the next member', async () => {
-  const { store, disconnect, untilCalls } = await cluster()
+  const { store, calls, disconnect, untilCalls } = await cluster()
   for (const prefix of 'abc') void codeOf(store.watch({ prefix })[Symbol.asyncIterator]().next())
   await untilCalls(3, 0, 0)
   disconnect()
-  await untilCalls(3, 3, 0)
+  await expect.poll(calls, { timeout: 4_000 }).toEqual([3, 3, 0])
 })
 
 test('after writes with an unknown outcome, the next write goes to the next member', async () => {

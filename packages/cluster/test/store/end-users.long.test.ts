@@ -314,25 +314,28 @@ test.each([
   },
 )
 
-test.each(['freezes', 'disconnects'])('a command runs once within its default timeout if its host %s, and two dials reach a frozen host', (fault) =>
-  simulated(serving({}), async (world) => {
-    const { dialer, ...parts } = partsOf(world)
-    const hosts = ['a', 'a', 'a']
-    let hasFailed = false
-    const balancer: typeof dialer = {
-      dial(_address, handlers, options) {
-        const host = hosts.shift()
-        if (host === undefined) return dialer.dial('b', handlers, options)
-        if (hasFailed) return new Promise(() => {})
-        const onFrame = (frame: Uint8Array): void => {
-          if (!hasFailed) handlers.onFrame(frame)
-          else if (fault === 'disconnects') handlers.onClose('lost')
-        }
-        return dialer.dial(host, { ...handlers, onFrame }, options)
-      },
-    }
-    const counter = (await connect(world, { ...parts, dialer: balancer, token: 'ada' })).key('k')
-    await counter.add()
-    hasFailed = true
-    expect([await counter.add(), await counter.get()]).toEqual([2, 2])
-  }))
+test.each(['freezes', 'disconnects'])(
+  'a command runs once within its default timeout if its host %s, and two dials reach a frozen host',
+  (fault) =>
+    simulated(serving({}), async (world) => {
+      const { dialer, ...parts } = partsOf(world)
+      const hosts = ['a', 'a', 'a']
+      let hasFailed = false
+      const balancer: typeof dialer = {
+        dial(_address, handlers, options) {
+          const host = hosts.shift()
+          if (host === undefined) return dialer.dial('b', handlers, options)
+          if (hasFailed) return new Promise(() => {})
+          const onFrame = (frame: Uint8Array): void => {
+            if (!hasFailed) handlers.onFrame(frame)
+            else if (fault === 'disconnects') handlers.onClose('lost')
+          }
+          return dialer.dial(host, { ...handlers, onFrame }, options)
+        },
+      }
+      const counter = (await connect(world, { ...parts, dialer: balancer, token: 'ada' })).key('k')
+      await counter.add()
+      hasFailed = true
+      expect([await counter.add(), await counter.get()]).toEqual([2, 2])
+    }),
+)

@@ -20,7 +20,7 @@ export function withHeaderFallback(bare: ClientDialer, withHeader: ClientDialer)
           if (dialer === withHeader || needed === bare) return handlers.onFrame(frame)
           // No call may run anonymously. The client dials again.
           onClose('the port needs the token in a header')
-          void opening.then((connection) => connection.close('signing in with a header'))
+          opening.then((connection) => connection.close('signing in with a header')).catch(() => {})
         }
         const opening = dialer.dial(address, { onFrame, onClose }, options)
         return opening
