@@ -18,8 +18,7 @@ async function cluster() {
     calls,
     store,
     disconnect: () => held[0]?.session?.destroy(),
-    untilCalls: (...counts: number[]) =>
-      vi.waitFor(() => expect(calls()).toEqual(counts), 4_000),
+    untilCalls: (...counts: number[]) => vi.waitFor(() => expect(calls()).toEqual(counts), 4_000),
   }
 }
 
