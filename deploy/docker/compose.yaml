@@ -1,5 +1,6 @@
 # Three hosts on one machine: npm run pack && docker compose -f deploy/docker/compose.yaml up --build
 # Clients of this machine reach them at ports 7401 to 7403.
+name: quorate
 x-host: &host
   image: quorate
   # Service a builds the image for all.
@@ -23,17 +24,18 @@ services:
     build: { context: ../.., dockerfile: deploy/docker/Dockerfile }
     environment: { <<: *settings, QUORATE_ID: a }
     ports: ['127.0.0.1:7401:7401']
-    volumes: ['a:/data']
+    volumes: ['data-a:/data']
   b:
     <<: *host
     depends_on: [a]
     environment: { <<: *settings, QUORATE_ID: b }
     ports: ['127.0.0.1:7402:7401']
-    volumes: ['b:/data']
+    volumes: ['data-b:/data']
   c:
     <<: *host
     depends_on: [a]
     environment: { <<: *settings, QUORATE_ID: c }
     ports: ['127.0.0.1:7403:7401']
-    volumes: ['c:/data']
-volumes: { a: {}, b: {}, c: {} }
+    volumes: ['data-c:/data']
+# Compose takes a volume name of one letter for a Windows drive.
+volumes: { data-a: {}, data-b: {}, data-c: {} }

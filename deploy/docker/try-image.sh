@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Tries the image without Docker. Follows the Dockerfile into a read-only root that has Node and its libraries but no
 # shell, and runs the hosts of compose.yaml in it, each as process 1 of its namespace and without root.
-# On Linux, as root: npm run pack && deploy/docker/try-image.sh
+# On Linux, as root, with docker-compose: npm run pack && deploy/docker/try-image.sh
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 instruction() { sed -n "s/^$1 //p" "$here/Dockerfile"; }
@@ -29,14 +29,20 @@ ip link set lo up
 mount --bind -o ro "$root" "$root"
 mount --bind /dev/null "$root/dev/null"
 read -ra command < <({ instruction ENTRYPOINT && instruction CMD; } | tr -d '[],' | xargs)
-read -ra settings < <({ instruction ENV && sed -n 's/^  \(QUORATE_\w*\): /\1=/p' "$here/compose.yaml"; } | xargs)
+compose=$(docker-compose --file "$here/compose.yaml" config --format json)
+environment() { # id of the host
+  instruction ENV
+  node -p 'Object.entries(JSON.parse(process.argv[1]).services[process.argv[2]].environment)
+    .map((pair) => pair.join("=")).join(" ")' "$compose" "$1"
+}
 declare -A containers
 
 start() { # name of the container, id of the host, its address
+  read -ra settings < <(environment "$2" | xargs)
   mkdir -p "$work/$2" && chown $nonroot "$work/$2"
   unshare --pid --kill-child --mount-proc="$root/proc" \
     sh -c 'mount --bind "$1" "$2" && shift 2 && exec "$@"' - "$work/$2" "$root/data" \
-    env -i "${settings[@]}" QUORATE_ID="$2" QUORATE_BIND="$3" \
+    env -i "${settings[@]}" QUORATE_BIND="$3" \
     "$(command -v chroot)" --userspec=$nonroot "$root" "${command[@]}" >>"$work/$1.log" 2>&1 &
   containers[$1]=$!
 }

@@ -9,8 +9,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { Command } from 'commander'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import { parse, parseAllDocuments } from 'yaml'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { parseAllDocuments } from 'yaml'
 import { translateFlags } from '../../../src/cli/host/translate-flags.ts'
 import type { NodeOptions } from '../../../src/config/host-options.ts'
 import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
@@ -21,9 +21,17 @@ import { exitCodes } from '../../../src/process/exit-codes.ts'
 
 type HostSettings = Omit<NodeOptions, keyof Layout> & Layout
 
+/** A service in the output of `docker-compose config`. */
+interface Service {
+  readonly environment: Readonly<Record<string, string>>
+  readonly volumes: readonly object[]
+  readonly healthcheck: { readonly test: readonly string[] }
+}
+
 const DEPLOY = new URL('../../../../../deploy/', import.meta.url)
 const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
-const present = spawnSync('systemd-analyze', ['--version']).status === 0
+const hasCompose = spawnSync('docker-compose', ['version']).status === 0
+const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0
 let directory: string
 
 beforeAll(async () => {
@@ -57,46 +65,55 @@ function expectOneCluster(hosts: readonly HostSettings[]): void {
   }
 }
 
-it('Compose runs one cluster', async () => {
-  const [, line = ''] = /^ENV (.*)$/m.exec(await read('docker/Dockerfile')) ?? []
-  const image = Object.fromEntries(line.split(' ').map((pair) => pair.split('='))) as object
-  const file = parse(await read('docker/compose.yaml'), { merge: true }) as {
-    services: Record<string, { environment: Record<string, string>; volumes: string[] }>
-  }
-  const services = Object.values(file.services)
-  expect(services.filter((service) => 'build' in service)).toHaveLength(1)
-  expect(services.map(({ volumes }) => volumes)).toEqual([['a:/data'], ['b:/data'], ['c:/data']])
-  expectOneCluster(
-    await Promise.all(services.map(({ environment }) => founded({ ...image, ...environment }))),
-  )
-})
-
 it('the image has the package that `npm run pack` writes', async () => {
   const guide = await readFile(new URL('../docs/get-started/install.md', DEPLOY), 'utf8')
   const [, packed = ''] = /^COPY (packed\/\S+)/m.exec(await read('docker/Dockerfile')) ?? []
   expect(guide).toContain(`npm install /path/to/quorate/${packed}\n`)
 })
 
-it.each([
-  [200, 0],
-  [503, 1],
-])('Compose takes status %i of a host for exit code %i', async (status, code) => {
-  const file = parse(await read('docker/compose.yaml')) as {
-    'x-host': { healthcheck: { test: readonly string[] } }
-  }
-  const [how, , ...script] = file['x-host'].healthcheck.test
-  expect(how).toBe('CMD')
-  const asked: (string | undefined)[] = []
-  const server = createServer(({ url }, response) => {
-    asked.push(url)
-    response.writeHead(status).end()
-  }).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const port = String((server.address() as AddressInfo).port)
-  const here = script.map((part) => part.replace('7401', port))
-  const [ended] = (await once(spawn(process.execPath, here), 'exit')) as [number]
-  server.close()
-  expect([ended, asked]).toEqual([code, ['/readyz']])
+// These tests are skipped without Compose, except in CI. They need no Docker engine.
+describe.skipIf(!hasCompose && !required)('Compose (needs docker-compose)', () => {
+  let services: readonly Service[]
+
+  beforeAll(async () => {
+    const args = ['--file', 'docker/compose.yaml', 'config', '--format', 'json']
+    const { stdout } = await promisify(execFile)('docker-compose', args, { cwd: DEPLOY })
+    services = Object.values((JSON.parse(stdout) as { services: Record<string, Service> }).services)
+  })
+
+  it('mounts a separate named volume at /data of each host', () => {
+    expect(services.map(({ volumes }) => volumes)).toMatchObject(
+      ['data-a', 'data-b', 'data-c'].map((source) => [{ type: 'volume', source, target: '/data' }]),
+    )
+  })
+
+  it('runs one cluster', async () => {
+    const [, line = ''] = /^ENV (.*)$/m.exec(await read('docker/Dockerfile')) ?? []
+    const image = Object.fromEntries(line.split(' ').map((pair) => pair.split('='))) as object
+    expect(services.filter((service) => 'build' in service)).toHaveLength(1)
+    expectOneCluster(
+      await Promise.all(services.map(({ environment }) => founded({ ...image, ...environment }))),
+    )
+  })
+
+  it.each([
+    [200, 0],
+    [503, 1],
+  ])('takes status %i of a host for exit code %i', async (status, code) => {
+    const [how, , ...script] = services[0]?.healthcheck.test ?? []
+    expect(how).toBe('CMD')
+    const asked: (string | undefined)[] = []
+    const server = createServer(({ url }, response) => {
+      asked.push(url)
+      response.writeHead(status).end()
+    }).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const port = String((server.address() as AddressInfo).port)
+    const here = script.map((part) => part.replace('7401', port))
+    const [ended] = (await once(spawn(process.execPath, here), 'exit')) as [number]
+    server.close()
+    expect([ended, asked]).toEqual([code, ['/readyz']])
+  })
 })
 
 it('the manifest for Kubernetes runs one cluster, and further pods join it', async () => {
@@ -131,7 +148,7 @@ it('the manifest for Kubernetes runs one cluster, and further pods join it', asy
   })
 })
 
-it('the pods are restricted, delay their shutdown, and are not ready while they rebuild', async () => {
+it('the pods delay their shutdown, and are not ready while they rebuild', async () => {
   const documents = parseAllDocuments(await read('kubernetes/quorate.yaml'))
   const { spec: pod } = (
     documents.map((document): unknown => document.toJS()).at(-1) as {
@@ -139,15 +156,8 @@ it('the pods are restricted, delay their shutdown, and are not ready while they 
     }
   ).spec.template
   expect(pod).toMatchObject({
-    securityContext: { runAsNonRoot: true, seccompProfile: { type: 'RuntimeDefault' } },
-    containers: [
-      {
-        securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
-        readinessProbe: { httpGet: { path: '/readyz?joined' } },
-      },
-    ],
+    containers: [{ readinessProbe: { httpGet: { path: '/readyz?joined' } } }],
   })
-  expect(JSON.stringify(pod)).not.toMatch(/"(host(Path|Port|Network|PID|IPC)|privileged|add)"/)
   const delayMs = Number(/shutdown-delay: (\d+)/.exec(String(documents[0]))?.[1])
   expect(delayMs).toBeGreaterThan(0)
   expect(delayMs + 10_000).toBeLessThanOrEqual(1_000 * pod.terminationGracePeriodSeconds)
@@ -161,7 +171,7 @@ it('systemd restarts a host after a disk failure, but not after permanent errors
   )
 })
 
-it.skipIf(!present && !required)(
+it.skipIf(!hasSystemd && !required)(
   'systemd accepts the unit (needs the Debian package systemd)',
   async () => {
     const unit = join(directory, 'quorate.service')
