@@ -6,6 +6,7 @@ import { deepStrictEqual } from 'node:assert'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { MANAGERS, toolsOf, withoutRegistry } from './installers.mjs'
 import { emptyProject, freePort, pnpmTool, run, runAll, start } from './newcomer-commands.mjs'
 import { otherNodes } from './other-nodes.mjs'
 import { entryPoints } from './pack-consumer.mjs'
@@ -84,22 +85,22 @@ async function checkPackage(subject, project, { packed, manager, tools }) {
 }
 
 /**
- * Packs `ring` in a fresh clone whose path needs quoting, and runs both printed commands.
+ * Packs `ring` in a fresh clone whose path needs quoting, and runs the printed command of every package manager.
  * @param {string} work
- * @param {string[]} tools
  */
-async function checkFreshClone(work, tools) {
+async function checkFreshClone(work) {
   const clone = join(work, "Ada's clone")
   await run(`git clone --quiet ${quoted(root)} ${quoted(clone)}`, work)
   const output = await run('npm run pack -- ring', clone)
   deepStrictEqual(readdirSync(join(clone, 'packed')), ['quorate-core.tgz', 'quorate-ring.tgz'])
   if (readdirSync(join(clone, 'node_modules', '.pnpm')).some((name) => name.startsWith('vitest@')))
     throw new Error('it installed the test tools')
-  for (const manager of ['npm', 'pnpm']) {
-    const [command] = new RegExp(`^ +${manager} .*`, 'm').exec(output) ?? []
-    if (command === undefined) throw new Error(`no command for ${manager} in\n${output}`)
-    const project = emptyProject(join(work, `with ${manager}`))
-    await run(`${command} --offline`, project, tools)
+  for (const [at, manager] of MANAGERS.entries()) {
+    const [command] = new RegExp(`^ +${manager.command} .*`, 'm').exec(output) ?? []
+    if (command === undefined) throw new Error(`no command for ${manager.command} in\n${output}`)
+    const project = emptyProject(join(work, `project ${at}`))
+    const tools = await toolsOf(manager, work)
+    await withoutRegistry(project, () => run(command, project, tools))
     await runExample(readmeOf('ring').code, project)
   }
 }
@@ -127,7 +128,7 @@ await main(async () => {
         checkPackage(subject, emptyProject(join(work, subject.folder)), { packed, manager, tools }),
     }))
     if (names.length === 0)
-      checks.unshift({ title: 'fresh clone', check: () => checkFreshClone(work, tools) })
+      checks.unshift({ title: 'fresh clone', check: () => checkFreshClone(work) })
     await runAll(checks)
     console.log(
       `${subjects.length} packages installed alone with ${manager}, and their examples ran`,

@@ -1,11 +1,12 @@
 // `npm run newcomer`: each way to install that docs/get-started/install.md names, in an empty directory, and then the
 // commands of README.md, up to a value that outlives the leader that accepted it. It runs the text of these
-// documents, so that a command which a reader copies is one that works. `--sample` tries two of the ways.
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+// documents, so that a command which a reader copies is one that works. Each way runs with every supported version of
+// its package manager, unless `--sample` is given.
+import { copyFileSync, cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
-import { freePort, pnpmTool, run, runAll, start } from './newcomer-commands.mjs'
-import { otherNodes } from './other-nodes.mjs'
+import { join } from 'node:path'
+import { MANAGERS, toolsOf, withoutRegistry } from './installers.mjs'
+import { emptyProject, freePort, run, runAll, start } from './newcomer-commands.mjs'
 import { programProblems } from './pack-consumer.mjs'
 import { createCommand, installCommands, packForCheck } from './pack.mjs'
 import { checkLua } from './packed-lua.mjs'
@@ -13,6 +14,8 @@ import { main, root } from './setup.mjs'
 import { withDependencies } from './workspace.mjs'
 
 const CLONE = '/path/to/quorate'
+/** For `--sample`: a package manager, and a text that selects one of its ways. */
+const SAMPLE = { 'npm@10.': 'create-quorate', 'npm@12.': 'git+', 'pnpm@12.': '/quorate.tgz' }
 const program = 'parts-cluster.mjs'
 
 /**
@@ -46,6 +49,9 @@ function firstCommands() {
     .filter((row) => row !== '')
   if (!install.startsWith('npm install') || !demo.endsWith('quorate demo') || others.length < 2)
     throw new Error('README.md has no block with an installation, the demo and commands for it')
+  const guide = commandsOf('docs/get-started/install.md')
+  if (!guide.includes(`${install.replace('/path/to/this/clone', CLONE)}\n`))
+    throw new Error(`the install guide must have the command of README.md: ${install}`)
   return { demo, others }
 }
 
@@ -113,7 +119,7 @@ async function useService(folder, tools) {
  * @param {readonly string[]} tools
  */
 async function follow(commands, folder, tools) {
-  await run(commands, folder, tools)
+  await withoutRegistry(folder, () => run(commands, folder, tools))
   if (commands.includes('create-quorate')) {
     await useService(join(folder, 'notes'), tools)
     return 'the tests of the new service pass, and it ends with npm'
@@ -125,7 +131,7 @@ async function follow(commands, folder, tools) {
   const result = await useCommand(folder, tools)
   await checkLua('quorate/resp', folder, tools)
   // What comes from git has a manifest of its own; `npm run pack-check` compiles with the packed ones.
-  if (!commands.startsWith('npm install git+')) return result
+  if (!commands.includes('git+')) return result
   const [problem] = programProblems(folder, ['quorate', 'quorate/raft', 'quorate/transport-ws'])
   if (problem !== undefined) throw new Error(problem)
   return `${result}; programs import it`
@@ -136,31 +142,37 @@ await main(async () => {
   try {
     const packed = join(work, 'packed')
     packForCheck(packed)
-    const bin = pnpmTool(work)
-
     const ways = commandsOf('docs/get-started/install.md')
       .flatMap(expand)
-      .map((text) => ({ text, tools: [bin] }))
-    const packedWay = ways.find(({ text }) => /^npm install .*\/quorate\.tgz$/m.test(text))
-    if (packedWay === undefined)
-      throw new Error('no installation of the packed quorate is documented')
-    const fromGit = ways.filter(({ text }) => text.startsWith('npm install git+'))
-    for (const node of otherNodes().values())
-      for (const way of [packedWay, ...fromGit]) ways.push({ ...way, tools: [dirname(node), bin] })
-    // The last way installs from git on the newest Node.
-    const sample = ways.filter((way) => way === ways.at(-1) || way.text.includes('create-quorate'))
+      .flatMap((text) => {
+        const managers = MANAGERS.filter(({ command }) =>
+          new RegExp(`^${command} `, 'm').test(text),
+        )
+        if (managers.length === 0) throw new Error(`no package manager runs\n${text}`)
+        return managers.map((manager) => ({ text, manager }))
+      })
+    const sample = Object.entries(SAMPLE).map(([source, part]) => {
+      const way = ways.find(
+        ({ text, manager }) => manager.source.startsWith(source) && text.includes(part),
+      )
+      if (way === undefined) throw new Error(`the install guide has no ${part} for ${source}`)
+      return way
+    })
     const chosen = process.argv.includes('--sample') ? sample : ways
-    const checks = chosen.map(({ text, tools }, at) => ({
-      title: `$ ${text.trim()}`,
+    const checks = chosen.map(({ text, manager }, at) => ({
+      title: `${manager.source}: ${text.trim()}`,
       async check() {
-        const folder = join(work, `newcomer-${at}`)
-        mkdirSync(folder)
-        const commands = text.replaceAll(`${CLONE}/packed`, packed).replaceAll(CLONE, root)
+        const folder = emptyProject(join(work, `newcomer-${at}`))
+        const tools = await toolsOf(manager, work)
+        // Concurrent runs of npx with one tarball path would share a directory of its cache.
+        const files = `${folder}-packed`
+        cpSync(packed, files, { recursive: true })
+        const commands = text.replaceAll(`${CLONE}/packed`, files).replaceAll(CLONE, root)
         const started = performance.now()
         const result = await follow(commands, folder, tools)
         const node = (await run('node --version', folder, tools)).trim()
         const seconds = ((performance.now() - started) / 1000).toFixed(0)
-        console.log(`$ ${text.trim()}\n  ${result} (node ${node}, ${seconds} s)`)
+        console.log(`$ ${text.trim()}\n  ${result} (${manager.source}, node ${node}, ${seconds} s)`)
       },
     }))
     await runAll(checks)

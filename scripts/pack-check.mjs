@@ -1,4 +1,4 @@
-// Packs every package as it would be published and looks at the tarball, not at the folder:
+// Packs every package and looks at the tarball, not at the folder:
 // publint for the manifest, attw for whether the types resolve, and a project that uses all of them.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'

@@ -59,7 +59,7 @@ async function createVerdaccio(folder) {
 async function rehearse(server, work) {
   const registry = await loopbackRegistry(server, join(work, 'home'), [pnpmTool(work)])
   const packages = allPackages()
-  pack(join(work, 'packed'))
+  pack(join(work, 'packed'), packages, { forRegistry: true })
   for (const { name } of packages) await registry.publish(join(work, 'packed', tarballOf(name)))
   for (const manager of ['npm', 'pnpm']) {
     const project = emptyProject(join(work, manager))

@@ -92,7 +92,7 @@ function prepare(address) {
   editText('packages/cluster/src/version.ts', (text) => text.replace(/'.*'/, `'${version}'`))
   run(root, 'npx', '--no-install', 'oxfmt', 'package.json', 'packages/*/package.json')
   run(root, 'npx', '--no-install', 'vitest', 'run', 'scripts/test', '--reporter=dot')
-  run(root, 'npm', 'run', '--silent', 'pack')
+  run(root, 'npm', 'run', '--silent', 'pack', '--', '--for-registry')
   run(root, 'npm', 'run', '--silent', 'pack-check')
   console.log(`\nWould be published with \`npm publish ./FILE\`, from ${join(root, 'packed')}:`)
   for (const { name } of manifests) {

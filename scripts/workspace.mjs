@@ -59,8 +59,8 @@ export function catalogVersion(name) {
 }
 
 /**
- * The package.json of a tarball. Workspace dependencies get the exact version, so that an installation never mixes
- * versions. They are also peers: pnpm then uses the tarballs in the project instead of asking the registry.
+ * The package.json of a tarball for a registry. Workspace dependencies get the exact version, so that an installation never mixes
+ * versions. They are also peers, so that all packages of a project share one copy.
  * @param {Package['manifest']} manifest
  */
 export function publishedManifest(manifest) {
@@ -76,4 +76,21 @@ export function publishedManifest(manifest) {
     }
   }
   return published
+}
+
+/**
+ * The package.json of a tarball that is installed as a file. Workspace dependencies are only optional peers, because
+ * package managers look for every other kind in the registry, where the names may belong to someone else.
+ * Such a package would be incomplete if installed by name, so it is private and npm refuses to publish it.
+ * @param {Package['manifest']} manifest
+ */
+export function localManifest(manifest) {
+  const local = publishedManifest(manifest)
+  local.private = true
+  for (const [name, range] of Object.entries(manifest.dependencies ?? {})) {
+    if (!range.startsWith('workspace:')) continue
+    delete local.dependencies[name]
+    local.peerDependenciesMeta = { ...local.peerDependenciesMeta, [name]: { optional: true } }
+  }
+  return local
 }

@@ -1,10 +1,20 @@
 // `npm create quorate` without a registry. `npm run newcomer` installs and runs the project that it creates.
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { root } from '../setup.mjs'
+import { localManifest } from '../workspace.mjs'
 
 const manifestIn = (folder: string) =>
   JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { version: string }
@@ -30,6 +40,23 @@ it('creates a project that depends on this version, and refuses to overwrite it'
   const again = create()
   expect(again.status).toBe(1)
   expect(again.stderr).toContain('is not empty')
+})
+
+it('requires --quorate when it runs from a packed file, and quotes the directory that it prints', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-create-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  const home = join(root, 'packages/create-quorate')
+  for (const folder of ['bin', 'templates'])
+    cpSync(join(home, folder), join(cwd, folder), { recursive: true })
+  writeFileSync(join(cwd, 'package.json'), JSON.stringify(localManifest(manifestIn(home))))
+  const create = (...args: string[]) =>
+    spawnSync(process.execPath, ['bin/create-quorate.mjs', 'my work/notes', ...args], {
+      cwd,
+      encoding: 'utf8',
+    })
+
+  expect(create().stderr).toContain('needs --quorate')
+  expect(create('--quorate', 'quorate.tgz').stdout).toMatch(/cd (['"])my work\/notes\1\n/)
 })
 
 it('creates a TypeScript project with a custom store, which compiles and passes its tests', () => {

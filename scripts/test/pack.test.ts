@@ -1,11 +1,17 @@
 // Package selection, published manifests and the version check. `npm run install-check` installs real tarballs.
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execSync, spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
-import { quoted } from '../pack.mjs'
+import { installCommands, quoted } from '../pack.mjs'
 import { versionCheck } from '../version-check.mjs'
-import { catalogVersion, publishedManifest, withDependencies } from '../workspace.mjs'
+import {
+  catalogVersion,
+  localManifest,
+  publishedManifest,
+  withDependencies,
+} from '../workspace.mjs'
 
 describe('npm run pack', () => {
   it.each([
@@ -27,12 +33,40 @@ describe('npm run pack', () => {
     expect(result.stderr).toMatch(/^unknown package "rung"; choose from: .* ring, /)
   })
 
-  it('quotes paths for the shell', () => {
-    const path = `/a b/Ada's "$x" (é)*`
-    expect(execFileSync('sh', ['-c', `printf %s ${quoted(path)}`], { encoding: 'utf8' })).toBe(path)
+  it("quotes paths for this platform's shell", () => {
+    const path = process.platform === 'win32' ? "C:\\a b\\Ada's & (é)" : `/a b/Ada's "$x" (é)*`
+    const command = `${quoted(process.execPath)} -p "process.argv[1]" ${quoted(path)}`
+    expect(execSync(command, { encoding: 'utf8' }).trim()).toBe(path)
   })
 
-  it('pins workspace dependencies and also declares them as peers', () => {
+  it('uses double quotes on Windows, and only where a path needs them', () => {
+    expect(quoted('C:\\src\\quorate.tgz', 'win32')).toBe('C:\\src\\quorate.tgz')
+    expect(quoted("C:\\Ada's clone", 'win32')).toBe(`"C:\\Ada's clone"`)
+  })
+
+  it('prints the commands that the install guide shows', () => {
+    const guide = readFileSync(
+      join(import.meta.dirname, '../../docs/get-started/install.md'),
+      'utf8',
+    )
+    const commands = installCommands('/path/to/quorate/packed', withDependencies(['quorate']))
+    for (const command of Object.values(commands))
+      expect(guide).toContain(command.replaceAll('\\', '/'))
+  })
+
+  it('makes a local tarball private, with workspace dependencies only as optional peers', () => {
+    const dependencies = { '@quorate/core': 'workspace:^', ws: 'catalog:' }
+    const peerDependenciesMeta = { keyv: { optional: true } }
+    expect(localManifest({ version: '1.2.3', dependencies, peerDependenciesMeta })).toEqual({
+      version: '1.2.3',
+      private: true,
+      dependencies: { ws: catalogVersion('ws') },
+      peerDependencies: { '@quorate/core': '1.2.3' },
+      peerDependenciesMeta: { ...peerDependenciesMeta, '@quorate/core': { optional: true } },
+    })
+  })
+
+  it('pins workspace dependencies for a registry, and also declares them as peers', () => {
     const dependencies = { '@quorate/core': 'workspace:^', ws: 'catalog:' }
     expect(
       publishedManifest({ version: '1.2.3', dependencies, peerDependencies: { keyv: '^5' } }),

@@ -13,6 +13,15 @@ const usage = `usage: npm create quorate DIRECTORY [-- OPTIONS]
   --quorate <package>  what to install as quorate, such as a packed file (default: this version)`
 
 /**
+ * Quotes a path for the platform's shell, if it needs that.
+ * @param {string} path
+ */
+function quoted(path) {
+  if (/^[\w/.-]+$/.test(path)) return path
+  return process.platform === 'win32' ? `"${path}"` : `'${path.replaceAll("'", String.raw`'\''`)}'`
+}
+
+/**
  * Makes the project; returns what is wrong, or nothing.
  * @param {string} directory
  * @param {{ quorate?: string | undefined, template?: string | undefined }} options
@@ -26,17 +35,22 @@ function create(directory, { quorate, template = 'notes' }) {
     return `${name} cannot be the name of a package: use letters, digits, ".", "_" and "-"`
   if (existsSync(target) && readdirSync(target).length > 0) return `${target} is not empty`
   const own = fileURLToPath(new URL('..', import.meta.url))
+  const { version, private: isLocal } = JSON.parse(readFileSync(join(own, 'package.json'), 'utf8'))
+  // Otherwise the project would install whatever a registry has under that name.
+  if (isLocal && quorate === undefined)
+    return 'this create-quorate does not come from a registry, so it needs --quorate with the path of packed/quorate.tgz'
   cpSync(join(own, 'templates', template), target, { recursive: true })
   // npm publishes no file with the real name.
   renameSync(join(target, 'gitignore'), join(target, '.gitignore'))
-  const { version } = JSON.parse(readFileSync(join(own, 'package.json'), 'utf8'))
   const path = join(target, 'package.json')
   const manifest = JSON.parse(readFileSync(path, 'utf8'))
   const found = quorate !== undefined && existsSync(quorate) ? resolve(quorate) : quorate
   manifest.name = name
   manifest.dependencies.quorate = found ?? `^${version}`
   writeFileSync(path, `${JSON.stringify(manifest, null, 2)}\n`)
-  console.log(`Made ${target}.\n\n  cd ${directory}\n  npm install\n  npm test\n  npm start`)
+  console.log(
+    `Made ${target}.\n\n  cd ${quoted(directory)}\n  npm install\n  npm test\n  npm start`,
+  )
   return undefined
 }
 

@@ -47,7 +47,7 @@ export function fsStorage(directory: string, options: FsStorageOptions = {}): Fs
   if ('deno' in process.versions) {
     throw new QuorateError(
       'NOT_SUPPORTED',
-      'storage on disk does not work in Deno, whose worker threads do not share file descriptors; use Node or memoryStorage()',
+      'fsStorage does not work in Deno, whose worker threads do not share file descriptors; use Node, sqliteStorage() or memoryStorage()',
     )
   }
   if (holdsSqlite(directory)) {

@@ -97,7 +97,7 @@ export async function loadLevel(): Promise<typeof ClassicLevel> {
     return (await import('classic-level')).ClassicLevel
   } catch (cause) {
     const [reason] = (cause as Error).message.trim().split('\n')
-    const message = `on-disk state needs the optional dependency classic-level, which could not be loaded (${reason}): run "npm install classic-level" where quorate is installed, or reinstall quorate without --omit=optional`
+    const message = `on-disk state needs the optional dependency classic-level, which could not be loaded (${reason}): run "npm install classic-level" where quorate is installed, or reinstall quorate without --omit=optional; if the server is bundled, mark quorate as external`
     throw new QuorateError('NOT_SUPPORTED', message, { cause })
   }
 }
