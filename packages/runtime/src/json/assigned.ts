@@ -3,13 +3,20 @@
 //
 // One rule holds at every depth: what is added to the state, or to an adopted object, is adopted. An adopted object
 // inherits nothing, so any key is safe. It is reset afterwards, since release 0.3.0 recommended constants as defaults.
+// Only an argument that is pushed to an adopted array keeps its methods, as that release promised.
 import { isContainer } from './values.ts'
 import type { Container } from './values.ts'
 
 const { getPrototypeOf } = Object
 
 /** Commands are synchronous, so only one has adopted objects at a time. */
-let running: { add(value: unknown): void } | undefined
+let running: Pick<AssignedObjects, 'add'> | undefined
+let runningArguments: readonly unknown[] = []
+
+/** Names the arguments of the function that is about to run. */
+export function setArguments(args: readonly unknown[]): void {
+  runningArguments = args
+}
 
 /**
  * The prototype of adopted objects, which is the only way to see a new property of a literal. Objects inherit nothing
@@ -33,7 +40,7 @@ const WATCHED_PUSH: PropertyDescriptor = {
   configurable: true,
   value(this: unknown[], ...items: unknown[]): number {
     for (const item of items) {
-      running?.add(item)
+      running?.add(item, true)
       this[this.length] = item
     }
     return this.length
@@ -44,41 +51,59 @@ const WATCHED_PUSH: PropertyDescriptor = {
  * Stands in for `Object.getPrototypeOf` while objects are adopted. A deep merge or clone that compares the prototype with
  * `null` and `Object.prototype` would otherwise take them for class instances, and silently replace or share them.
  */
-export function visiblePrototypeOf(value: unknown): unknown {
+function visiblePrototypeOf(value: unknown): unknown {
   const prototype: unknown = getPrototypeOf(value)
   return prototype === WATCHER ? null : prototype
 }
 
-/** Does nothing if the application has frozen `Object`, or has replaced the function itself. */
-function exchangeGetPrototypeOf(from: unknown, to: unknown): void {
+/** Returns `false` if `Object` is frozen, or the application has replaced the function itself. */
+function exchangeGetPrototypeOf(from: unknown, to: unknown): boolean {
   if (Object.getPrototypeOf === from) Reflect.set(Object, 'getPrototypeOf', to)
+  return Object.getPrototypeOf === to
 }
 
 /** The objects that one command has adopted. `restore` is correct wherever `add` or `restore` itself was interrupted. */
 export class AssignedObjects {
   /** The members of each object when it was adopted. */
   readonly #before = new Map<Container, Container>()
+  /** The objects that have lost `Object.prototype`. */
+  readonly #stripped = new Set<Container>()
   readonly #isState: (value: Container) => boolean
+  #arguments: Set<unknown> | undefined
 
   constructor(isState: (value: Container) => boolean) {
     this.#isState = isState
   }
 
   /** Adopts a value and everything in it. Class instances are left alone, for `Draft.finish` to refuse. */
-  add(value: unknown): void {
-    if (!isContainer(value) || this.#isState(value) || this.#before.has(value)) return
+  add(value: unknown, isPushed: boolean = false): void {
+    if (!isContainer(value) || this.#isState(value)) return
+    // A pushed argument still loses its methods if it is then assigned.
+    const wasSpared = !isPushed && this.#arguments?.delete(value) === true
+    if (this.#before.has(value) && !wasSpared) return
     const [isArray, prototype] = [Array.isArray(value), Reflect.getPrototypeOf(value)]
     if (!isArray && prototype !== Object.prototype && prototype !== null) return
     const members = (Array.isArray(value) ? value.slice() : { ...value }) as Container
-    this.#before.set(value, members)
-    if (this.#before.size === 1) {
-      running = { add: (member) => this.add(member) }
-      exchangeGetPrototypeOf(getPrototypeOf, visiblePrototypeOf)
-    }
+    if (!this.#before.has(value)) this.#before.set(value, members)
+    if (this.#before.size === 1) running = { add: this.add.bind(this) }
     if (isArray && !Object.hasOwn(value, 'push'))
       Reflect.defineProperty(value, 'push', WATCHED_PUSH)
-    if (prototype === Object.prototype && !isArray) Reflect.setPrototypeOf(value, WATCHER)
-    for (const member of Object.values(members)) this.add(member)
+    if (prototype === Object.prototype && !(isPushed && this.#isArgument(value))) {
+      this.#stripped.add(value)
+      const isHidden = exchangeGetPrototypeOf(getPrototypeOf, visiblePrototypeOf)
+      Reflect.setPrototypeOf(value, isHidden ? WATCHER : null)
+    }
+    for (const member of Object.values(members)) this.add(member, isPushed)
+  }
+
+  #isArgument(value: Container): boolean {
+    if (this.#arguments !== undefined) return this.#arguments.has(value)
+    // The loop also visits the entries that it adds.
+    const found = new Set(runningArguments.filter(isContainer))
+    for (const one of found)
+      if (!this.#isState(one))
+        for (const part of Object.values(one)) if (isContainer(part)) found.add(part)
+    return (this.#arguments = found).has(value)
   }
 
   /** Makes the objects what they were. One may be a constant, which would carry this command's changes into the next. */
@@ -91,8 +116,7 @@ export class AssignedObjects {
         if (!Object.hasOwn(members, key)) Reflect.deleteProperty(object, key)
       for (const key of Object.getOwnPropertyNames(members))
         if (object[key] !== members[key]) Reflect.set(object, key, members[key])
-      if (Reflect.getPrototypeOf(object) === WATCHER)
-        Reflect.setPrototypeOf(object, Object.prototype)
+      if (this.#stripped.has(object)) Reflect.setPrototypeOf(object, Object.prototype)
       else if (object['push'] === WATCHED_PUSH.value) Reflect.deleteProperty(object, 'push')
     }
     this.#before.clear()

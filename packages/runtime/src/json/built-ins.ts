@@ -1,81 +1,119 @@
-// Keeps the application's functions from changing the built-in objects that the whole host shares (prototype pollution).
+// Keeps callers' keys from changing the built-in objects that the whole host shares (prototype pollution).
 //
 // In `list[index][field] = value`, the index "constructor" leads to `Array`. No proxy can prevent that for a function's
-// own objects, no filter of arguments knows what a function will split or decode, and a library must not freeze the
-// built-in objects of its user's process. They are therefore compared after the functions have run, and repaired.
-import { visiblePrototypeOf } from './assigned.ts'
-import type { Container } from './values.ts'
+// own objects, and a library must not freeze the built-in objects of its user's process. They are therefore compared
+// after a function has run, and repaired. Comparing all of them costs as much as a small query, so a call compares
+// `Object.prototype` and the objects that its input names (ADR 101).
+import { isContainer } from './values.ts'
 
-// A repair must not call anything that may have been overwritten, such as a method of arrays or of `Object`.
+// A repair must not call anything that may have been overwritten, such as a method of arrays or of `Object`. Nor may it
+// leave a loop early or destructure an array, which would call a `return` that was added to `Object.prototype`.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, ownKeys } = Reflect
 const { get, getPrototypeOf, setPrototypeOf } = Reflect
 const { is, keys } = Object
-const FUNCTION = Function
 
-/** A built-in object as the application has left it, with its polyfills. */
-interface Saved {
+/** Beyond this many characters of input, comparing everything is cheaper than searching for names. */
+const SEARCH_LENGTH_MAX = 4_096
+/** What each value counts towards that length. It also bounds the depth of the search. */
+const VALUE_LENGTH = 16
+
+/** A built-in object, and how the application has left it, with its polyfills. */
+class BuiltIn {
   readonly name: string
-  readonly object: Container
-  readonly prototype: object | null
-  readonly properties: ReadonlyMap<string | symbol, PropertyDescriptor>
+  readonly #object: object
+  #prototype: object | null = null
+  #properties = new Map<string | symbol, PropertyDescriptor>()
   /** An assignment either adds an enumerable key, or changes one of the writable properties. */
-  readonly enumerableCount: number
-  readonly writable: readonly { readonly key: string; readonly value: unknown }[]
-}
+  #enumerableCount = -1
+  #writable: { readonly key: string; readonly value: unknown }[] = []
+  #isWatched = false
 
-interface SavedObjects {
-  readonly all: readonly Saved[]
-  /** Nine in ten objects are methods without members, which have a cheaper comparison than the others. */
-  readonly bare: readonly object[]
-  readonly others: readonly Saved[]
-}
+  constructor(object: object, name: string) {
+    this.#object = object
+    this.name = name
+  }
 
-let saved: SavedObjects | undefined
+  /** Accepts the object as it is, and has it compared when the running function ends. */
+  watch(): void {
+    if (this.#isWatched) return
+    if (!this.#isUnchanged()) this.#save()
+    watched[watched.length] = this
+    this.#isWatched = true
+  }
 
-/** Accepts the built-in objects as they are. Call it before functions run, and {@link repairBuiltIns} without an `await`. */
-export function saveBuiltIns(): void {
-  if (saved !== undefined && areUnchanged(saved)) return
-  // Everything that string keys lead to from a JSON value. The loop also visits the entries that it adds.
-  const names = new Map<unknown, string>(
-    [Object, Array, Function, String, Number, Boolean].map((type) => [type, type.name]),
-  )
-  const found: Saved[] = []
-  for (const [object, name] of names) {
-    const one = savedOf(object as Container, name)
-    found.push(one)
-    for (const [key, { value, enumerable }] of one.properties) {
-      // The members of a method are the application's own, such as the records of a test's spy.
-      const isBuiltIn = /^\w+(\.prototype)?$/.test(name) && typeof key === 'string' && !enumerable
-      if (isBuiltIn && Object(value) === value && !names.has(value))
-        names.set(value, `${name}.${key}`)
+  /** Undoes the changes since `watch`, except for polyfills. Returns whether there were any. */
+  repair(): boolean {
+    this.#isWatched = false
+    if (this.#isUnchanged()) return false
+    const object = this.#object
+    let hasChanged = getPrototypeOf(object) !== this.#prototype
+    setPrototypeOf(object, this.#prototype)
+    for (const key of new Set([...keys(object), ...this.#properties.keys()])) {
+      const before = this.#properties.get(key)
+      const now = getOwnPropertyDescriptor(object, key)
+      if (before && now && (!before.writable || is(before.value, now.value))) continue
+      // Callers send only JSON, so a new function comes from the application.
+      const isPolyfill = typeof now?.value === 'function' && !catalog?.all.has(now.value)
+      if (isPolyfill && object !== Object.prototype) continue
+      hasChanged = true
+      if (before === undefined) deleteProperty(object, key)
+      else defineProperty(object, key, before)
     }
+    return hasChanged
   }
-  const isBare = ({ object, writable, properties }: Saved): boolean =>
-    writable.length === 0 && !properties.has('prototype') && isBareMethod(object)
-  const bare = found.filter(isBare).map(({ object }) => object)
-  saved = { all: found, bare, others: found.filter((one) => !isBare(one)) }
+
+  #save(): void {
+    const object = this.#object
+    this.#enumerableCount = -1
+    this.#properties.clear()
+    this.#writable = []
+    for (const key of ownKeys(object)) {
+      const property = getOwnPropertyDescriptor(object, key) as PropertyDescriptor
+      // The descriptor would be invalid if it inherited a `get` that a function has added.
+      setPrototypeOf(property, null)
+      this.#properties.set(key, property)
+      if (property.writable && typeof key === 'string')
+        this.#writable.push({ key, value: property.value })
+    }
+    this.#prototype = getPrototypeOf(object)
+    this.#enumerableCount = keys(object).length
+  }
+
+  #isUnchanged(): boolean {
+    const object = this.#object
+    let isSame = keys(object).length === this.#enumerableCount
+    for (const { key, value } of this.#writable) isSame &&= is(get(object, key), value)
+    return isSame && getPrototypeOf(object) === this.#prototype
+  }
 }
 
-/** Undoes the changes since {@link saveBuiltIns}. If there were any, it returns the error for the function that made them. */
-export function repairBuiltIns(): TypeError | undefined {
-  if (saved === undefined || areUnchanged(saved)) return undefined
-  let changed: string | undefined
-  for (const one of saved.all) {
-    if (isUnchanged(one)) continue
-    const { name, object, prototype, properties } = one
-    changed ??= name
-    setPrototypeOf(object, prototype)
-    for (const key of keys(object)) if (!properties.has(key)) deleteProperty(object, key)
-    properties.forEach((property, key) => defineProperty(object, key, property))
-  }
-  if (changed === undefined) return undefined
-  return new TypeError(
-    `a function must not change the built-in ${changed}; validate keys and array indexes that come from callers, who can send "__proto__" or "constructor"`,
-  )
+/** Everything that string keys lead to from a JSON value. */
+interface Catalog {
+  readonly all: ReadonlyMap<unknown, BuiltIn>
+  /** The inherited methods, by their names in lower case. */
+  readonly methods: ReadonlyMap<string, readonly BuiltIn[]>
+  /** Finds those names, and what can lead to any object: `constructor`, `__proto__`, or a letter in a URL or JSON escape. */
+  readonly names: RegExp
 }
 
-/** Runs a function after {@link saveBuiltIns}. A change of a built-in object replaces its result or error. */
-export function repairingBuiltIns<T>(call: () => T): T {
+let catalog: Catalog | undefined
+/** Functions are synchronous, so only one is guarded at a time. */
+let watched: BuiltIn[] = []
+/** Positive while the input of a running function is searched. */
+let searchLength = 0
+
+/**
+ * Runs a function. A change of a built-in object replaces its result or error. If a time limit stops it, call
+ * {@link repairBuiltIns}.
+ *
+ * @param input - what the caller has sent; without it, all built-in objects are compared
+ */
+export function guardingBuiltIns<T>(call: () => T, input?: readonly unknown[]): T {
+  catalog ??= newCatalog()
+  catalog.all.get(Object.prototype)?.watch()
+  searchLength = SEARCH_LENGTH_MAX
+  if (input === undefined) watchAll()
+  else noteInput(input)
   let result: T
   try {
     result = call()
@@ -87,47 +125,51 @@ export function repairingBuiltIns<T>(call: () => T): T {
   return result
 }
 
-/** Runs a function that may not change a built-in object. If a time limit stops it, call {@link repairBuiltIns}. */
-export function guardingBuiltIns<T>(call: () => T): T {
-  saveBuiltIns()
-  return repairingBuiltIns(call)
+/** Watches the built-in objects that a value names. Call it before the running function gets the value. */
+export function noteInput(value: unknown): void {
+  if (searchLength <= 0 || catalog === undefined) return
+  searchLength -= VALUE_LENGTH + (typeof value === 'string' ? value.length : 0)
+  if (searchLength <= 0) watchAll()
+  else if (Array.isArray(value)) for (const item of value) noteInput(item)
+  else if (isContainer(value)) for (const key of keys(value)) noteInput([key, value[key]])
+  else if (typeof value === 'string')
+    for (const name of value.match(catalog.names) ?? []) {
+      const methods = catalog.methods.get(name.toLowerCase())
+      if (methods === undefined) return watchAll()
+      for (const method of methods) method.watch()
+    }
 }
 
-function savedOf(object: Container, name: string): Saved {
-  const properties = new Map<string | symbol, PropertyDescriptor>()
-  const writable: Saved['writable'][number][] = []
-  for (const key of ownKeys(object)) {
-    const property = getOwnPropertyDescriptor(object, key) as PropertyDescriptor
-    // The descriptor would be invalid if it inherited a `get` that a function has added.
-    setPrototypeOf(property, null)
-    properties.set(key, property)
-    if (property.writable && typeof key === 'string') writable.push({ key, value: property.value })
-  }
-  const [prototype, enumerableCount] = [getPrototypeOf(object), keys(object).length]
-  return { name, object, prototype, properties, enumerableCount, writable }
-}
-
-function areUnchanged({ bare, others }: SavedObjects): boolean {
-  for (const method of bare) if (!isBareMethod(method)) return false
-  for (const one of others) if (!isUnchanged(one)) return false
-  return true
-}
-
-/** Reading `constructor` tells V8 the shape of the method, from which it knows the prototype without a slow call. */
-function isBareMethod(method: object): boolean {
-  return (
-    method.constructor === FUNCTION &&
-    getPrototypeOf(method) === FUNCTION.prototype &&
-    keys(method).length === 0
+/** Ends the guard of a function, and undoes its changes. If there were any, it returns the error for the function. */
+export function repairBuiltIns(): TypeError | undefined {
+  searchLength = 0
+  let changed: string | undefined
+  for (const one of watched) if (one.repair()) changed ??= one.name
+  watched = []
+  if (changed === undefined) return undefined
+  return new TypeError(
+    `a function must not change the built-in ${changed}; validate keys and array indexes that come from callers, who can send "__proto__" or "constructor"`,
   )
 }
 
-/** `get` bypasses the engine's shared cache of properties, which so many rarely used keys would keep missing. */
-function isUnchanged({ object, prototype, enumerableCount, writable }: Saved): boolean {
-  let isSame = keys(object).length === enumerableCount && getPrototypeOf(object) === prototype
-  for (const { key, value } of writable)
-    isSame &&=
-      is(get(object, key), value) ||
-      (key === 'getPrototypeOf' && object[key] === visiblePrototypeOf)
-  return isSame
+function watchAll(): void {
+  searchLength = 0
+  catalog?.all.forEach((one) => one.watch())
+}
+
+function newCatalog(): Catalog {
+  const [all, methods] = [new Map<unknown, BuiltIn>(), new Map<string, BuiltIn[]>()]
+  const add = (object: object, name: string): BuiltIn =>
+    all.get(object) ?? (all.set(object, new BuiltIn(object, name)).get(object) as BuiltIn)
+  for (const type of [Object, Array, Function, String, Number, Boolean])
+    for (const owner of [type, type.prototype as object]) {
+      const { name } = add(owner, owner === type ? type.name : `${type.name}.prototype`)
+      for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
+        if (typeof value !== 'function' || key === 'constructor' || /\W/.test(key)) continue
+        const [method, word] = [add(value as object, `${name}.${key}`), key.toLowerCase()]
+        if (owner !== type) methods.set(word, [...(methods.get(word) ?? []), method])
+      }
+    }
+  const names = String.raw`constructor|__proto__|(?:%|\\u00)[4-7]|\b(?:${[...methods.keys()].join('|')})\b`
+  return { all, methods, names: new RegExp(names, 'gi') }
 }

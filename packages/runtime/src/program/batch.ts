@@ -37,11 +37,6 @@ export class Batch {
     return this.#runner.outcomes
   }
 
-  /** Checks for changed built-in objects per batch instead of per command. `undo` may then throw; see `built-in-guard.ts`. */
-  shareComparisons(): void {
-    this.#runner.shareComparisons()
-  }
-
   /** The effects, in lines that are quick to apply. */
   lines(): Generator<string> {
     return this.#runner.writes.lines()
@@ -52,7 +47,7 @@ export class Batch {
     if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
     if (request.type === 'migrate')
-      return migrateRecord(this.#runner, 'command', request.key) ? MIGRATED : NOT_MIGRATED
+      return migrateRecord(this.#runner, request.key) ? MIGRATED : NOT_MIGRATED
     return request.type === 'open' ? this.#open(request) : this.#call(request)
   }
 
@@ -66,7 +61,7 @@ export class Batch {
     fireTimer(this.#runner, { id, key })
   }
 
-  /** Restores the state, even if a time limit has stopped the batch. It then throws if the batch must not be proposed. */
+  /** Restores the state, even if a time limit has stopped the batch. */
   undo(): void {
     this.#runner.undo()
   }

@@ -1,12 +1,12 @@
 // Runs the application's functions within a batch. Each either succeeds and fits the quota, or changes nothing.
 import type { QuorateError } from '@quorate/core'
+import { repairBuiltIns } from '../json/built-ins.ts'
 import { valueAt, watchErasure } from '../json/new-fields.ts'
 import type { Field } from '../json/new-fields.ts'
 import { copyOf } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { BatchWrites } from './batch-writes.ts'
 import type { Savepoint } from './batch-writes.ts'
-import { BuiltInGuard } from './built-in-guard.ts'
 import { commandContext, timersOf, unknownTimeError } from './command-context.ts'
 import type { Run, Scope, Target } from './command-context.ts'
 import type { ProgramContext } from './context.ts'
@@ -52,7 +52,6 @@ export class CommandRunner {
   refusals = 0
   readonly #context: BatchContext
   readonly #nowMs: number | undefined
-  readonly #builtIns: BuiltInGuard
   readonly #erased: Field[] = []
   /** Set if the current function has asked for the time while it is unknown. */
   #timeError: QuorateError | undefined
@@ -64,11 +63,6 @@ export class CommandRunner {
     this.#context = context
     this.#nowMs = nowMs
     this.randomIdentities = randomIdentities(this.now, this.machine.random)
-    this.#builtIns = new BuiltInGuard(this.machine.program)
-  }
-
-  shareComparisons(): void {
-    this.#builtIns.isShared = true
   }
 
   readonly now = (): number => {
@@ -126,11 +120,10 @@ export class CommandRunner {
     }
   }
 
-  /** Restores the state. It then throws if the batch must not be proposed; see {@link BuiltInGuard}. */
+  /** Restores the state, and first the built-in objects, which a stopped function may have changed. */
   undo(): void {
-    this.#builtIns.repair()
+    repairBuiltIns()
     this.writes.undo()
-    this.#builtIns.end()
   }
 
   /**
@@ -148,22 +141,21 @@ export class CommandRunner {
     const write = (scope: Scope): void => {
       const run: Run = { scope, user, key, shard, target, now: this.now, identities }
       const self = program.hasContext ? commandContext(program, run) : program.commands
-      response = this.guarded(kind, () => invoke(program, kind, call, standIn ?? scope.state, self))
+      response = this.guarded(() => invoke(program, kind, call, standIn ?? scope.state, self))
     }
     const hasChanged = this.writes.change(key, write, program.hasContext)
     return { response, hasChanged }
   }
 
   /** Runs code of the application. If it has caught the error of `this.now()`, it must still run again later. */
-  guarded<T>(kind: CommandKind, code: () => T): T {
-    const result = this.#builtIns.run(kind, code)
+  guarded<T>(code: () => T): T {
+    const result = code()
     if (this.#timeError !== undefined) throw this.#timeError
     return result
   }
 
   /** Undoes a function that has thrown, and returns its response. */
   abort(thrown: unknown, before: Savepoint): string {
-    this.#builtIns.repair()
     // The error's code may be a part of the draft.
     const response = errorResponse(thrown)
     this.writes.rollBack(before)

@@ -189,7 +189,6 @@ export class Executor {
     // halfway.
     const due = nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX)
     const round: Round = { batch: new Batch(this.#context, nowMs), pending: new Map() }
-    round.batch.shareComparisons()
     const fill = (): void => this.#fill(round, due, beganMs)
     try {
       if (permits.runBriefly(machine.program.limits.functionTimeoutMs, fill)) return round

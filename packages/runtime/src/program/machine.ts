@@ -45,7 +45,6 @@ import type {
   Unsubscribe,
 } from '@quorate/core'
 import { ReplayDraft } from '../compat/replay-draft.ts'
-import { guardingBuiltIns } from '../json/built-ins.ts'
 import type { Change } from '../json/changes.ts'
 import { Draft } from '../json/draft.ts'
 import { missingFields, valueAt } from '../json/new-fields.ts'
@@ -60,7 +59,7 @@ import { APPLIED, STALE, decodeEntry } from './entries.ts'
 import type { Claim, Declaration, Page, Raise, Step } from './entries.ts'
 import { EXPIRED, errorResponse, parse, replayedErrorResponse, valueResponse } from './messages.ts'
 import type { CallRequest, Invocation, Request, Response } from './messages.ts'
-import { invoke } from './program.ts'
+import { invokeUnguarded } from './program.ts'
 import type { Program } from './program.ts'
 import { RecordIndex } from './records/record-index.ts'
 import { needsMigration } from './records/record.ts'
@@ -239,16 +238,11 @@ export class ProgramMachine implements StateMachine {
     return encodeUtf8(this.answer({ name, args, user, key }))
   }
 
-  /**
-   * The response of a query on the local state.
-   *
-   * @param guardsBuiltIns - `false` if the caller guards the built-in objects for several queries at once
-   */
-  answer(query: Invocation, guardsBuiltIns: boolean = true): string {
+  /** The response of a query on the local state. */
+  answer(query: Invocation): string {
     try {
       this.form.checkKey(this, query.key)
-      const run = (): string => this.form.runQuery(this, query)
-      return guardsBuiltIns ? guardingBuiltIns(run) : run()
+      return this.form.runQuery(this, query)
     } catch (error) {
       const failure = errorResponse(error)
       this.onFailure({ kind: 'query', name: query.name, failure, thrown: error })
@@ -527,7 +521,7 @@ export class ProgramMachine implements StateMachine {
     }
     const draft = new ReplayDraft()
     try {
-      const response = invoke(this.program, 'command', call, draft.of(this.state), {})
+      const response = invokeUnguarded(this.program, 'command', call, draft.of(this.state), {})
       draft.commit()
       return response
     } catch (error) {

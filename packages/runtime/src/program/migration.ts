@@ -1,6 +1,6 @@
 // Computes the changes that bring a state to this host's version. Migration functions get a plain copy: a proxy for
 // each of a million records would block the host for many times as long.
-import { guardingBuiltIns } from '../json/built-ins.ts'
+import { repairBuiltIns } from '../json/built-ins.ts'
 import type { Change } from '../json/changes.ts'
 import { diff } from '../json/diff.ts'
 import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
@@ -48,7 +48,7 @@ export function* migrationSteps(
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
       const work = runMigration.bind(undefined, migration, copy['state'], undefined)
-      if (!guardingBuiltIns(() => limit(work))) return
+      if (!limit(work)) return void repairBuiltIns()
     }
     addMissing(copy, fields)
     yield* tree.captured((capture) => diff(capture, ['state'], state, copy['state'] as Container))

@@ -1,5 +1,7 @@
 // The application's code on one host, and how its functions are called.
 import { QuorateError } from '@quorate/core'
+import { setArguments } from '../json/assigned.ts'
+import { guardingBuiltIns } from '../json/built-ins.ts'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
@@ -67,7 +69,14 @@ export function programOf(
 }
 
 /** Calls a function and returns its response. Throws what the function throws. */
-export function invoke(
+export const invoke: typeof invokeUnguarded = (program, kind, call, state, context) =>
+  guardingBuiltIns(
+    () => invokeUnguarded(program, kind, call, state, context),
+    [call.args, call.key, call.user],
+  )
+
+/** Does not guard the built-in objects, since a replayed command must have the same result in every release. */
+export function invokeUnguarded(
   program: Program,
   kind: 'command' | 'query' | 'timer',
   call: Invocation,
@@ -90,6 +99,7 @@ export function invoke(
   while (given.length < args.length) given.push(args[given.length])
   // The arguments of a timer come from a command, and may be the outputs of a schema.
   const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
+  setArguments(checked)
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))
   // A timer's result has no reader. A promise is still refused, because it means that the command has not finished.
   return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
@@ -102,7 +112,7 @@ export function runMigration(
   context: object | undefined,
 ): void {
   const before = Object.values(state as Container)
-  const result = migration.call(context, state as never)
+  const result = guardingBuiltIns(() => migration.call(context, state as never))
   if (isPromise(result)) result.then(ignore, ignore)
   // An arrow function may return the field that it has assigned.
   const isNewField = (): boolean =>

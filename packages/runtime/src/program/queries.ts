@@ -1,7 +1,7 @@
 // Runs queries on the local state, in pages that share the short limit. A slow query runs alone under a permit. It needs no
 // claim, since it changes nothing.
 import type { CallOptions } from '@quorate/core'
-import { guardingBuiltIns, repairBuiltIns, saveBuiltIns } from '../json/built-ins.ts'
+import { repairBuiltIns } from '../json/built-ins.ts'
 import { Recent } from '../time/recent.ts'
 import { ignore, timeoutOf } from '../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
@@ -58,7 +58,7 @@ export class Queries {
 
   /** Resolves with the responses to the first queries: at least one, unless there are no queries. */
   async runPage(queries: readonly string[], options: CallOptions): Promise<string[] | undefined> {
-    const responses = await this.whenReadable(options, () => this.#runGuarded(queries))
+    const responses = await this.whenReadable(options, () => this.#runBriefly(queries))
     if (responses?.length === 0 && queries[0] !== undefined)
       responses.push(await this.#runSlowly(queries[0], options))
     for (const response of responses ?? [])
@@ -84,20 +84,8 @@ export class Queries {
     }
   }
 
-  /** A page shares one comparison of the built-in objects. After a change, it runs again to find the query that must fail. */
-  #runGuarded(queries: readonly string[]): string[] {
-    try {
-      return guardingBuiltIns(() => this.#runBriefly(queries, false))
-    } catch {
-      const responses = this.#runBriefly(queries, true)
-      // A query that is stopped skips its own repair.
-      repairBuiltIns()
-      return responses
-    }
-  }
-
   /** The page ends before a slow query. */
-  #runBriefly(queries: readonly string[], guardsEach: boolean): string[] {
+  #runBriefly(queries: readonly string[]): string[] {
     const { machine, host, permits } = this.#context
     const responses: string[] = []
     const untilMs = host.clock.now() + PAGE_MS_MAX
@@ -106,13 +94,14 @@ export class Queries {
       for (const query of queries) {
         const known = this.#responseToRetry(query)
         if (known === undefined && !this.#slow.isEmpty && this.#slow.get(this.#keyOf(query))) return
-        const response = known ?? machine.answer(JSON.parse(query) as Invocation, guardsEach)
+        const response = known ?? machine.answer(JSON.parse(query) as Invocation)
         length += response.length
         const isFull = host.clock.now() > untilMs || length > RESPONSES_LENGTH_MAX
         responses.push(response)
         if (isFull) return
       }
     })
+    if (!hasFinished) repairBuiltIns()
     const stopped = hasFinished ? undefined : queries[responses.length]
     if (stopped !== undefined) this.#slow.set(this.#keyOf(stopped), true)
     return responses
@@ -136,7 +125,6 @@ export class Queries {
       const fields = { ...logFields, query: invocation.name, limitMs }
       host.logger.warn(fields, 'a slow query blocks this host')
       const beganMs = host.clock.now()
-      saveBuiltIns()
       const hasFinished = runWithin(host.clock, limitMs, () => {
         response = machine.answer(invocation)
       })

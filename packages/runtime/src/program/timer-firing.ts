@@ -22,7 +22,7 @@ export function fireTimer(runner: CommandRunner, due: TimerId): void {
   if (runner.deferredKeys.has(due.key)) return
   if (!machine.isOld(due.key)) return runCommand(runner, due, timer)
   runner.deferredKeys.add(due.key)
-  if (!migrateRecord(runner, 'timer', due.key as string)) postpone(runner, due, timer)
+  if (!migrateRecord(runner, due.key as string)) postpone(runner, due, timer)
 }
 
 /** Deletes a timer or its failure, and returns whether there was one. */

@@ -46,7 +46,6 @@ function unlimited(work: () => void): boolean {
 
 function runBatch(machine: ProgramMachine, names: string[], path: string): string[] {
   const batch = new Batch({ machine }, 0)
-  if (names.length > 1) batch.shareComparisons()
   try {
     return names.map((name, at) =>
       batch.run({ type: 'call', session: '1-7', seq: at + 1, floor: 1, name, args: [path] }),
@@ -58,6 +57,7 @@ function runBatch(machine: ProgramMachine, names: string[], path: string): strin
 
 test.for<[string, () => unknown]>([
   ['own.__proto__.mark', () => 'mark' in {}],
+  ['own.__proto__.return', () => 'return' in {}],
   ['own.__proto__.get', () => 'get' in {}],
   ['own.constructor.prototype.toLocaleString', () => typeof {}.toLocaleString],
   ['own.constructor.getPrototypeOf', () => Object.getPrototypeOf],
@@ -74,16 +74,12 @@ test.for<[string, () => unknown]>([
     ...migrationSteps({ machine } as ProgramContext, machine.ledger!, unlimited),
   ]).toThrow('built-in')
   const timers = new Batch({ machine }, 0)
-  timers.shareComparisons()
   timers.run({ type: 'call', session: '1-7', seq: 1, floor: 1, name: 'add', args: [] })
   timers.fire('due')
   timers.undo()
   expect(timers.outcomes[1]?.failure).toEqual(refusal)
   expect(runBatch(machine, ['set'], path)).toEqual([refusal])
   const names = ['add', 'set', 'add']
-  expect(() => runBatch(machine, names, path)).toThrow(
-    expect.objectContaining({ code: 'PROPOSAL_DROPPED' }),
-  )
   expect(runBatch(machine, names, path)).toEqual(['{"value":1}', refusal, '{"value":2}'])
   expect([machine.state, observe()]).toEqual([initial, before])
 })
@@ -103,12 +99,14 @@ test('in a page of queries, only the one that changes a built-in object fails', 
 })
 
 test('a query that throws after changing a built-in object changes nothing', () => {
-  const fail = (state: unknown): void =>
-    ['count.constructor.mark', 'no.such'].forEach((path) => set(state, path))
+  const fail = (state: unknown, ...paths: string[]): void =>
+    paths.forEach((path) => set(state, path))
   const machine = new ProgramMachine(programOf({ initial, commands, queries: { fail } }), {
     defer: (next) => void setImmediate(next),
   })
-  expect(machine.answer({ name: 'fail', args: [] })).toContain('built-in Number')
+  expect(machine.answer({ name: 'fail', args: ['count.constructor.mark', 'no.such'] })).toContain(
+    'built-in Number',
+  )
   expect('mark' in Number).toBe(false)
 })
 
@@ -129,4 +127,40 @@ test('a polyfill that the application installs between calls stays', async ({ on
   Object.defineProperty(Number, 'defined', { value: () => 1, configurable: true })
   machine.answer({ name: 'set', args: ['count.constructor.mark'] })
   expect(['assigned', 'defined', 'mark'].map((key) => key in Number)).toEqual([true, true, false])
+})
+
+const PATH = 'count.constructor.mark'
+
+test.for<[string, unknown, (state: Untyped, argument: Untyped) => string]>([
+  ['a nested key', [{ [PATH]: 1 }], (_state, [patch]) => Object.keys(patch)[0]!],
+  ['upper case', PATH.toUpperCase(), (_state, path) => path.toLowerCase()],
+  ['a URL escape', 'count.%63onstructor.mark', (_state, path) => decodeURIComponent(path)],
+  ['a JSON escape', '"count.\\u0063onstructor.mark"', (_state, path) => JSON.parse(path)],
+  ['a long argument', PATH.padStart(5_000), (_state, path) => path.trim()],
+  ['base64, to Object.prototype', btoa('own.__proto__.mark'), (_state, path) => atob(path)],
+  ['a stored value', 0, ({ stored }) => stored.path],
+  ['a stored key', 0, ({ stored }) => Object.keys(stored)[1]!],
+])('a path that arrives in %s changes no built-in object', ([, argument, pathOf]) => {
+  const write = (state: unknown, given: unknown): void => set(state, pathOf(state, given))
+  const stored = { path: PATH, [PATH]: 1 }
+  const program = programOf({ initial: { count: 0, stored }, commands, queries: { write } })
+  const machine = new ProgramMachine(program, { defer: (next) => void setImmediate(next) })
+  expect(machine.answer({ name: 'write', args: [argument] })).toContain('must not change')
+  expect('mark' in Number).toBe(false)
+})
+
+test('a polyfill that a function installs on first use stays', ({ onTestFinished }) => {
+  onTestFinished(() => void Reflect.deleteProperty(Number, 'lazy'))
+  const use = (): number => ((Number as Untyped).lazy ??= () => 7)()
+  expect(guardingBuiltIns(use, ['constructor'])).toBe(7)
+  expect('lazy' in Number).toBe(true)
+})
+
+test('neither a copied built-in method nor a function that all objects inherit counts as a polyfill', () => {
+  for (const [target, mark] of [
+    [Number, Array.isArray],
+    [Object.prototype, () => 1],
+  ] as const)
+    expect(() => guardingBuiltIns(() => Object.assign(target, { mark }))).toThrow('built-in')
+  expect('mark' in Number).toBe(false)
 })

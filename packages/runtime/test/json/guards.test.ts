@@ -7,6 +7,7 @@ import { missingFields, newFields, watchErasure } from '../../src/json/new-field
 import { copyTree, decodeTree } from '../../src/json/snapshot.ts'
 import type { Tree } from '../../src/json/tree.ts'
 import { copyOf, emptyLike } from '../../src/json/values.ts'
+import { invoke, programOf } from '../../src/program/program.ts'
 import { linesOf, run, stateOf, treeOf } from './trees.ts'
 import type { Untyped } from './trees.ts'
 
@@ -81,6 +82,30 @@ test('a constant that is added at any depth is reset, and inherits nothing meanw
   )
   expect(Reflect.ownKeys(page.lines)).toEqual(['length'])
   expect(Object.getPrototypeOf).toBe(getPrototypeOf)
+})
+
+test('an argument that is pushed to a new array keeps its methods until it is assigned', () => {
+  const place = (state: Untyped, [item]: Untyped): boolean[] => {
+    const order: Untyped = (state.order = { items: [] })
+    order.items.push(item)
+    const pushed = [item.hasOwnProperty('gift'), item.gift.hasOwnProperty('to')]
+    state.last = item
+    return [...pushed, 'constructor' in item.gift]
+  }
+  const program = programOf({ initial: {}, commands: { place } })
+  const call = { name: 'place', args: [[{ gift: { to: 'ann' } }]] }
+  expect(run(treeOf({}), (state) => invoke(program, 'command', call, state, {}))).toBe(
+    '{"value":[true,true,false]}',
+  )
+})
+
+test('assigned objects are plain if Object.getPrototypeOf is read-only', ({ onTestFinished }) => {
+  Object.defineProperty(Object, 'getPrototypeOf', { writable: false })
+  onTestFinished(() => void Object.defineProperty(Object, 'getPrototypeOf', { writable: true }))
+  const user = { prefs: {} }
+  const prototypes = (): unknown[] => [user, user.prefs].map((one) => Object.getPrototypeOf(one))
+  expect(run(treeOf({}), (state) => (state.user = user) && prototypes())).toEqual([null, null])
+  expect(prototypes()).toEqual([Object.prototype, Object.prototype])
 })
 
 test('a command that assigns a cycle and removes it again succeeds', () => {

@@ -19,7 +19,7 @@ export function runOnRecord(
   const stored = records.get(key)
   try {
     if (stored !== undefined && needsMigration(stored, program.version))
-      storeMigrated(runner, kind, key, stored)
+      storeMigrated(runner, key, stored)
   } catch (cause) {
     const response = runWithoutState(runner, kind, call, cause)
     recordWrites.deleteRecord(runner, key)
@@ -38,7 +38,7 @@ export function runOnRecord(
 }
 
 /** Brings a record up to date, or stores why that fails. Returns `false` if there is no space for it. */
-export function migrateRecord(runner: CommandRunner, kind: CommandKind, key: string): boolean {
+export function migrateRecord(runner: CommandRunner, key: string): boolean {
   const { machine, writes, refusals } = runner
   const { program } = machine
   const record = machine.form.recordOf(machine, key)
@@ -46,7 +46,7 @@ export function migrateRecord(runner: CommandRunner, kind: CommandKind, key: str
   const before = writes.savepoint()
   try {
     if (!needsMigration(record, program.version)) recordWrites.completeRecord(runner, key)
-    else if (runner.failure === undefined) storeMigrated(runner, kind, key, record)
+    else if (runner.failure === undefined) storeMigrated(runner, key, record)
     else throw runner.failure
     if (writes.growth > before.growth) runner.reserve()
   } catch (thrown) {
@@ -80,12 +80,7 @@ function runWithoutState(
   return response
 }
 
-function storeMigrated(
-  runner: CommandRunner,
-  kind: CommandKind,
-  key: string,
-  record: StoredRecord,
-): void {
+function storeMigrated(runner: CommandRunner, key: string, record: StoredRecord): void {
   const { program, shard } = runner.machine
   // A migration that schedules a stored timer again only converts it. The timer may have fired before a restore.
   const ofTimer = (id: string): string => {
@@ -95,7 +90,7 @@ function storeMigrated(
       : runner.identityOf({ id, key }, stored)
   }
   const where = { key, shard, now: runner.now, identities: { ofTimer } }
-  const migrated = runner.guarded(kind, () => migratedCopy(program, record, where))
+  const migrated = runner.guarded(() => migratedCopy(program, record, where))
   runner.writes.putRecord(key, migrated)
   if (migrated.state === undefined) recordWrites.deleteRecord(runner, key)
 }

@@ -1,6 +1,6 @@
 // Tries a release's migrations on copies of some records, before their shard changes its version, which cannot be undone.
 // A migration that fails for all of them is broken, so the previous version must keep serving.
-import { guardingBuiltIns, repairBuiltIns, saveBuiltIns } from '../../json/built-ins.ts'
+import { repairBuiltIns } from '../../json/built-ins.ts'
 import type { ProgramContext } from '../context.ts'
 import { errorText } from '../failed-timers.ts'
 import { errorResponse } from '../messages.ts'
@@ -26,7 +26,7 @@ export function tryMigrations({ machine, permits }: ProgramContext): void {
   const untilOneMigrates = (): void => {
     for (const [key, record] of sample) {
       try {
-        guardingBuiltIns(() => migratedCopy(program, record, { key, shard, now }))
+        migratedCopy(program, record, { key, shard, now })
         failures = []
         return
       } catch (error) {
@@ -34,7 +34,6 @@ export function tryMigrations({ machine, permits }: ProgramContext): void {
       }
     }
   }
-  saveBuiltIns()
   // A migration that is stopped skips its own repair.
   if (!permits.runBriefly(program.limits.functionTimeoutMs, untilOneMigrates)) repairBuiltIns()
   if (failures.length < FAILURES_MIN) return
