@@ -180,7 +180,7 @@ export { endUserLimits } from './store/end-users/options.ts'
 export { gatewayOf } from './store/remote/gateway.ts'
 export { unknownStore } from './store/remote/protocol.ts'
 export type { StoreDescription } from './store/remote/protocol.ts'
-export { isStoreDefinition, specOf } from './store/spec.ts'
+export { SPEC, isStoreDefinition, nextSerial, specOf } from './store/spec.ts'
 export { TIMER_ROWS_MAX, parseTimerMessage } from './store/timers/protocol.ts'
 export type { TimerAdmin, TimerPage, TimerRef, TimerRow } from './store/timers/protocol.ts'
 

@@ -1,5 +1,5 @@
 // A custom store without its types, as hosts and clients work with it.
-import { QuorateError, isId, requirePart } from '@quorate/core'
+import { QuorateError, isId, requirePart, sharedState } from '@quorate/core'
 import type { Partitioner } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import type { Program, TaskSettings } from '@quorate/runtime/internal'
@@ -18,7 +18,11 @@ export interface StoreSpec {
   readonly snapshots: SnapshotPolicy | undefined
   /** Set by `withTasks`. */
   readonly tasks?: TaskSettings
+  readonly serial?: number
 }
+
+/** Numbers the definitions of a process in order, so that hot reload can tell which is newer. */
+export const nextSerial = (): number => ++sharedState('store-serial', () => ({ last: 0 })).last
 
 /** Whether a value is a result of `defineStore`. */
 export function isStoreDefinition(value: unknown): value is StoreDefinition {
@@ -32,7 +36,7 @@ export function specOf(definition: unknown): StoreSpec {
   throw new QuorateError('INVALID_OPTIONS', 'a custom store must be a result of defineStore({ … })')
 }
 
-/** Returns the spec that the function `of` was given. */
+/** Returns the spec that the function `of` was given, with its serial number. */
 export function checkSpec(of: string, spec: StoreSpec): StoreSpec {
   const { name, partitioner, program } = spec
   const example = 'hashRing({ members: [], shards: 16 })'
@@ -48,5 +52,5 @@ export function checkSpec(of: string, spec: StoreSpec): StoreSpec {
   )
   const twice = Object.keys(program.queries).find((each) => Object.hasOwn(program.commands, each))
   demand(twice === undefined, `"${twice}" must not be both a command and a query`)
-  return spec
+  return { ...spec, serial: nextSerial() }
 }

@@ -16,7 +16,9 @@ import type { OpenOptions, OpenedStore, ServingStore } from './store-handle.ts'
  * running.
  *
  * Calls in one process with the same `data` and equal options share one store, which stays open
- * until every caller has closed it.
+ * until every caller has closed it. For hot reload, the latest call's `stores` and
+ * `endUsers.authenticate` replace the running ones. If more than the functions of a custom store
+ * has changed, the host restarts, which closes the earlier handles.
  *
  * @example
  * ```ts
@@ -52,12 +54,13 @@ export async function openStore(given: StoreOptions): Promise<ServingStore> {
   checkStoreOptions(options)
   checkServiceOptions(options)
   if (options.signal?.aborted === true) throw abortError(options.signal, 'opening the store')
-  const start = async (): Promise<ServingStore> => {
+  const start = async (reloadable: StoreOptions): Promise<ServingStore> => {
     const { startEmbedded } = await onDemand(import('./start-embedded.ts'))
     // The application may connect much later, after an upgrade has replaced the files.
     await loadClients()
-    return startEmbedded(options)
+    return startEmbedded(reloadable)
   }
-  const open = options.host?.clock === undefined ? () => checkingTimers(start) : start
-  return openShared(options, open)
+  return openShared(options, (reloadable) =>
+    options.host?.clock === undefined ? checkingTimers(() => start(reloadable)) : start(reloadable),
+  )
 }

@@ -1,14 +1,18 @@
 // Hot reload and per-route bundles run one `openStore` call several times in a process. Calls with the same
-// directory and options share a store, which closes with its last handle.
+// directory and options share a store, which closes with its last handle and runs the code of the latest call.
 import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { QuorateError, sharedState } from '@quorate/core'
-import type { AbortOptions, Closeable } from '@quorate/core'
+import type { AbortOptions } from '@quorate/core'
+import { ReloadableCode, withoutCode } from './hot-reload.ts'
 import type { StoreOptions } from './options.ts'
+import type { ServingStore } from './store-handle.ts'
 
 interface SharedStore {
   readonly options: StoreOptions
-  readonly opening: Promise<Closeable>
+  readonly opening: Promise<ServingStore>
+  /** Absent if a copy of release 0.4.0 or earlier has opened the store. */
+  readonly code?: ReloadableCode
   handles: number
   closing?: Promise<void>
 }
@@ -26,32 +30,44 @@ export function isOpenInProcess(data: string, id: string): boolean {
  *
  * @throws QuorateError `STORAGE_LOCKED` if this process has the store open with other options
  */
-export async function openShared<S extends Closeable>(
+export async function openShared(
   given: StoreOptions,
-  open: () => Promise<S>,
-): Promise<S> {
-  if (given.data === undefined) return open()
+  open: (options: StoreOptions) => Promise<ServingStore>,
+): Promise<ServingStore> {
+  if (given.data === undefined) return open(given)
   // Each caller has its own signal.
   const options = { ...given, signal: undefined, data: resolve(given.data), id: given.id ?? 'a' }
   const directory = resolve(options.data, options.id)
   for (;;) {
     const existing = stores.get(directory)
-    const shared = existing ?? { options, opening: open(), handles: 0 }
+    const code = new ReloadableCode(given)
+    const shared: SharedStore = existing ?? {
+      options,
+      code,
+      opening: open(code.options),
+      handles: 0,
+    }
     stores.set(directory, shared)
     const forget = (): void => {
       if (stores.get(directory) === shared) stores.delete(directory)
     }
-    const store = await (shared.opening as Promise<S>).catch((error: unknown) => {
+    const store = await shared.opening.catch((error: unknown) => {
       forget()
       if (existing === undefined) throw error
     })
     if (store === undefined) continue
     if (existing === undefined) return handleOf(store, shared, forget)
     if (shared.closing === undefined && store.status === 'open') {
-      if (isDeepStrictEqual(options, shared.options)) return handleOf(store, shared, forget)
-      throw new QuorateError(
-        'STORAGE_LOCKED',
-        `this process already has ${directory} open with other options; close it first or restart. Under hot reload, open it once: globalThis.store ??= openStore(…)`,
+      const outcome = reopen(shared, options)
+      if (outcome === 'share') return handleOf(store, shared, forget)
+      if (outcome === 'refuse')
+        throw new QuorateError(
+          'STORAGE_LOCKED',
+          `this process already has ${directory} open with other options; close it first or restart. Under hot reload, create parts such as raft() in a separate module`,
+        )
+      store.host.logger.warn(
+        { directory },
+        'restarting the host, because openStore was called with changed stores',
       )
     }
     // A failed store holds its directory and ports until it is closed.
@@ -60,7 +76,20 @@ export async function openShared<S extends Closeable>(
   }
 }
 
-function handleOf<S extends Closeable>(store: S, shared: SharedStore, forget: () => void): S {
+/** Decides a repeated call, and loads its functions if it shares the store. */
+function reopen(
+  { code, options: first }: SharedStore,
+  options: StoreOptions,
+): 'share' | 'restart' | 'refuse' {
+  if (code === undefined) return isDeepStrictEqual(options, first) ? 'share' : 'refuse'
+  if (!isDeepStrictEqual(withoutCode(options), withoutCode(first)) || !code.isCoveredBy(options))
+    return 'refuse'
+  if (code.reload(options)) return 'share'
+  // The application's own storage or transport cannot be opened a second time.
+  return (options.storage ?? options.transport) === undefined ? 'restart' : 'refuse'
+}
+
+function handleOf(store: ServingStore, shared: SharedStore, forget: () => void): ServingStore {
   shared.handles++
   let closing: Promise<void> | undefined
   const release = async (how?: AbortOptions): Promise<void> => {
@@ -71,6 +100,10 @@ function handleOf<S extends Closeable>(store: S, shared: SharedStore, forget: ()
   const close = (how?: AbortOptions): Promise<void> => (closing ??= release(how))
   return {
     ...store,
+    use(definition) {
+      shared.code?.noteUse(definition)
+      return store.use(definition)
+    },
     get status() {
       return closing !== undefined && shared.handles > 0 ? 'closed' : store.status
     },

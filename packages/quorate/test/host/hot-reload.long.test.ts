@@ -1,0 +1,90 @@
+// A development server evaluates the module that defines and opens a store again, in the same process.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { connectStore, defineStore, openStore, withTasks } from '../../src/index.ts'
+
+let data: string
+beforeEach(() => {
+  data = mkdtempSync(join(tmpdir(), 'quorate-reload-'))
+})
+afterEach(() => {
+  vi.unstubAllEnvs()
+  rmSync(data, { recursive: true })
+})
+
+type State = { calls: number }
+const counterOf = (call: (state: State) => string) =>
+  defineStore({ name: 'counter', initial: { calls: 0 }, commands: { call } })
+const labelled = (label: string) => counterOf((state) => `${label} ${++state.calls}`)
+
+it('a repeated openStore replaces commands and authenticate, and earlier clients keep working', async () => {
+  const open = (label: string) => {
+    const stores = [labelled(label)]
+    const authenticate = (token: string) => (token === label ? { user: 'ann' } : undefined)
+    return openStore({ data, shards: 1, stores, endUsers: { port: 0, authenticate, stores } })
+  }
+  const counter = labelled('unused')
+  await using first = await open('old')
+  const shard = first.use(counter).shard(0)
+  expect(await shard.call()).toBe('old 1')
+  await using second = await open('new')
+  expect(await shard.call()).toBe('new 2')
+  await using remote = await connectStore(counter, second.endUsersAddress!, { token: 'new' })
+  expect(await remote.shard(0).call()).toBe('new 3')
+})
+
+it('a repeated openStore replaces tasks, and keeps them if it lists none', async () => {
+  const jobs = defineStore({
+    name: 'jobs',
+    initial: {},
+    commands: {
+      start() {
+        this.task('work', [])
+      },
+    },
+  })
+  const runs: string[] = []
+  const open = (label: string) =>
+    openStore({ data, shards: 1, stores: [withTasks(jobs, { work: () => void runs.push(label) })] })
+  await using first = await open('old')
+  await using _second = await open('new')
+  await using _third = await openStore({ data, shards: 1, stores: [jobs] })
+  await first.use(jobs).shard(0).start()
+  await expect.poll(() => runs, { timeout: 20_000 }).toEqual(['new'])
+})
+
+it('a new command and a migration restart the host, but a missing store is refused', async () => {
+  const counter = labelled('old')
+  await using first = await openStore({ data, shards: 1, stores: [counter] })
+  await first.use(counter).shard(0).call()
+  await expect(openStore({ data, shards: 1 })).rejects.toMatchObject({ code: 'STORAGE_LOCKED' })
+  const next = defineStore({
+    name: 'counter',
+    version: 2,
+    initial: { calls: 0 },
+    migrations: { 2: (state: State) => void (state.calls *= 10) },
+    commands: { add: (state) => ++state.calls },
+  })
+  await using second = await openStore({ data, shards: 1, stores: [next] })
+  expect(first.status).toBe('closed')
+  await first.close()
+  expect(await second.use(next).shard(0).add()).toBe(11)
+})
+
+it('use loads only a newer definition with other source text, outside production, and warns once', async () => {
+  using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  const [counter, stub] = [labelled('old'), counterOf(() => 'stub')]
+  await using store = await openStore({ data, shards: 1, stores: [counter] })
+  const call = (definition: typeof counter) => store.use(definition).shard(0).call()
+  expect(await call(stub)).toBe('old 1')
+  vi.stubEnv('NODE_ENV', 'production')
+  expect(await call(counterOf(() => 'edited'))).toBe('old 2')
+  expect(warn).not.toHaveBeenCalled()
+  vi.unstubAllEnvs()
+  expect(await call(labelled('same text'))).toBe('old 3')
+  expect(await call(counterOf(() => 'edited'))).toBe('edited')
+  expect(await call(counter)).toBe('edited')
+  expect(warn).toHaveBeenCalledOnce()
+})
