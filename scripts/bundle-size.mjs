@@ -12,7 +12,7 @@ const kB = 1000
  * @type {Record<string, number>}
  */
 const budgets = {
-  'core/src/index.ts': 10 * kB,
+  'core/src/index.ts': 12 * kB,
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 22 * kB,

@@ -55,6 +55,7 @@ const wrappers: Readonly<Record<string, readonly string[]>> = {
   'packages/core/src/run-within.ts': ['globalThis'],
   'packages/core/src/shared.ts': ['globalThis'],
   'packages/core/src/volume-space.ts': ['globalThis'],
+  'packages/core/src/watchdog.ts': ['globalThis'],
   'packages/kv/src/disk/free-space.ts': ['globalThis'],
   'packages/kv/src/transactions/async-context.ts': ['globalThis'],
 }

@@ -1,17 +1,19 @@
 // A custom store beside `kv.increment`, and the snapshot and migration of a large shard under load. Three hosts run in
 // processes of their own, and the callers run in the first.
+import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { runHost } from './custom-store/host.ts'
 import type { Orders } from './custom-store/host.ts'
 import { HOSTS, withHosts } from './custom-store/processes.ts'
 import type { HostSettings, Hosts } from './custom-store/processes.ts'
-import { record } from './record.ts'
+import { median, record, round } from './record.ts'
 
 const { values } = parseArgs({
   options: {
     megabytes: { type: 'string', default: '100' },
     'row-bytes': { type: 'string', default: '1000' },
     port: { type: 'string', default: '27861' },
+    baseline: { type: 'string' },
     host: { type: 'string' },
   },
 })
@@ -37,5 +39,38 @@ async function measure({ start, order }: Hosts<Orders>): Promise<void> {
   record(`custom-store-${rowBytes}`, { rates, rows, rowBytes, snapshot, migration })
 }
 
+/** Alternates slices between the clusters of two builds. The first four pairs are a warm-up. */
+async function compare(own: Hosts<Orders>, baseline: Hosts<Orders>): Promise<void> {
+  for (const { order } of [own, baseline]) for (const id of HOSTS) await order(id, 'follow', 0)
+  const rates: object[] = []
+  for (const [calls, callers] of [
+    ['commands', 64],
+    ['commands', 1],
+    ['queries', 1],
+  ] as const) {
+    const rateOf = ({ order }: Hosts<Orders>) => order('a', calls, callers) as Promise<number>
+    const pairs: (readonly [number, number])[] = []
+    while (pairs.length < 15) pairs.push([await rateOf(own), await rateOf(baseline)])
+    const warm = pairs.slice(4)
+    const ratio = round(median(warm.map(([ours, theirs]) => ours / theirs)))
+    rates.push({ calls, callers, perSecond: round(median(warm.map(([ours]) => ours))), ratio })
+  }
+  console.log(rates)
+  record('custom-store-baseline', { rates })
+}
+
+const [port, library] = [
+  Number(values.port),
+  values.baseline && pathToFileURL(values.baseline).href,
+]
 if (values.host !== undefined) await runHost(JSON.parse(values.host) as HostSettings)
-else await withHosts(import.meta.url, Number(values.port), measure)
+else if (library === undefined) await withHosts(import.meta.url, port, measure)
+else
+  await withHosts<Orders>(import.meta.url, port, (own) =>
+    withHosts<Orders>(
+      import.meta.url,
+      port + HOSTS.length,
+      (other) => compare(own, other),
+      library,
+    ),
+  )

@@ -1,6 +1,8 @@
 // Time as a capability: code that needs it receives a clock, so that a simulator can control it.
 // This file is the only one of the pure packages that touches the platform's timers.
 import { runWithin } from './run-within.ts'
+import { watch } from './watchdog.ts'
+import type { WatchedWork } from './watched-work.ts'
 
 /** Handle of a scheduled callback. */
 export interface Timer {
@@ -39,9 +41,17 @@ export interface Clock {
    * Runs `work` synchronously, stops it after `limitMs`, and returns whether it has finished.
    *
    * Stopped code must not be able to catch the stop. Errors of `work` pass through. Without this
-   * method, a host cannot stop an endless command. The system clock stops code only in Node.
+   * method or `watch`, a host cannot stop an endless command. The system clock stops code only in Node.
    */
   runWithin?(limitMs: number, work: () => void): boolean
+  /**
+   * Runs `work` now or in a task of its own, announces its slow functions, and stops a function at
+   * its limit.
+   *
+   * Hosts prefer this method to `runWithin`. On Node's main thread, the system clock does not count
+   * the time in which the process is paused or stands at a breakpoint.
+   */
+  watch?(work: WatchedWork): void
 }
 
 // The platform treats a longer delay as 0.
@@ -69,6 +79,7 @@ export function systemClock(): Clock {
     now,
     wallNow,
     runWithin,
+    watch,
     setTimer(delayMs, callback) {
       let handle: ReturnType<typeof setTimeout>
       const arm = (leftMs: number): void => {

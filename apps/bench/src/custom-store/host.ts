@@ -1,7 +1,7 @@
 // One host of the suite `custom-store`. Version 2 of its store renames a field of every row.
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { defineStore, openStore } from 'quorate'
+import type * as Quorate from 'quorate'
 import type { Store } from 'quorate'
 import { median, round } from '../record.ts'
 import { HOSTS, SLOW, fail, followOrders, handOver } from './processes.ts'
@@ -19,7 +19,7 @@ function renameCount({ rows }: State): void {
   }
 }
 
-const scoresOf = (version: number) =>
+const scoresOf = ({ defineStore }: typeof Quorate, version: number) =>
   defineStore({
     name: 'scores',
     version,
@@ -32,7 +32,10 @@ const scoresOf = (version: number) =>
           rows[`row/${n}`] = { text: `${n}`.padEnd(bytes - 35), count: 1 }
       },
     },
-    queries: { isMigrated: ({ rows }, n: number) => rows[`row/${n}`]?.total === 1 },
+    queries: {
+      score: ({ scores }, key: string) => scores[key],
+      isMigrated: ({ rows }, n: number) => rows[`row/${n}`]?.total === 1,
+    },
   })
 
 /** What the parent process can ask of a host. */
@@ -57,6 +60,14 @@ export class Orders {
     const warm = pairs.slice(4)
     const ratio = round(median(warm.map(([own, kv]) => own / kv)))
     return { callers, perSecond: round(median(warm.map(([own]) => own))), ratio }
+  }
+
+  commands(callers: number): Promise<number> {
+    return this.#rate(callers, (key) => this.#shard.add(key))
+  }
+
+  queries(callers: number): Promise<number> {
+    return this.#rate(callers, (key) => this.#shard.score(key))
   }
 
   async follow(leader: number): Promise<void> {
@@ -112,8 +123,13 @@ export class Orders {
 }
 
 /** Runs a host in this process. */
-export async function runHost({ version, ...settings }: HostSettings): Promise<void> {
-  const scores = scoresOf(version)
-  const store = await openStore({ ...settings, shards: 1, stores: [scores] })
+export async function runHost({
+  version,
+  library = 'quorate',
+  ...settings
+}: HostSettings): Promise<void> {
+  const quorate = (await import(library)) as typeof Quorate
+  const scores = scoresOf(quorate, version)
+  const store = await quorate.openStore({ ...settings, shards: 1, stores: [scores] })
   await followOrders(store, new Orders(store, scores))
 }

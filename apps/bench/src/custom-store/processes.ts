@@ -17,6 +17,8 @@ export interface HostSettings {
   readonly data: string
   readonly peers: Readonly<Record<string, string>>
   readonly version: number
+  /** The module to use in place of `quorate`. */
+  readonly library?: string | undefined
 }
 
 /** The hosts as the parent process sees them. */
@@ -31,6 +33,7 @@ export async function withHosts<Orders>(
   suiteUrl: string,
   port: number,
   measure: (hosts: Hosts<Orders>) => Promise<void>,
+  library?: string,
 ): Promise<void> {
   const children = new Map<string, ChildProcess>()
   const data = mkdtempSync(join(tmpdir(), 'quorate-bench-'))
@@ -40,7 +43,7 @@ export async function withHosts<Orders>(
     (await once(children.get(id)!, 'message', { signal: crashed.signal }))[0]
   const hosts: Hosts<Orders> = {
     start(id, version) {
-      const settings: HostSettings = { id, data, peers, version }
+      const settings: HostSettings = { id, data, peers, version, library }
       const child = fork(fileURLToPath(suiteUrl), ['--host', JSON.stringify(settings)])
       children.set(id, child)
       child.once('exit', (code) => code === 0 || crashed.abort(`host ${id} has crashed`))

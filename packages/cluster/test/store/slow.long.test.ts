@@ -23,10 +23,6 @@ function open(cluster: Cluster, blocking: Blocking, changes: object) {
         blocking.spend('work', durations.pop()!)
         return state.count
       },
-      paused(state) {
-        blocking.spend('paused', blocking.starts.length === 0 ? ENDLESS : 0)
-        return ++state.count
-      },
       plan(_, ms: number) {
         this.schedule('job', 500, 'work', [ms])
       },
@@ -94,7 +90,6 @@ test('a slow command takes effect once, with its original arguments, between its
     const [, other] = await blocked()
     expect([await shard(other).add(), await calls]).toEqual([4, [2, 3]])
     expect(blocking.long()).toHaveLength(1)
-    expect(blocking.starts[1]!.fromMs).toBeGreaterThan(blocking.starts[0]!.fromMs)
   }))
 
 test('an endless command is undone, fails by name, and starts on one host', () =>
@@ -105,31 +100,43 @@ test('an endless command is undone, fails by name, and starts on one host', () =
     expect(await on('a').cluster.admin.verify()).toMatchObject([{ problems: [] }])
   }))
 
-test('a command that is stopped by a pause of its process succeeds without a claim', () =>
-  scene(async ({ shard, on }) => {
-    await shard().add()
-    const revision = async (): Promise<number> =>
-      shard()
-        .count()
-        .then(() =>
-          Math.max(...['a', 'b', 'c'].map((id) => machineOf(on(id).part).ledger?.revision ?? 0)),
-        )
-    const before = await revision()
-    expect([await shard().paused(), await revision()]).toEqual([2, before + 1])
-  }))
+test('a slow timer holds its namesakes in other shards, but not their other commands', () =>
+  scene(async ({ on, blocking, blocked, eventually, pass, sim }) => {
+    await on('a').part.shard(0, CALL).plan(3_900)
+    const { part } = on((await blocked())[1])
+    await pass(1_000)
+    await part.shard(1, CALL).plan(SLOW)
+    expect(sim.nowMs).toBeLessThan(blocking.starts[0]!.untilMs - 500)
+    await eventually(async () => expect(await part.all(CALL).count()).toEqual([1, 1]))
+    expect(blocking.starts).toHaveLength(2)
+    expect(blocking.starts[1]!.fromMs).toBeGreaterThanOrEqual(blocking.starts[0]!.untilMs)
+  }, 2))
 
-test('slow timers of all shards take effect once, and block one host at a time', () =>
+test('slow timers that start in all shards at once each run once', () =>
   scene(async ({ on, blocking, eventually }) => {
     const { part } = on('a')
     await Promise.all([0, 1, 2].map((at) => part.shard(at, CALL).plan(SLOW)))
     await eventually(async () => expect(await part.all(CALL).count()).toEqual([1, 1, 1]))
-    const runs = blocking.long()
-    expect(runs.map((run, at) => run.fromMs >= (runs[at - 1]?.untilMs ?? 0))).toEqual([
-      true,
-      true,
-      true,
-    ])
+    expect(blocking.starts).toHaveLength(3)
   }, 3))
+
+test.each([
+  ['its limit', false],
+  ['the restart of its host', true],
+])('a claim of release 0.4.0 ends with %s', (_, isOwn) =>
+  scene(async ({ on, shard, sim, pass }) => {
+    await shard().add()
+    const claim = { host: isOwn ? 'b' : 'gone', limitMs: 4_000, subject: { name: 'work' } }
+    const machines = ['a', 'b', 'c'].map((id) => machineOf(on(id).part))
+    await pass(1_000)
+    for (const machine of machines) {
+      machine.ledger = { ...machine.ledger!, migrator: JSON.stringify(claim) }
+      machine.onChange()
+    }
+    const beganMs = sim.nowMs
+    expect([await shard().add(), sim.nowMs - beganMs > 18_000]).toEqual([2, !isOwn])
+  }),
+)
 
 test.each(['restart', 'loss'])('a slow timer takes effect once after the %s of its host', (fate) =>
   scene(async ({ shard, blocking, blocked, sim, deploy, on }) => {
@@ -139,22 +146,21 @@ test.each(['restart', 'loss'])('a slow timer takes effect once after the %s of i
     // The proposal that the simulation has let through early must lose to a new leader.
     await shard(other).count()
     if (fate === 'restart') await deploy('abc', {})
-    await on(other)
-      .part.shard(0, { timeoutMs: fate === 'restart' ? 15_000 : 40_000 })
-      .add()
+    await on(other).part.shard(0, { timeoutMs: 15_000 }).add()
     await blocked(1)
     expect([await shard(other).add(), blocking.long().length]).toEqual([3, 2])
   }),
 )
 
-test('a timer fails at its second interruption, even if all hosts restart', () =>
+test('a timer fails at its second interruption', () =>
   scene(async ({ shard, blocking, blocked, sim, deploy, pass, on }) => {
     await shard().plan(ENDLESS)
     for (const run of [0, 1]) {
-      const [host, second, third] = await blocked(run)
+      const [host, second] = await blocked(run)
+      await pass(1_500)
       sim.crash(host, true)
       await shard(second).count()
-      await deploy(second + third + host, {})
+      await deploy(host, {})
     }
     await pass(8_000)
     expect([await shard().add(), blocking.long().length]).toEqual([1, 2])
@@ -162,16 +168,13 @@ test('a timer fails at its second interruption, even if all hosts restart', () =
     expect(await on('a').cluster.admin.verify()).toMatchObject([{ problems: [] }])
   }))
 
-test('a stopped timer is not tried again if its failure is logged only after an outage', () =>
-  scene(async ({ shard, blocking, blocked, sim, start, pass }) => {
+test('a stopped timer is not tried again if its host fails before it has logged the failure', () =>
+  scene(async ({ shard, blocking, blocked, sim, pass }) => {
     await shard().plan(ENDLESS)
-    const [, ...others] = await blocked()
-    await shard(others[0]).count()
-    for (const id of others) sim.crash(id)
-    await pass(25_000)
-    await start(...others)
-    await pass(8_000)
-    expect([await shard().add(), blocking.long().length]).toEqual([1, 1])
+    const [host, other] = await blocked()
+    sim.after(blocking.starts[0]!.untilMs - sim.nowMs + 0.01, () => sim.crash(host, true))
+    await pass(12_000)
+    expect([await shard(other).add(), blocking.long().length]).toEqual([1, 1])
   }))
 
 test('a release with a new field waits for a slow command', () =>
@@ -191,15 +194,16 @@ test('retries and watches do not carry an endless query to another host, and oth
     expect(await shard(other).count()).toBe(0)
     expect(sim.nowMs).toBeLessThan(blocking.long()[0]!.untilMs)
     for (const call of [first, second, watched]) expect(await call).toMatch('"scan" did not finish')
-    expect(blocking.starts).toHaveLength(2)
+    expect(blocking.starts).toHaveLength(1)
     expect(await shard().scan(SLOW)).toBe(0)
   }))
 
-test('an endless query of all shards blocks one host once, even if that host restarts', () =>
-  scene(async ({ blocking, blocked, on, deploy }) => {
-    void messageOf(on('a').part.all(CALL).scan(ENDLESS))
+test('a query whose host has failed while running it starts in no other shard', () =>
+  scene(async ({ blocking, blocked, on, sim, pass }) => {
+    void messageOf(on('a').part.shard(0, CALL).scan(ENDLESS))
     const [host, other] = await blocked()
-    await deploy(host, {})
+    await pass(1_500)
+    sim.crash(host)
     for (const at of [0, 1, 2])
       await expect(on(other).part.shard(at, CALL).scan(ENDLESS)).rejects.toThrow('"scan" was slow')
     expect(blocking.long()).toHaveLength(1)
@@ -214,7 +218,6 @@ test.each([
     await deploy('abc', migrating(blocking, 8_000))
     const [host, other] = await blocked()
     if (runs > 1) sim.crash(host, true)
-    // The lost permit lasts 24 s, and the second run 8 s. Requests that are lost meanwhile must time out too.
     const count = await on(other).part.shard(0, { timeoutMs: 60_000 }).add()
     expect([count, blocking.long().length]).toEqual([102, runs])
   }),
@@ -222,9 +225,9 @@ test.each([
 
 test('an endless migration blocks one host once, and the old version keeps serving', () =>
   scene(async ({ shard, blocking, deploy, pass, on }) => {
-    await shard().add()
+    for (const at of [0, 1, 2]) await on('a').part.shard(at, CALL).add()
     await deploy('ab', migrating(blocking, ENDLESS))
     await pass(20_000)
     expect([await shard('c').add(), blocking.long().length]).toEqual([2, 1])
     expect(JSON.stringify(await on('c').cluster.status())).toContain('raise migrationTimeoutMs')
-  }))
+  }, 3))

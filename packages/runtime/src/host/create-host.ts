@@ -69,6 +69,7 @@ import { ON_OPEN } from '../replica/companion.ts'
 import type { OpenHook } from '../replica/companion.ts'
 import { openReplica } from '../replica/open-replica.ts'
 import { messageSender } from './message-sender.ts'
+import { noticesOf } from '../rpc/notices.ts'
 import type { Outbox } from '../rpc/outbox.ts'
 import { createOutbox } from '../rpc/outbox.ts'
 import { STREAM_SERVICE, streamUnavailable } from '../snapshot/state-stream.ts'
@@ -368,10 +369,12 @@ class RunningHost implements Host {
         // Handled in the next turn with all other input; frames and peer events keep their order.
         onFrame: (from, frame) => this.clock.defer(() => this.#onFrame(from, frame)),
         onPeer: (peer, state) => this.clock.defer(() => this.#onPeer(peer, state)),
+        onNotice: (from, notice) => noticesOf(clock).onNotice?.(from, notice),
         onUnlisted: (peer) => this.clock.defer(() => guards.onUnlisted(peer)),
         onUnknownPeer: (peer, stores) => this.clock.defer(() => guards.onUnknownPeer(peer, stores)),
       },
     )
+    if (transport.beacon) noticesOf(clock).beacon = transport.beacon.bind(transport)
     this.#addresses.start()
     if (this.#status === 'opening') this.#status = 'open'
   }

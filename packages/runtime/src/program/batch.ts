@@ -22,10 +22,9 @@ export class Batch {
   readonly #ended = new Map<string, readonly string[]>()
   #opened = 0
 
-  /** @param failure - what every function throws instead of running */
-  constructor(context: BatchContext, nowMs: number | undefined, failure?: Error) {
+  constructor(context: BatchContext, nowMs: number | undefined) {
     this.#context = context
-    this.#runner = new CommandRunner(context, nowMs, failure)
+    this.#runner = new CommandRunner(context, nowMs)
   }
 
   /** The length of the effects and repeated responses, in characters. */
@@ -51,9 +50,9 @@ export class Batch {
     return request.type === 'open' ? this.#open(request) : this.#call(request)
   }
 
-  /** The response to a call in the applied state, whichever batch has run it. */
-  appliedResponseTo({ user, session, seq }: CallRequest): string | undefined {
-    return this.#context.machine.sessions.responseTo(ownedBy(user, session), seq)
+  /** Makes the following functions throw `failure` instead of running, or lets them run again. */
+  failWith(failure: Error | undefined): void {
+    this.#runner.failure = failure
   }
 
   /** Runs a timer of the shard, or of a key in a store with `perKey`, if it is still due. */

@@ -1,42 +1,41 @@
-// The claim of a slow command or timer. It pauses the other commands of the group, so that the revision is still the same
-// when the function ends. It also records durably that the function has started.
-//
-// It is logged as the claim of a migration, with JSON in place of the host's id. Replicas of release 0.3.0 thus apply it, and
-// write the same snapshots. Any batch ends it.
+// Claims pause the commands of a group. `Ledger.migrator` stores one as a string: the id of a migrating host, or the JSON
+// with which release 0.4.0 announced a slow command. Later releases only wait for the second kind, and end it.
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { ProgramContext } from './context.ts'
 import type { ProgramMachine } from './machine.ts'
-import type { CallRequest, MigrateRequest } from './messages.ts'
 
-/** Identifies a call, a timer or a record's migration. It must fit into an entry, so it has no arguments, and only a hash of the timer's id. */
-export type Subject =
-  | Omit<CallRequest, 'args'>
+export type StoredClaim =
+  | { readonly kind: 'migration'; readonly host: NodeId }
   | {
-      readonly type: 'timer'
-      readonly name: string
-      readonly at: number
-      readonly idHash: string
-      readonly key?: string | undefined
+      readonly kind: 'command'
+      readonly host: NodeId
+      readonly limitMs: number
+      readonly subject: { readonly name: string }
     }
-  | (MigrateRequest & { readonly name: string })
 
-export interface SlowClaim {
-  readonly host: NodeId
-  readonly limitMs: number
-  readonly subject: Subject
+export function claimOf({ ledger }: ProgramMachine): StoredClaim | undefined {
+  const text = ledger?.migrator
+  if (text === undefined) return undefined
+  if (!text.startsWith('{')) return { kind: 'migration', host: text }
+  return { ...JSON.parse(text), kind: 'command' } as StoredClaim
 }
 
-/** The current claim, unless there is none or it belongs to a migration. */
-export function slowClaimOf({ ledger }: ProgramMachine): SlowClaim | undefined {
-  const text = ledger?.migrator
-  return text?.startsWith('{') === true ? (JSON.parse(text) as SlowClaim) : undefined
+/** The slow function that needs the current revision, according to a claim or a notice. */
+export function holderOf({
+  machine,
+  replica,
+  slow,
+}: ProgramContext): { readonly host: NodeId; readonly name: string } | undefined {
+  const claim = claimOf(machine)
+  if (claim?.kind === 'command') return { host: claim.host, name: claim.subject.name }
+  return machine.ledger && slow.holderOf(replica.group, machine.ledger.revision)
 }
 
 /** Call it before proposing anything that changes the revision. */
-export function checkNoSlowClaim({ machine, name }: ProgramContext): void {
-  const claim = slowClaimOf(machine)
-  if (claim === undefined) return
-  const message = `${name} waits for the slow command "${claim.subject.name}" on host ${claim.host}`
+export function checkNotHeld(context: ProgramContext): void {
+  const holder = holderOf(context)
+  if (holder === undefined) return
+  const message = `${context.name} waits for the slow function "${holder.name}" on host ${holder.host}`
   throw new QuorateError('UNAVAILABLE', message)
 }

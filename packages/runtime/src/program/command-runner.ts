@@ -46,8 +46,8 @@ export class CommandRunner {
   readonly outcomes: Outcome[] = []
   /** The keys whose timers wait for the next batch; see `timer-firing.ts`. */
   readonly deferredKeys: Set<string | undefined> = new Set()
-  /** What every function throws instead of running. */
-  readonly failure: Error | undefined
+  /** While it is set, functions throw it instead of running. */
+  failure: Error | undefined
   /** How many functions were refused for lack of space. */
   refusals = 0
   readonly #context: BatchContext
@@ -56,10 +56,9 @@ export class CommandRunner {
   /** Set if the current function has asked for the time while it is unknown. */
   #timeError: QuorateError | undefined
 
-  constructor(context: BatchContext, nowMs: number | undefined, failure: Error | undefined) {
+  constructor(context: BatchContext, nowMs: number | undefined) {
     this.machine = context.machine
     this.writes = new BatchWrites(this.machine)
-    this.failure = failure
     this.#context = context
     this.#nowMs = nowMs
     this.randomIdentities = randomIdentities(this.now, this.machine.random)

@@ -2,7 +2,7 @@
 import type { CallOptions, LogFields, NodeId, Random, Replica } from '@quorate/core'
 import type { Host } from '../api/host.ts'
 import type { ProgramMachine } from './machine.ts'
-import type { Permits } from './permits.ts'
+import type { Run, SlowFunctions } from './slow-functions.ts'
 
 /** The surroundings of one replica of a program. */
 export interface ProgramEnvironment {
@@ -38,7 +38,9 @@ export interface ProgramEnvironment {
 export interface ProgramContext extends ProgramEnvironment {
   readonly machine: ProgramMachine
   readonly replica: Replica
-  readonly permits: Permits
+  readonly slow: SlowFunctions
   readonly random: Random
   isLeader(): boolean
+  /** Describes a function that is about to run on the current state. */
+  runOf(kind: Run['kind'], name: string, id: string): Run
 }

@@ -8,23 +8,28 @@
 //
 // Only one batch is in flight, because the next must read the state that this batch produces.
 import { QuorateError } from '@quorate/core'
-import { ignore } from '../time/waiting.ts'
+import { retry } from '../time/retry.ts'
+import { ignore, within } from '../time/waiting.ts'
 import { Batch } from './batch.ts'
-import { checkNoSlowClaim } from './claims.ts'
+import { checkNotHeld } from './claims.ts'
 import type { ProgramContext } from './context.ts'
 import { pageLength } from './entries.ts'
+import { recordInterruption, wasInterruptedTwice } from './interruptions.ts'
 import { NOT_MIGRATED, RESPONSES_LENGTH_MAX } from './messages.ts'
-import type { BatchRequest, Request } from './messages.ts'
+import type { BatchRequest, CallRequest, MigrateRequest, Request } from './messages.ts'
 import { reportOutcomes } from './outcomes.ts'
 import { catchUp, declare, proposeLines } from './proposer.ts'
-import { SlowCommands } from './slow-commands.ts'
-import type { Work } from './slow-commands.ts'
+import { recordRunOf } from './records/trial-migration.ts'
+import type { Begin, Run } from './slow-functions.ts'
+import { GRACE_MS, interruptedError, keyOf, recordLimitOf, stoppedError } from './time-limits.ts'
 import type { TimerId } from './timers.ts'
 
 const BATCH_TIMERS_MAX = 256
 /** A batch blocks the event loop, so it takes no more requests after this time. */
 const BATCH_MS_MAX = 20
 const PROPOSAL_MS_MIN = 1_000
+/** After this long, the watchdog may have announced a batch, and other hosts wait for it. */
+const SLOW_MS = 200
 
 /** The response to a request, or why it has not run. */
 export type Result = string | Error
@@ -43,30 +48,33 @@ interface Job {
   resolve(results: readonly Result[]): void
 }
 
+/** What runs a function of the application in a batch. */
+type Work = CallRequest | MigrateRequest | (TimerId & { readonly type: 'timer' })
+
 /** One attempt to fill a batch. */
 interface Round {
-  readonly batch: Batch
+  batch: Batch
+  readonly base: number
+  readonly beganMs: number
+  readonly nowMs: number | undefined
+  readonly begin: Begin
   /** The results that count once the batch is applied. */
   readonly pending: Map<Job, Result[]>
-  /**
-   * The function that started last. If the time limit stops the batch, the stop counts against it.
-   */
-  running?: Work | undefined
-  /** A slow function that must run alone, instead of the batch; see `slow-commands.ts`. */
-  alone?: { readonly work: Work; readonly job?: Job }
+  /** The function that started last. */
+  running?: readonly [Work, Run] | undefined
 }
 
 export class Executor {
-  readonly slow: SlowCommands
   readonly #context: ProgramContext
   readonly #checkNoMigration: () => void
   #jobs: Job[] = []
   #requests = 0
   #bytes = 0
   #isRunning = false
+  /** The last block of this host after which the state has been current. */
+  #caughtUpAfterMs = -Infinity
 
   constructor(context: ProgramContext, checkNoMigration: () => void) {
-    this.slow = new SlowCommands(context)
     this.#context = context
     this.#checkNoMigration = checkNoMigration
   }
@@ -101,14 +109,13 @@ export class Executor {
   }
 
   async #runAll(): Promise<void> {
-    const { machine, permits } = this.#context
+    const { machine } = this.#context
     this.#isRunning = true
     // Requests that arrive together share the first batch.
     await Promise.resolve()
     while (this.#jobs.length > 0) {
       try {
         if (machine.applying !== undefined) await machine.applying
-        else if (permits.resting !== undefined) await permits.resting
         else if (machine.fitsProgram) await this.#runBatch()
         else await this.#declareProgram()
       } catch (error) {
@@ -145,24 +152,24 @@ export class Executor {
    * released. A batch with requests is therefore proposed even if it has no effects.
    */
   async #runBatch(): Promise<void> {
-    const { machine, host } = this.#context
-    checkNoSlowClaim(this.#context)
-    this.#checkNoMigration()
-    const base = machine.ledger?.revision as number
-    const beganMs = host.clock.now()
-    this.#finishWhere(({ untilMs }) => untilMs <= beganMs)
-    const round = this.#execute(beganMs)
+    const { machine, host, slow, replica } = this.#context
+    const lost = slow.interrupted(
+      ({ kind, group, revision }) =>
+        kind === 'command' && group === replica.group && revision === machine.ledger?.revision,
+    )
+    checkNotHeld(this.#context)
+    if (lost !== undefined) return recordInterruption(this.#context, lost.name, lost.id)
+    const round = await this.#execute()
     if (round === undefined) return
-    const { batch, pending, alone } = round
-    if (alone !== undefined) return this.#runAlone(alone.work, alone.job)
+    const { batch, pending, base, beganMs } = round
     const untilMs = this.#jobs[pending.size - 1]?.untilMs ?? 0
     const timeoutMs = Math.max(PROPOSAL_MS_MIN, untilMs - beganMs)
     const isEmpty = batch.length === 0 && this.#requests === 0
-    const outcome =
-      isEmpty ||
-      (await proposeLines(this.#context, batch.lines(), base, { timeoutMs }).catch(
-        (error: Error) => error,
-      ))
+    const propose = (): Promise<boolean> =>
+      host.clock.now() - beganMs < SLOW_MS
+        ? proposeLines(this.#context, batch.lines(), base, { timeoutMs })
+        : this.#proposeSlow(round)
+    const outcome = isEmpty || (await propose().catch((error: Error) => error))
     if (outcome !== false) {
       for (const [job, results] of pending)
         for (const result of results) addResult(job, outcome === true ? result : outcome)
@@ -177,62 +184,77 @@ export class Executor {
   }
 
   /**
-   * Fills a batch under the short time limit of `permits.ts`, and undoes it. Nothing is awaited in
-   * between, so no query or snapshot sees the uncommitted changes.
-   *
-   * Returns `undefined` if the limit has stopped the batch, whose effects may then be incomplete.
+   * Proposes with retries, because a slow function has probably cost this host its leadership. Any
+   * leader can log the batch, and the revision check applies at most one copy.
    */
-  #execute(beganMs: number): Round | undefined {
-    const { machine, permits, timeMs } = this.#context
-    const nowMs = machine.program.hasContext ? timeMs?.() : undefined
-    // This reorders the timer queue, so it runs outside the time limit, which could stop it
-    // halfway.
-    const due = nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX)
-    const round: Round = { batch: new Batch(this.#context, nowMs), pending: new Map() }
-    const fill = (): void => this.#fill(round, due, beganMs)
-    try {
-      if (permits.runBriefly(machine.program.limits.functionTimeoutMs, fill)) return round
-    } finally {
-      round.batch.undo()
-    }
-    if (round.running !== undefined) this.slow.countStop(round.running)
-    return undefined
+  async #proposeSlow({ batch, base }: Round): Promise<boolean> {
+    const { host, slow } = this.#context
+    let cause: unknown
+    const proposing = retry(host.clock, 'a slow command', { timeoutMs: GRACE_MS }, (left) =>
+      proposeLines(this.#context, batch.lines(), base, left).catch((error: unknown) => {
+        throw (cause = error)
+      }),
+    ).catch(() => false)
+    const isApplied = await (slow.committing = proposing)
+    if (slow.committing === proposing) slow.committing = undefined
+    if (isApplied || cause === undefined) return isApplied
+    // A failed attempt may have been applied. Only the sessions know.
+    throw new QuorateError('OUTCOME_UNKNOWN', 'a slow command has no result yet', { cause })
   }
 
   /**
-   * Runs due timers and the first requests. Timers get at most half of the batch, so that requests never starve.
-   *
-   * A slow function runs alone once the timers, or the requests of its job, before it are applied. While it cannot get a
-   * permit, other requests pass it.
+   * Fills a batch under the time limit, and undoes it before any query or snapshot can see its
+   * changes. Resolves with `undefined` if the batch could not start.
    */
-  #fill(round: Round, due: readonly TimerId[], beganMs: number): void {
-    const { host, permits } = this.#context
-    const { batch, pending } = round
+  async #execute(): Promise<Round | undefined> {
+    const { machine, host, slow, timeMs } = this.#context
+    // While this host was blocked, another may have run these requests and timers.
+    const wasBlocked = this.#caughtUpAfterMs < slow.blockedAtMs
+    if (wasBlocked) {
+      if (slow.committing) await within(host.clock, slow.committing, PROPOSAL_MS_MIN, {})
+      await catchUp(this.#context)
+      this.#caughtUpAfterMs = slow.blockedAtMs
+    }
+    let round: Round | undefined
+    const fill = (begin: Begin): void => {
+      if (this.#caughtUpAfterMs < slow.blockedAtMs && (!wasBlocked || slow.committing)) return
+      if (machine.applying !== undefined || !machine.fitsProgram) return
+      checkNotHeld(this.#context)
+      this.#checkNoMigration()
+      const [base, beganMs] = [machine.ledger?.revision as number, host.clock.now()]
+      this.#finishWhere(({ untilMs }) => untilMs <= beganMs)
+      const nowMs = machine.program.hasContext ? timeMs?.() : undefined
+      const batch = new Batch(this.#context, nowMs)
+      this.#fill((round = { batch, base, beganMs, nowMs, begin, pending: new Map() }))
+    }
+    await slow.run(machine.program.limits.functionTimeoutMs, fill, (hasFinished) => {
+      round?.batch.undo()
+      if (hasFinished || round === undefined) return
+      // The effects may be incomplete, so only the failure is logged. All requests stay queued.
+      round.pending.clear()
+      round.batch = new Batch(this.#context, round.nowMs)
+      if (round.running !== undefined && slow.wasStopped(round.running[1]))
+        this.#perform(round, round.running[0])
+      round.batch.undo()
+    })
+    return round
+  }
+
+  /** Runs due timers and the first requests. Timers get at most half of the batch, so that requests never starve. */
+  #fill(round: Round): void {
+    const { host, machine } = this.#context
+    const { batch, pending, beganMs, nowMs } = round
     const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
     const isFull = (share: number): boolean =>
       host.clock.now() - beganMs > share * BATCH_MS_MAX || batch.length > share * lengthMax
-    for (const timer of due) {
-      const work = { type: 'timer', ...timer } as const
-      if (this.slow.isSlow(work)) {
-        if (timer !== due[0] || !permits.seemsFree) break
-        round.alone = { work }
-        return
-      }
-      round.running = work
-      batch.fire(timer.id, timer.key)
-      if (isFull(0.5)) break
-    }
+    for (const timer of nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX))
+      if (this.#perform(round, { type: 'timer', ...timer }) === undefined || isFull(0.5)) break
     for (const job of this.#jobs) {
       const results: Result[] = []
       pending.set(job, results)
       for (const request of job.requests.slice(job.results.length)) {
-        const result = this.#resultOf(round, request)
-        if (result === undefined) {
-          if (results.length === 0) round.alone = { work: JSON.parse(request) as Work, job }
-          return
-        }
-        results.push(result)
-        if (round.running?.type === 'migrate' && isFull(0.5)) {
+        results.push(this.#resultOf(round, request))
+        if (round.running?.[0].type === 'migrate' && isFull(0.5)) {
           // Commands must not queue behind background work. The sweep submits the rest again.
           while (job.results.length + results.length < job.requests.length)
             results.push(NOT_MIGRATED)
@@ -243,32 +265,59 @@ export class Executor {
     }
   }
 
-  /** Returns `undefined` if the request must run alone. */
-  #resultOf(round: Round, text: string): Result | undefined {
+  #resultOf(round: Round, text: string): Result {
     try {
       round.running = undefined
       const request = JSON.parse(text) as BatchRequest
-      if (request.type !== 'call' && request.type !== 'migrate') return round.batch.run(request)
-      round.running = request
-      if (!this.slow.isSlow(request)) return round.batch.run(request)
-      // The retry of a slow call that has been applied only reads its response, and needs no
-      // permit.
-      if (request.type === 'call' && round.batch.appliedResponseTo(request) !== undefined)
-        return round.batch.run(request)
-      if (this.#context.permits.seemsFree) return undefined
-      if (request.type === 'migrate') return NOT_MIGRATED
-      return new QuorateError('UNAVAILABLE', `"${request.name}" waits for another slow function`)
+      if (request.type === 'migrate') return this.#perform(round, request) ?? NOT_MIGRATED
+      if (request.type === 'call')
+        return (
+          this.#perform(round, request) ??
+          new QuorateError('UNAVAILABLE', `"${request.name}" is slow, and blocks another host`)
+        )
+      return round.batch.run(request)
     } catch (error) {
       return error as Error
     }
   }
 
-  async #runAlone(work: Work, job: Job | undefined): Promise<void> {
-    const result = await this.slow.run(work)
-    if (job === undefined || result === undefined) return
-    addResult(job, result)
-    this.#finishWhere((each) => each === job && job.results.length === job.requests.length)
-    this.#endTurnOf(job.user)
+  /** Runs a function, or fails it if an earlier run has not finished. Returns `undefined` if it must wait. */
+  #perform(round: Round, work: Work): string | undefined {
+    const { machine, slow } = this.#context
+    const isMigration =
+      work.type === 'migrate' || (work.type === 'timer' && machine.isOld(work.key))
+    const run = isMigration ? recordRunOf(this.#context, work.key) : this.#runOf(work)
+    const what = isMigration ? 'the migration' : `the command "${run.name}"`
+    const { limits } = machine.program
+    const option = isMigration ? recordLimitOf(limits) : 'functionTimeoutMs'
+    let failure: Error | undefined
+    if (slow.wasStopped(run)) failure = stoppedError(what, limits, option)
+    // An interrupted migration always runs again, because its record cannot be used without it.
+    else if (!isMigration && wasInterruptedTwice(machine.timersOf(), run.id))
+      failure = interruptedError(what)
+    else if (slow.mustWait(run)) return undefined
+    else round.begin(run, limits[option])
+    round.running = [work, run]
+    round.batch.failWith(failure)
+    try {
+      if (work.type !== 'timer') return round.batch.run(work)
+      round.batch.fire(work.id, work.key)
+      return ''
+    } finally {
+      round.batch.failWith(undefined)
+    }
+  }
+
+  /** The ids are those that release 0.4.0 stores for interruptions. Each run of a repeating timer has its own. */
+  #runOf(work: Exclude<Work, MigrateRequest>): Run {
+    const { machine, runOf } = this.#context
+    if (work.type === 'call') {
+      const { type, name, session, seq, user } = work
+      return runOf('command', name, keyOf(JSON.stringify({ type, name, session, seq, user })))
+    }
+    const { type, id, key } = work
+    const { name = '', at = 0 } = machine.timersOf(key)[id] ?? {}
+    return runOf('command', name, keyOf(JSON.stringify({ type, name, at, idHash: keyOf(id), key })))
   }
 
   /** Users take turns at the front of a batch, so that one user's slow commands do not make the others' expire. */

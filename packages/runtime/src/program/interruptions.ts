@@ -3,31 +3,66 @@
 //
 // The record shares the reserved timer of `failed-timers.ts`, which hosts of release 0.3.0 replicate too.
 import type { Change } from '../json/changes.ts'
-import type { Subject } from './claims.ts'
-import { keyOf } from './permits.ts'
+import { claimOf } from './claims.ts'
+import type { ProgramContext } from './context.ts'
+import { lineOf } from './entries.ts'
+import { catchUp, proposeLines } from './proposer.ts'
+import { GRACE_MS, keyOf } from './time-limits.ts'
 import { FAILURES_ID } from './timers.ts'
 import type { StoredTimers } from './timers.ts'
 
 /** Each entry takes the failure of a host, so older entries belong to functions that have long ended. */
 const INTERRUPTIONS_MAX = 32
 
-/** Whether an earlier run of this call or timer was interrupted. */
-export function wasInterrupted(timers: StoredTimers, subject: Subject): boolean {
-  return interruptionsIn(timers).includes(idOf(subject))
+/** The id of the function of each interruption, oldest first. */
+type Interruptions = readonly string[]
+
+function interruptionsIn(timers: StoredTimers): Interruptions {
+  return (timers[FAILURES_ID] as { interrupted?: Interruptions } | undefined)?.interrupted ?? []
 }
 
-/** The change that records an interruption. */
-export function interruptionChange(timers: StoredTimers, subject: Subject): Change {
-  const interrupted = [...interruptionsIn(timers), idOf(subject)].slice(-INTERRUPTIONS_MAX)
+export function wasInterruptedTwice(timers: StoredTimers, id: string): boolean {
+  const ids = interruptionsIn(timers)
+  return ids.indexOf(id) !== ids.lastIndexOf(id)
+}
+
+export function interruptionChange(timers: StoredTimers, id: string): Change {
+  const interrupted = [...interruptionsIn(timers), id].slice(-INTERRUPTIONS_MAX)
   const empty = { at: Number.MAX_SAFE_INTEGER, name: '', args: [], failures: {} }
   return ['set', ['timers'], FAILURES_ID, { ...empty, ...timers[FAILURES_ID], interrupted }]
 }
 
-function interruptionsIn(timers: StoredTimers): readonly string[] {
-  return (timers[FAILURES_ID] as { readonly interrupted?: string[] } | undefined)?.interrupted ?? []
+/** Logs an interruption at the current revision, so that it counts once however many hosts have noticed it. */
+export async function recordInterruption(
+  context: ProgramContext,
+  name: string,
+  id: string,
+): Promise<void> {
+  const { machine, host, logFields } = context
+  const line = lineOf([JSON.stringify(interruptionChange(machine.timersOf(), id))])
+  if (await proposeLines(context, [line], machine.ledger?.revision ?? 0, {}))
+    host.logger.warn({ ...logFields, command: name }, 'a slow command was interrupted')
+  await catchUp(context)
 }
 
-/** The retries of a call differ in `floor`. The runs of a repeating timer differ in `at`, so each has its own second chance. */
-function idOf(subject: Subject): string {
-  return keyOf(JSON.stringify({ ...subject, floor: undefined }))
+/** Ends the claim of a host of release 0.4.0 that has failed. That host sends no notices, so only the time tells. */
+export function abandonedClaims(
+  context: ProgramContext,
+): [dueInMs: () => number, end: () => Promise<void>] {
+  const { machine, host } = context
+  // Each staged page makes a new ledger, and counts as progress.
+  let seen: readonly [ledger: unknown, atMs: number] = [undefined, 0]
+  const dueInMs = (): number => {
+    const claim = claimOf(machine)
+    if (claim?.kind !== 'command') return Infinity
+    if (seen[0] !== machine.ledger) seen = [machine.ledger, host.clock.now()]
+    return claim.host === host.id ? 0 : seen[1] + claim.limitMs + GRACE_MS - host.clock.now()
+  }
+  const end = async (): Promise<void> => {
+    const claim = claimOf(machine)
+    if (claim?.kind !== 'command') return
+    const id = keyOf(JSON.stringify({ ...claim.subject, floor: undefined }))
+    await recordInterruption(context, claim.subject.name, id)
+  }
+  return [dueInMs, end]
 }

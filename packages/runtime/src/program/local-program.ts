@@ -57,10 +57,7 @@ export class LocalProgram {
   #raiseVersion(): void {
     const { program, ledger, form, declaration } = this.machine
     if (form.migrationEntry === 'raise') return this.#apply({ ...declaration, type: 'raise' })
-    const steps = migrationSteps(this, ledger as Ledger, (work) => {
-      work()
-      return true
-    })
+    const steps = migrationSteps(this, ledger as Ledger, (work) => work())
     const last = JSON.stringify(['version', program.version, program.initial] satisfies Step)
     this.#commit([...steps, [last]].map((changes) => lineOf(changes)))
   }

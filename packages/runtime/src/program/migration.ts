@@ -1,6 +1,5 @@
 // Computes the changes that bring a state to this host's version. Migration functions get a plain copy: a proxy for
 // each of a million records would block the host for many times as long.
-import { repairBuiltIns } from '../json/built-ins.ts'
 import type { Change } from '../json/changes.ts'
 import { diff } from '../json/diff.ts'
 import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
@@ -19,12 +18,12 @@ export class MigrationError extends Error {}
 /**
  * Yields the JSON of the changes in steps, some of them empty. The state must not change meanwhile.
  *
- * @param limit - runs a migration function, and returns whether it has finished. If not, the steps end at once.
+ * @param limit - runs a migration function, at once or before the next step. Its error is thrown into the generator.
  */
 export function* migrationSteps(
   { machine, checkGrowth }: Pick<ProgramContext, 'machine' | 'checkGrowth'>,
   from: Ledger,
-  limit: (work: () => void) => boolean,
+  limit: (work: () => void) => unknown,
 ): Generator<readonly string[]> {
   const { tree, state, program } = machine
   const fields = newFields(from.initial, program.initial)
@@ -48,7 +47,8 @@ export function* migrationSteps(
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
       const work = runMigration.bind(undefined, migration, copy['state'], undefined)
-      if (!limit(work)) return void repairBuiltIns()
+      limit(work)
+      yield []
     }
     addMissing(copy, fields)
     yield* tree.captured((capture) => diff(capture, ['state'], state, copy['state'] as Container))

@@ -3,21 +3,23 @@
 // The host claims the state, which pauses commands; runs the migrations on a copy; and proposes the difference as one
 // batch. The claim is not needed for safety. Without it, a busy group would change before any large migration is uploaded.
 import { QuorateError, backoffMs } from '@quorate/core'
-import type { LogIndex } from '@quorate/core'
+import type { LogIndex, NodeId } from '@quorate/core'
 import { Exclusive } from '../time/exclusive.ts'
 import { retry } from '../time/retry.ts'
-import { slowClaimOf } from './claims.ts'
+import { claimOf, holderOf } from './claims.ts'
 import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import type { Step } from './entries.ts'
 import type { Ledger } from './machine.ts'
 import { MigrationError, migrationSteps } from './migration.ts'
 import { majorityVersion, surveyMembers } from './peers.ts'
-import { keyOf } from './permits.ts'
+import type { Report } from './peers.ts'
 import { Upload, catchUp, propose } from './proposer.ts'
-import { tryMigrations } from './records/trial-migration.ts'
+import { migrationCodeOf } from './records/record-migration.ts'
+import { recordRunOf, tryMigrations } from './records/trial-migration.ts'
+import type { Begin, Run } from './slow-functions.ts'
 import { stackOf } from './stacks.ts'
-import { runWithin, stoppedError } from './time-limits.ts'
+import { isStop, stoppedError } from './time-limits.ts'
 
 /** A claim ends after this long without progress. A slow migration can make its host seem unreachable, so each expiry doubles that limit. */
 const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
@@ -28,6 +30,8 @@ const RETRY_MS = 60_000
 const COMMIT_MS = 60_000
 /** About ten seconds, after which a voter that is down no longer holds up a rolling restart. */
 const SILENT_SURVEYS_MAX = 20
+/** About three seconds, in which the first host either announces a slow migration or shows that it is quick. */
+const DEFERRALS_MAX = 6
 
 /** A host migrates one state at a time, because each needs a copy. */
 const queues = new WeakMap<object, Exclusive>()
@@ -38,8 +42,8 @@ export class Migrator {
   readonly #context: ProgramContext
   #retryAtMs = 0
   #isMigrating = false
-  /** Which limit a migration function has exceeded. After the long one, this host does not try again. */
-  #exceeded: 'short' | 'long' | undefined
+  /** How often this host has left the migration to another. */
+  #deferrals = 0
   /** Whether the local state has been current since the start, so that its version means something. */
   #hasCaughtUp = false
   /** Whether this host was in a minority with its version. */
@@ -64,7 +68,7 @@ export class Migrator {
     const { ledger, program } = this.#context.machine
     if (this.isCatchingUp) return true
     if (ledger === undefined) return false
-    return ledger.version < program.version || ledger.migrator === this.#context.host.id
+    return ledger.version < program.version || this.#hasClaim
   }
 
   /** Whether a rolling restart must wait at this host, because the next host may be the last that can serve the state. */
@@ -74,19 +78,20 @@ export class Migrator {
 
   /** Whether a host is migrating the state, or running a slow command on it. */
   get isClaimed(): boolean {
-    const { machine, host, permits } = this.#context
-    const migrator = machine.ledger?.migrator
+    const { machine, host } = this.#context
+    if (holderOf(this.#context) !== undefined) {
+      this.#progress = [machine.ledger, host.clock.now()]
+      return true
+    }
+    const migrator = claimOf(machine)?.host
     if (migrator === undefined) return false
-    if (slowClaimOf(machine) !== undefined) return true
     if (migrator === host.id) return this.#isMigrating
     const nowMs = host.clock.now()
     if (this.#progress[0] !== machine.ledger) this.#progress = [machine.ledger, nowMs]
     const revision = machine.ledger?.revision as LogIndex
-    const isBlocked = permits.current?.host === migrator && permits.current.key !== undefined
-    const limitMs =
-      host.reachable(migrator) || isBlocked
-        ? CLAIM_MS.reachable
-        : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
+    const limitMs = host.reachable(migrator)
+      ? CLAIM_MS.reachable
+      : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
     const workMs = machine.tree.bytes / CLAIM_BYTES_PER_MS
     if (nowMs - this.#progress[1] >= limitMs + workMs) this.#expired.add(revision)
     return !this.#expired.has(revision)
@@ -106,7 +111,7 @@ export class Migrator {
     } catch (error) {
       if (!(error instanceof MigrationError)) throw error
       this.failure = `${error.message}; keep the hosts of the previous version running, and correct the cause`
-      this.#retryAtMs = this.#exceeded === 'long' ? Infinity : host.clock.now() + RETRY_MS
+      this.#retryAtMs = isStop(error.cause) ? Infinity : host.clock.now() + RETRY_MS
       const fields = { ...this.#context.logFields, error: error.cause, stack: stackOf(error.cause) }
       host.logger.error(fields, this.failure)
       await this.#release()
@@ -114,24 +119,28 @@ export class Migrator {
   }
 
   async #release(): Promise<void> {
-    const { machine, host } = this.#context
-    if (machine.ledger?.migrator === host.id)
-      await new Upload(this.#context, machine.ledger.revision).commit({})
+    const { ledger } = this.#context.machine
+    if (ledger && this.#hasClaim) await new Upload(this.#context, ledger.revision).commit({})
+  }
+
+  get #hasClaim(): boolean {
+    const claim = claimOf(this.#context.machine)
+    return claim?.kind === 'migration' && claim.host === this.#context.host.id
+  }
+
+  get #run(): Run {
+    const { machine, runOf } = this.#context
+    return runOf('migration', 'migration', migrationCodeOf(machine.program))
   }
 
   get #isWanted(): boolean {
-    const { machine } = this.#context
+    const { machine, slow } = this.#context
+    if (slow.mustWait(this.#run) || slow.mustWait(recordRunOf(this.#context, ''))) return false
     return machine.version < machine.program.version && !this.isClaimed
   }
 
   async #isDue(): Promise<boolean> {
-    const { machine, host, permits, replica } = this.#context
-    // Taking over an expired claim would discard the work of a host that is still migrating.
-    if (
-      permits.current?.group === replica.group &&
-      machine.ledger?.migrator === permits.current.host
-    )
-      return false
+    const { machine, host } = this.#context
     const { version } = machine.program
     if (host.clock.now() < this.#retryAtMs || !this.#isWanted) return false
     const survey = await surveyMembers(this.#context)
@@ -139,35 +148,30 @@ export class Migrator {
     this.#isEarly ||= majorityVersion(this.#context, survey, version) < version
     // A silent voter may be upgraded, and about to connect.
     this.#silentSurveys = majority < version ? this.#silentSurveys + 1 : 0
-    return majority >= version && this.#isWanted
+    if (majority < version || !this.#isWanted) return false
+    // Hosts that start a slow migration in different shards at once could block a majority, so the first host goes ahead.
+    const isAhead = ([id, report]: [NodeId, Report]): boolean =>
+      id < host.id && report.version === version && report.failure === undefined
+    return ![...survey].some(isAhead) || ++this.#deferrals > DEFERRALS_MAX
   }
 
   async #migrate(): Promise<void> {
-    const { machine, host, permits, replica, name, store = name } = this.#context
-    const { limits, migrations, version } = machine.program
-    const limitMs = limits.migrationTimeoutMs
+    const { machine } = this.#context
     await catchUp(this.#context)
     if (!(await this.#isDue())) return
     if (machine.form.migrationEntry === 'raise') return this.#raiseVersion()
-    if (this.#exceeded === undefined) {
-      await this.#claimAndUpload((work) => {
-        if (!permits.runBriefly(limitMs, work)) this.#exceeded = 'short'
-        return this.#exceeded === undefined
-      })
-      return
+    await this.#claimAndUpload()
+  }
+
+  async #runLimited(work: () => void): Promise<void> {
+    const [{ machine, slow }, run] = [this.#context, this.#run]
+    const { limits } = machine.program
+    const migrate = (begin: Begin): void => {
+      begin(run)
+      work()
     }
-    const key = keyOf(`${store}/${limitMs}/${Object.values(migrations).map(String).join()}`)
-    const run = { group: replica.group, key, limitMs, survivesCrash: true }
-    const ending = await permits.run(run, async () => {
-      let hasFinished = true
-      await this.#claimAndUpload((work) => (hasFinished = runWithin(host.clock, limitMs, work)))
-      return hasFinished
-    })
-    if (ending !== 'stopped') return
-    this.#exceeded = 'long'
-    const what = `the migration from version ${machine.version} to ${version}`
-    const cause = stoppedError(what, limits, 'migrationTimeoutMs')
-    throw new MigrationError(cause.message, { cause })
+    if (slow.wasStopped(run) || !(await slow.run(limits.migrationTimeoutMs, migrate)))
+      throw stoppedError('its function', limits, 'migrationTimeoutMs')
   }
 
   /** The records migrate one by one afterwards. */
@@ -176,7 +180,8 @@ export class Migrator {
     const { version, initial } = machine.program
     while (machine.applying !== undefined) await machine.applying
     if (machine.ledger === undefined) return
-    tryMigrations(this.#context)
+    await tryMigrations(this.#context)
+    if (!this.#isWanted) return
     const fields = { ...logFields, from: machine.version, to: version }
     if (await propose(this.#context, { type: 'raise', version, initial }, undefined, {}))
       host.logger.info(fields, 'a shard of a store has a new version, and migrates its records')
@@ -184,7 +189,7 @@ export class Migrator {
     await catchUp(this.#context)
   }
 
-  async #claimAndUpload(limit: (work: () => void) => boolean): Promise<void> {
+  async #claimAndUpload(): Promise<void> {
     const { machine, host, logFields } = this.#context
     if (machine.ledger === undefined || !this.#isWanted) return
     const { version, revision } = machine.ledger
@@ -194,7 +199,7 @@ export class Migrator {
       if (!(await propose(this.#context, claim, undefined, {}))) return
       await catchUp(this.#context)
       const { ledger } = machine
-      if (ledger?.migrator !== host.id || !(await this.#upload(ledger, limit))) return
+      if (!ledger || !this.#hasClaim || !(await this.#upload(ledger))) return
       this.failure = undefined
       const fields = { ...logFields, from: version, to: machine.program.version }
       host.logger.info(fields, 'a shard of a store was migrated')
@@ -204,16 +209,17 @@ export class Migrator {
   }
 
   /** Resolves with whether the migrated state was applied. */
-  async #upload(from: Ledger, limit: (work: () => void) => boolean): Promise<boolean> {
+  async #upload(from: Ledger): Promise<boolean> {
     const { version, initial } = this.#context.machine.program
     const upload = new Upload(this.#context, from.revision)
-    let hasFinished = true
-    const steps = migrationSteps(this.#context, from, (work) => (hasFinished = limit(work)))
+    const due: (() => void)[] = []
+    const steps = migrationSteps(this.#context, from, (work) => due.push(work))
     for (const changes of steps) {
+      for (const work of due.splice(0))
+        await this.#runLimited(work).catch((error: unknown) => steps.throw(error))
       if (!(await upload.write(lineOf(changes)))) return false
       await this.#nextTurn(from.revision)
     }
-    if (!hasFinished) return false
     const last = JSON.stringify(['version', version, initial] satisfies Step)
     if (!(await upload.write(lineOf([last])))) return false
     // A slow migration has cost this host its leadership, which must not make it run again.
@@ -232,7 +238,6 @@ export class Migrator {
   async #nextTurn(revision: LogIndex): Promise<void> {
     const { machine, host, replica } = this.#context
     await new Promise<void>((resolve) => host.clock.defer(resolve))
-    await this.#context.permits.resting
     if (machine.ledger?.revision !== revision || replica.status !== 'open')
       throw new QuorateError('CONFLICT', 'the migration was interrupted')
   }

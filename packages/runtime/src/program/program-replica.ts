@@ -14,16 +14,17 @@ import { ignore, timeoutOf } from '../time/waiting.ts'
 import { BackgroundJob } from './background.ts'
 import type { ProgramContext, ProgramEnvironment } from './context.ts'
 import { Executor, notRun } from './executor.ts'
+import { abandonedClaims } from './interruptions.ts'
 import type { ProgramMachine } from './machine.ts'
 import { RESPONSES_LENGTH_MAX } from './messages.ts'
 import { Migrator } from './migrator.ts'
 import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } from './peers.ts'
 import type { Report, Survey } from './peers.ts'
-import { permitsOf } from './permits.ts'
 import { catchUp, declare } from './proposer.ts'
 import { Queries } from './queries.ts'
 import { RecordSweep } from './records/record-sweep.ts'
 import { encodeResults, linesOf } from './request-batcher.ts'
+import { slowFunctionsOf } from './slow-functions.ts'
 import { logFailure } from './stacks.ts'
 import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
 
@@ -48,14 +49,25 @@ export class ProgramReplica {
   #delegate: { readonly version: number; readonly host: Promise<NodeId> } | undefined
 
   constructor(environment: ProgramEnvironment, machine: ProgramMachine, replica: Replica) {
-    const { host, name } = environment
+    const { host, name, store = name } = environment
     const random = host.random.fork(`program/${replica.group}`)
-    const context = {
+    const context: ProgramContext = {
       ...environment,
       machine,
       replica,
       random,
-      permits: permitsOf(host),
+      slow: slowFunctionsOf(host),
+      runOf(kind, called, id) {
+        const revision = machine.ledger?.revision ?? 0
+        return {
+          kind,
+          store,
+          group: replica.group,
+          revision,
+          name: String(called as unknown).slice(0, 128),
+          id,
+        }
+      },
       isLeader: () => this.#leader === host.id,
     }
     this.machine = machine
@@ -69,10 +81,7 @@ export class ProgramReplica {
     const sweep = new RecordSweep(context, (requests, options) => this.submit(requests, options))
     this.#jobs = [
       new BackgroundJob(host.clock, sweep),
-      this.#job(
-        () => this.#executor.slow.abandonedInMs(),
-        () => this.#executor.slow.endAbandonedClaim(),
-      ),
+      this.#job(...abandonedClaims(context)),
       this.#job(
         () => this.#timerDueInMs(),
         () => this.#fireTimers(),
@@ -199,13 +208,19 @@ export class ProgramReplica {
     return encodeUtf8(page.slice(1))
   }
 
-  /** Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version. */
+  /**
+   * Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version.
+   *
+   * @param limited - the name of `read`, if it runs under the time limit
+   */
   async whenReadable<T>(
     mode: ReadMode,
     options: CallOptions,
     read: () => T,
+    limited?: string,
   ): Promise<T | undefined> {
     await this.#context.replica.readBarrier(mode, options)
+    if (limited !== undefined) return this.#queries.select(limited, options, read)
     return this.#queries.whenReadable(options, read)
   }
 

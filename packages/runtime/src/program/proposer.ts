@@ -1,6 +1,6 @@
 // Proposes the entries of a program from any replica, and splits effects that exceed one entry into pages.
 import type { CallOptions, LogIndex } from '@quorate/core'
-import { checkNoSlowClaim } from './claims.ts'
+import { checkNotHeld } from './claims.ts'
 import type { ProgramContext } from './context.ts'
 import { APPLIED, encodeEntry, pageLength } from './entries.ts'
 import type { Header } from './entries.ts'
@@ -29,7 +29,7 @@ export async function catchUp(
 
 /** Records this host's `initial`, and waits until the local state has it. */
 export async function declare(context: ProgramContext, options: CallOptions = {}): Promise<void> {
-  checkNoSlowClaim(context)
+  checkNotHeld(context)
   await propose(context, context.machine.declaration, undefined, options)
   await catchUp(context, options)
 }

@@ -19,7 +19,6 @@ import { programOf } from '../program/program.ts'
 import { requestBatcher } from '../program/request-batcher.ts'
 import { retry } from '../time/retry.ts'
 import { SessionClient } from '../program/session-client.ts'
-import { runWithin, stoppedError } from '../program/time-limits.ts'
 import { snapshotPolicyOf } from '../program/upgrade.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import type { StateDefinition, StateFunctions } from './command-machine.ts'
@@ -296,9 +295,18 @@ export async function replicate<State extends object, Commands extends StateFunc
     await (draining ??= active.drain(clock, DRAIN_MS, how))
     await replica.close(how)
   }
-  const read = <T>(select: (state: State) => T, how: StateReadOptions): Promise<T> =>
+  const read = <T>(
+    select: (state: State) => T,
+    how: StateReadOptions,
+    isLimited = true,
+  ): Promise<T> =>
     retry(clock, 'the read', how, (left) =>
-      program.whenReadable(how.mode ?? 'quorum', left, () => stateMachine.read(select)),
+      program.whenReadable(
+        how.mode ?? 'quorum',
+        left,
+        () => stateMachine.read(select),
+        isLimited ? `the selector ${select.name || 'of a read or watch'}` : undefined,
+      ),
     ) as Promise<T>
   const handle: ReplicatedState<State, Commands> = {
     replica,
@@ -308,10 +316,7 @@ export async function replicate<State extends object, Commands extends StateFunc
     async read(select, how = {}) {
       rejectUnknownOptions(how, READ_OPTIONS, 'read')
       // Setting a limit would take many times as long as a read that needs no quorum.
-      return read(
-        (how.mode ?? 'quorum') === 'quorum' ? limited(select, program, clock) : select,
-        how,
-      )
+      return read(select, how, (how.mode ?? 'quorum') === 'quorum')
     },
     with(how) {
       rejectUnknownOptions(how, CALL_OPTIONS, 'with')
@@ -326,20 +331,6 @@ export async function replicate<State extends object, Commands extends StateFunc
   }
   const methods = groupMethods(replica as HostedReplica, program, clock, closed.signal, read)
   return Object.assign(handle, methods, handle.with({}))
-}
-
-/** A selector runs only in its caller's process, and may have side effects there, so it gets the long limit at once. */
-function limited<State, T>(
-  select: (state: State) => T,
-  { machine }: ProgramReplica,
-  clock: Clock,
-): (state: State) => T {
-  const { limits } = machine.program
-  return (state) => {
-    let value: T | undefined
-    if (runWithin(clock, limits.functionTimeoutMs, () => (value = select(state)))) return value as T
-    throw stoppedError(`the selector ${select.name || 'of a read or watch'}`, limits)
-  }
 }
 
 function groupMethods<State>(
@@ -360,7 +351,7 @@ function groupMethods<State>(
       const source: Source<T> = {
         listen: (changed) => program.onChange(changed),
         async read(signal) {
-          const value = await read(limited(select, program, clock), { ...next, signal })
+          const value = await read(select, { ...next, signal })
           next = { mode: 'local', timeoutMs: Infinity }
           return { value, identity: JSON.stringify(value) }
         },

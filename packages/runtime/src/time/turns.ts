@@ -59,6 +59,7 @@ export function createTurns(clock: Clock): Turns {
       wallNow: () => clock.wallNow(),
       setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
       ...(clock.runWithin && { runWithin: clock.runWithin.bind(clock) }),
+      ...(clock.watch && { watch: clock.watch.bind(clock) }),
       defer(job) {
         jobs.push(job)
         schedule()

@@ -1,5 +1,4 @@
 // No key from a caller makes a command, timer, query or migration change a built-in object.
-import { createRandom } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { guardingBuiltIns } from '../../src/json/built-ins.ts'
 import { Batch } from '../../src/program/batch.ts'
@@ -7,9 +6,9 @@ import type { ProgramContext } from '../../src/program/context.ts'
 import { encodeEntry } from '../../src/program/entries.ts'
 import { ProgramMachine } from '../../src/program/machine.ts'
 import { migrationSteps } from '../../src/program/migration.ts'
-import { Permits } from '../../src/program/permits.ts'
 import { programOf } from '../../src/program/program.ts'
 import { Queries } from '../../src/program/queries.ts'
+import { SlowFunctions } from '../../src/program/slow-functions.ts'
 import type { Untyped } from './trees.ts'
 
 const initial = { count: 0, list: [], text: '' }
@@ -85,9 +84,9 @@ test.for<[string, () => unknown]>([
 })
 
 test('in a page of queries, only the one that changes a built-in object fails', async () => {
-  const host = { clock: { now: () => 0 }, random: createRandom(1), serve() {} }
-  const [machine, permits] = [await opened(), new Permits(host as never)]
-  const queries = new Queries({ machine, host, permits, replica: { group: 'g' } } as never)
+  const host = { clock: { now: () => 0 } }
+  const [machine, slow] = [await opened(), new SlowFunctions(host as never)]
+  const queries = new Queries({ machine, host, slow, runOf: () => ({}) } as never)
   const page = ['count.constructor.mark', 'own.mark'].map((path) =>
     JSON.stringify({ name: 'set', args: [path] }),
   )

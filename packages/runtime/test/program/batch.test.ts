@@ -9,9 +9,9 @@ import { Executor } from '../../src/program/executor.ts'
 import { NOT_REPLAYED, ProgramMachine } from '../../src/program/machine.ts'
 import { EXPIRED, MIGRATED, NOT_MIGRATED } from '../../src/program/messages.ts'
 import type { Request } from '../../src/program/messages.ts'
-import { Permits } from '../../src/program/permits.ts'
 import { programOf } from '../../src/program/program.ts'
 import { encodeResults, linesOf, requestBatcher } from '../../src/program/request-batcher.ts'
+import { SlowFunctions } from '../../src/program/slow-functions.ts'
 import { TimerQueue } from '../../src/program/timers.ts'
 import type { StoredTimers } from '../../src/program/timers.ts'
 
@@ -67,8 +67,11 @@ async function opened(): Promise<ProgramMachine> {
 }
 
 function executorOf(context: { host: object; [part: string]: unknown }): Executor {
-  const permits = new Permits({ ...context.host, random: createRandom(1), serve() {} } as never)
-  return new Executor({ ...context, permits, isLeader: () => true } as never, () => {})
+  const slow = new SlowFunctions(context.host as never)
+  return new Executor(
+    { ...context, slow, runOf: () => ({}), isLeader: () => true } as never,
+    () => {},
+  )
 }
 
 test('of two batches that have read one revision, only the first is applied', async () => {

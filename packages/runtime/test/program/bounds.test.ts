@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { Tree } from '../../src/json/tree.ts'
 import { ApplicationError } from '../../src/program/application-error.ts'
 import { BackgroundJob } from '../../src/program/background.ts'
-import { interruptionChange, wasInterrupted } from '../../src/program/interruptions.ts'
+import { interruptionChange, wasInterruptedTwice } from '../../src/program/interruptions.ts'
 import { ProgramMachine } from '../../src/program/machine.ts'
 import { errorResponse } from '../../src/program/messages.ts'
 import { ProgramReplica } from '../../src/program/program-replica.ts'
@@ -101,15 +101,14 @@ test('a leader refuses an oversized command before running it', async () => {
   await expect(leader.submit(new Uint8Array(9), {})).rejects.toThrow('9 bytes, the limit is 8')
 })
 
-test('a shard remembers its last 32 interruptions, and recognizes the retry of a call', () => {
+test('a shard remembers its last 32 interruptions', () => {
   const [tree, timers] = [new Tree(), {}]
   tree.put(tree.root, 'timers', timers)
-  const call = { type: 'call', name: 'work', session: '1-1' } as const
-  for (let seq = 1; seq <= 33; seq++)
-    tree.apply(interruptionChange(timers, { ...call, seq, floor: 1 }))
-  expect(
-    [1, 2, 33, 34].filter((seq) => wasInterrupted(timers, { ...call, seq, floor: seq })),
-  ).toEqual([2, 33])
+  for (let at = 0; at < 35; at++) tree.apply(interruptionChange(timers, `${at >> 1}`))
+  expect(['1', '2', '16', '17'].filter((id) => wasInterruptedTwice(timers, id))).toEqual([
+    '2',
+    '16',
+  ])
 })
 
 test('a stack is a bounded string, and a refusal has none', () => {

@@ -6,7 +6,7 @@ import { Batch } from '../../src/program/batch.ts'
 import { encodeEntry } from '../../src/program/entries.ts'
 import type { Header } from '../../src/program/entries.ts'
 import { failedTimers } from '../../src/program/failed-timers.ts'
-import { interruptionChange, wasInterrupted } from '../../src/program/interruptions.ts'
+import { interruptionChange, wasInterruptedTwice } from '../../src/program/interruptions.ts'
 import { ProgramMachine } from '../../src/program/machine.ts'
 import { MIGRATED, NOT_MIGRATED } from '../../src/program/messages.ts'
 import type { CallRequest, Response } from '../../src/program/messages.ts'
@@ -211,17 +211,18 @@ test('a task gets its arguments as they were when the command started it', () =>
   expect(Array.from(args)).toEqual([undefined, ['tea']])
 })
 
-test('an interruption is stored for one key, and is not taken for a record', async () => {
+test('an interruption is stored for one function, and is not taken for a record', async () => {
   const [shard, changed] = [new Shard(), new Set<unknown>()]
   shard.machine.onRecord((key) => changed.add(key))
-  const timerOf = (key: string) => ({ type: 'timer', name: 'add', at: 1, idHash: '', key }) as const
-  const change = interruptionChange(shard.machine.timersOf(), timerOf('a'))
-  shard.apply(
-    { type: 'page', base: shard.machine.ledger!.revision },
-    `${JSON.stringify([change])}\n`,
-  )
+  for (const id of ['a', 'b', 'a']) {
+    const change = interruptionChange(shard.machine.timersOf(), id)
+    shard.apply(
+      { type: 'page', base: shard.machine.ledger!.revision },
+      `${JSON.stringify([change])}\n`,
+    )
+  }
   await shard.deploy({})
-  const found = ['a', 'b'].map((key) => wasInterrupted(shard.machine.timersOf(), timerOf(key)))
+  const found = ['a', 'b'].map((key) => wasInterruptedTwice(shard.machine.timersOf(), key))
   expect([found, changed.size]).toEqual([[true, false], 0])
 })
 

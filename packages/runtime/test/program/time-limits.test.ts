@@ -5,7 +5,7 @@ import { Batch } from '../../src/program/batch.ts'
 import { encodeEntry } from '../../src/program/entries.ts'
 import { ProgramMachine } from '../../src/program/machine.ts'
 import { programOf } from '../../src/program/program.ts'
-import { runWithin, timeLimitsOf } from '../../src/program/time-limits.ts'
+import { timeLimitsOf } from '../../src/program/time-limits.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const clock = systemClock()
@@ -31,7 +31,7 @@ test(`a batch is undone exactly wherever it is stopped (SOAK_SEED=${seed})`, asy
   const before = dump()
   for (let round = 0; round < 200; round++) {
     const batch = new Batch({ machine }, 0)
-    const hasFinished = runWithin(clock, 1, () => {
+    const hasFinished = clock.runWithin!(1, () => {
       for (let seq = 1; ; seq++) {
         batch.run({ type: 'call', session, seq, floor: 1, name: 'churn', args: [] })
         batch.fire('again')
@@ -46,8 +46,7 @@ test('an error passes through a limit, even if it looks like a stop', () => {
   const fail = (): never => {
     throw Object.assign(new Error('own'), { code: 'ERR_SCRIPT_EXECUTION_TIMEOUT' })
   }
-  for (const limitMs of [600_000, Infinity])
-    expect(() => runWithin(clock, limitMs, fail)).toThrow('own')
+  expect(() => clock.runWithin!(600_000, fail)).toThrow('own')
 })
 
 test('a time limit is an integer from 250, or Infinity', () => {

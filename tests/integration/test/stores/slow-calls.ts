@@ -9,6 +9,7 @@ import type { Dump } from './releases.ts'
 
 /** A command, a command that sets a timer, and a query. */
 const NAMES = ['work', 'planWork', 'scan']
+const DOWN_MS_MAX = 2_000
 
 export class SlowCalls {
   readonly kills: { readonly host: string; readonly atMs: number }[] = []
@@ -43,12 +44,17 @@ export class SlowCalls {
         this.kills.filter((kill) =>
           from.some((start) => kill.host === start.host && kill.atMs >= start.fromMs),
         ).length
-      const hasLostHost = lostHosts(starts) > 0
       const mayFail = lostHosts(starts) > (name === 'scan' ? 0 : 1)
       const facts = JSON.stringify({ name, outcome, effects, starts, kills: this.kills })
-      // Hosts remember an endless query only until they restart, and a slow one may be retried.
-      if (name !== 'scan' || (isEndless && !hasLostHost))
-        assert.isAtMost(runs.length, lostHosts(runs.slice(0, 1)) > 0 ? 2 : 1, facts)
+      // Notices are kept in memory, so each further run needs a host that was down since the last. A slow query may be retried.
+      if (name !== 'scan' || isEndless)
+        for (const [at, { fromMs }] of runs.slice(1).entries()) {
+          const sinceMs = runs[at]!.fromMs - DOWN_MS_MAX
+          assert.isTrue(
+            this.kills.some(({ atMs }) => atMs >= sinceMs && atMs <= fromMs),
+            facts,
+          )
+        }
       assert.isAtMost(effects, isEndless || !['done', 'unknown'].includes(outcome) ? 0 : 1, facts)
       if (outcome === 'unknown' || (mayFail && outcome.includes('its host failed'))) return
       assert.match(

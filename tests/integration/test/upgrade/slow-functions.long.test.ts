@@ -1,0 +1,78 @@
+// A rolling upgrade from release 0.4.0 while slow functions are in flight, on real processes.
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { hasReleases, V0_4_0 } from '../../../../scripts/releases.mjs'
+import { processHosts } from '../stores/process-hosts.ts'
+import { buildRelease } from './released-build.ts'
+
+const IDS = ['a', 'b', 'c']
+const POLL = { timeout: 80_000 }
+
+/** Resolves with the labels of the functions that have taken effect. */
+async function upgrade(algorithm: string): Promise<unknown> {
+  const { library } = await buildRelease(V0_4_0)
+  const { processes, root } = await processHosts('./slow-process.ts', IDS, algorithm)
+  await writeFile(join(root, 'released.mjs'), `export * from ${JSON.stringify(library)}`)
+  const call = (id: string, name: string, ...args: string[]) => processes.call(id, 0, name, args)
+  const starts = (label: string) => readFile(join(root, `${label}.starts`), 'utf8').catch(() => '')
+  const finish = (label: string) => writeFile(join(root, `${label}.gate`), '')
+  const restart = (id: string) => processes.kill(id).then(() => processes.start(id, 1))
+  /** Resolves with the host of the last start, and then the others. */
+  async function blocked(label: string, pattern = /./): Promise<[string, string, string]> {
+    await expect.poll(() => starts(label), POLL).toMatch(pattern)
+    const host = (await starts(label)).at(-1)
+    return [host, ...IDS.filter((id) => id !== host)] as never
+  }
+
+  // Release 0.4.0 stores a claim before the third start. Its host is upgraded, and must end that claim.
+  await Promise.all(IDS.map((id) => processes.start(id, 0)))
+  await call('a', 'plan', 'claimed')
+  const [first, second, third] = await blocked('claimed', /(.)\1\1/)
+  await processes.kill(first)
+  await finish('claimed')
+  await restart(first)
+  await expect.poll(() => call(second, 'done'), POLL).toEqual(['claimed'])
+
+  const mixed = call(first, 'work', 'mixed')
+  await blocked('mixed')
+  await processes.kill(second)
+  await Promise.all([finish('mixed'), restart(second), mixed])
+  await restart(third)
+
+  // The function outlasts its host's leadership and connections. Keys stay available, and it starts nowhere else.
+  await call(third, 'plan', 'announced')
+  const [host, other] = await blocked('announced')
+  const waiting = call(other, 'done')
+  await expect.poll(() => call(other, 'peers'), POLL).not.toContain(host)
+  await call(other, 'put')
+  await finish('announced')
+  expect([await waiting, await starts('announced')]).toEqual([
+    ['claimed', 'mixed', 'announced'],
+    host,
+  ])
+
+  // The others take over from a host that stays down, without waiting for the limit.
+  await call(other, 'plan', 'killed')
+  const [lost, survivor] = await blocked('killed')
+  await processes.sleep(1_500)
+  await processes.kill(lost)
+  await finish('killed')
+  await expect.poll(() => call(survivor, 'done'), POLL).toContain('killed')
+  await restart(lost)
+  await expect.poll(() => processes.verify(survivor), POLL).toMatchObject([{ problems: [] }])
+  return call(lost, 'done')
+}
+
+for (const [algorithm, tags] of [
+  ['raft', []],
+  ['paxos', ['soak']],
+] as const)
+  // The release is built from the history of the repository.
+  test.skipIf(!hasReleases())(
+    `slow functions take effect once before, during and after an upgrade with ${algorithm}`,
+    { timeout: 200_000, tags: [...tags] },
+    async () => {
+      expect(await upgrade(algorithm)).toEqual(['claimed', 'mixed', 'announced', 'killed'])
+    },
+  )
