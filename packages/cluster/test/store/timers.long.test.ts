@@ -1,10 +1,12 @@
 // Durable timers through cancellation, failover, moves and restores.
-import { FAILURES_ID } from '@quorate/runtime/internal'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'
 import { gatewayOf } from '../../src/internal.ts'
 import { machineOf, simulated } from '../support/world.ts'
+
+/** Part of the stored format. */
+const FAILURES_ID = '\0quorate.failures'
 
 const alarms = defineStore({
   name: 'alarms',

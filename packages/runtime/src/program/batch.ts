@@ -1,7 +1,7 @@
 // Runs commands on the applied state, collects their effects, and undoes them. A batch must be used and undone without
 // an `await`. Its responses count only once its effects are applied at the revision that it has read.
 import { CommandRunner } from './command-runner.ts'
-import type { BatchContext, Outcome } from './command-runner.ts'
+import type { BatchContext } from './command-runner.ts'
 import type { Step } from './entries.ts'
 import { EXPIRED, MIGRATED, NOT_MIGRATED, valueResponse } from './messages.ts'
 import type { BatchRequest, CallRequest, OpenRequest } from './messages.ts'
@@ -11,6 +11,7 @@ import { runTaskRequest } from './tasks/task-request.ts'
 import type { TaskRequest } from './tasks/task-steps.ts'
 import { cancelByOperator, fireTimer } from './timer-firing.ts'
 import { migrateRecord } from './records/record-commands.ts'
+import type { Outcome } from './stacks.ts'
 
 export class Batch {
   readonly #context: BatchContext

@@ -6,8 +6,9 @@ import { cancelTimer, forgetFailure } from './failed-timers.ts'
 import type { Program } from './program.ts'
 import type { Identities } from './tasks/identities.ts'
 import { newTask } from './tasks/stored-task.ts'
-import { FAILURES_ID } from './timers.ts'
-import type { StoredTimer, StoredTimers } from './timers.ts'
+import { FAILURES_ID } from './stored-timers.ts'
+import type { StoredTimer, StoredTimers } from './stored-timers.ts'
+import type { StoredTask } from './tasks/stored-task.ts'
 
 /** What a function can change: the root of a shard with `initial`, or one record with `perKey`. */
 export interface Scope {
@@ -39,7 +40,7 @@ export interface Run {
 /** The members are closures, so that a function can destructure `this`. */
 export function commandContext({ commands }: Program, run: Run): object {
   const { scope, user, key, shard, target, now, identities } = run
-  const store = (id: string, timer: StoredTimer): void => {
+  const store = (id: string, timer: StoredTimer | StoredTask): void => {
     if (id === FAILURES_ID)
       throw new QuorateError('INVALID_ARGUMENT', 'this timer id is reserved; use another id')
     forgetFailure(timersOf(scope), id)

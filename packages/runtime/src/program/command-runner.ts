@@ -17,19 +17,11 @@ import type { Invocation } from './messages.ts'
 import { invoke } from './program.ts'
 import { derivedIdentities, identityOf, randomIdentities } from './tasks/identities.ts'
 import type { Identities } from './tasks/identities.ts'
-import type { StoredTimer, StoredTimers, TimerId } from './timers.ts'
+import type { StoredTimer, StoredTimers } from './stored-timers.ts'
+import type { TimerId } from './timers.ts'
+import type { Outcome } from './stacks.ts'
 
 export type CommandKind = 'command' | 'timer'
-
-/** A command or timer that has run, or a record's migration that has failed. */
-export interface Outcome {
-  readonly kind: CommandKind | 'migration'
-  /** The name of the command, or the key of the record. */
-  readonly name: string
-  /** The response, if the function has thrown. */
-  readonly failure: string | undefined
-  readonly thrown?: unknown
-}
 
 /** What a batch needs of its replica. */
 export type BatchContext = Pick<ProgramContext, 'machine' | 'checkGrowth' | 'store'>
@@ -178,8 +170,8 @@ export class CommandRunner {
   #undeclare(fields: readonly Field[]): void {
     if (fields.length === 0) return
     this.#erased.push(...fields)
-    const { version, ledger } = this.machine
-    const initial = copyOf(ledger?.initial as Container, 'initial')
+    const { version, initial: declared } = this.machine.requireLedger()
+    const initial = copyOf(declared, 'initial')
     for (const [path, key] of this.#erased) delete (valueAt(initial, path) as Container)[key]
     this.writes.add(JSON.stringify(['version', version, initial] satisfies Step))
   }

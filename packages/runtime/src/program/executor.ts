@@ -17,12 +17,13 @@ import { pageLength } from './entries.ts'
 import { recordInterruption, wasInterruptedTwice } from './interruptions.ts'
 import { NOT_MIGRATED, RESPONSES_LENGTH_MAX } from './messages.ts'
 import type { BatchRequest, CallRequest, MigrateRequest, Request } from './messages.ts'
-import { reportOutcomes } from './outcomes.ts'
+import { reportOutcomes } from './stacks.ts'
 import { catchUp, declare, proposeLines } from './proposer.ts'
 import { recordRunOf } from './records/trial-migration.ts'
 import type { Begin, Run } from './slow-functions.ts'
 import { GRACE_MS, interruptedError, keyOf, recordLimitOf, stoppedError } from './time-limits.ts'
 import type { TimerId } from './timers.ts'
+import { isTimer } from './stored-timers.ts'
 
 const BATCH_TIMERS_MAX = 256
 /** A batch blocks the event loop, so it takes no more requests after this time. */
@@ -176,7 +177,7 @@ export class Executor {
       this.#finishWhere((job) => pending.has(job) && job.results.length === job.requests.length)
     }
     this.#endTurnOf(pending.keys().next().value?.user)
-    if (outcome === true) reportOutcomes(this.#context, batch)
+    if (outcome === true) reportOutcomes(this.#context, batch.outcomes)
     else if (outcome !== false) throw outcome
     // A follower gets the result from the leader before it has applied the entry itself. Without
     // this wait, its next batch would read the old revision and be ignored.
@@ -221,7 +222,7 @@ export class Executor {
       if (machine.applying !== undefined || !machine.fitsProgram) return
       checkNotHeld(this.#context)
       this.#checkNoMigration()
-      const [base, beganMs] = [machine.ledger?.revision as number, host.clock.now()]
+      const [base, beganMs] = [machine.requireLedger().revision, host.clock.now()]
       this.#finishWhere(({ untilMs }) => untilMs <= beganMs)
       const nowMs = machine.program.hasContext ? timeMs?.() : undefined
       const batch = new Batch(this.#context, nowMs)
@@ -316,7 +317,8 @@ export class Executor {
       return runOf('command', name, keyOf(JSON.stringify({ type, name, session, seq, user })))
     }
     const { type, id, key } = work
-    const { name = '', at = 0 } = machine.timersOf(key)[id] ?? {}
+    const timer = machine.timersOf(key)[id]
+    const { name, at } = isTimer(timer) ? timer : { name: '', at: 0 }
     return runOf('command', name, keyOf(JSON.stringify({ type, name, at, idHash: keyOf(id), key })))
   }
 

@@ -1,37 +1,20 @@
 // The replicated record of timers whose command has thrown. A repeating timer ends at its first error, so an operator
 // must be able to see that later, also after a failover or restart.
-//
-// Release 0.3.0 keeps only `state` and `timers` in its snapshots. The record is therefore stored as one timer that is
-// never due, which hosts of that release replicate without knowing what it is.
 import type { Response } from './messages.ts'
-import { isTask } from './tasks/stored-task.ts'
-import { FAILURES_ID } from './timers.ts'
-import type { StoredTimer, StoredTimers } from './timers.ts'
+import { FAILURES_ID, failureLogIn, newFailureLog } from './stored-timers.ts'
+import type { FailedTimer, StoredTimers } from './stored-timers.ts'
 
 /** The limit is per command, so that a command that often refuses cannot displace the failure of a nightly job. */
 const FAILURES_PER_COMMAND_MAX = 10
 const ERROR_LENGTH_MAX = 256
 
-/** A timer whose command has thrown, or a task that has failed, at the time `at`. */
-export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user' | 'key'> {
-  /** Absent for a timer. */
-  readonly kind?: 'task' | undefined
-  readonly error: string
-}
-
-type Failures = Record<string, FailedTimer>
-
 /** Numbers of failures, by kind and function. */
 export type FailureCounts = Readonly<Record<'timer' | 'task', Map<string, number>>>
-
-function failuresIn(timers: StoredTimers): Failures | undefined {
-  return (timers[FAILURES_ID] as { readonly failures?: Failures } | undefined)?.failures
-}
 
 /** The failed timers with their ids. A host of release 0.3.0 schedules an id again without deleting its failure. */
 export function failedTimers(timers: StoredTimers): readonly (readonly [string, FailedTimer])[] {
   // During a batch, a deleted member is still in place.
-  return Object.entries(failuresIn(timers) ?? {}).filter(
+  return Object.entries(failureLogIn(timers)?.failures ?? {}).filter(
     ([id, failed]) => (failed as unknown) !== undefined && timers[id] === undefined,
   )
 }
@@ -46,16 +29,14 @@ export function errorText(response: string): string {
 export function recordFailure(
   timers: StoredTimers,
   id: string,
-  timer: StoredTimer,
+  timer: Omit<FailedTimer, 'error'>,
   response: string,
 ): void {
-  const { at, name, user, key } = timer
-  const kind = isTask(timer) ? 'task' : undefined
+  const { kind, at, name, user, key } = timer
   const failed: FailedTimer = { kind, at, name, user, key, error: errorText(response) }
-  const failures = failuresIn(timers)
+  const failures = failureLogIn(timers)?.failures
   if (failures === undefined) {
-    const record = { at: Number.MAX_SAFE_INTEGER, name: '', args: [], failures: { [id]: failed } }
-    timers[FAILURES_ID] = record
+    timers[FAILURES_ID] = newFailureLog({ [id]: failed })
     return
   }
   const earlier = Object.entries(failures)
@@ -67,7 +48,7 @@ export function recordFailure(
 
 /** Deletes the failure of a timer, and returns whether there was one. `timers` must belong to a draft. */
 export function forgetFailure(timers: StoredTimers, id: string): boolean {
-  const failures = failuresIn(timers)
+  const failures = failureLogIn(timers)?.failures
   return failures !== undefined && id in failures && delete failures[id]
 }
 

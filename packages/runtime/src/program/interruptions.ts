@@ -1,35 +1,26 @@
 // The replicated record of slow calls and timers whose host has failed while running them. One failure must not lose a
 // nightly job, so the function runs once more. The function may also have caused the failure, so there is no third run.
-//
-// The record shares the reserved timer of `failed-timers.ts`, which hosts of release 0.3.0 replicate too.
 import type { Change } from '../json/changes.ts'
 import { claimOf } from './claims.ts'
 import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import { catchUp, proposeLines } from './proposer.ts'
 import { GRACE_MS, keyOf } from './time-limits.ts'
-import { FAILURES_ID } from './timers.ts'
-import type { StoredTimers } from './timers.ts'
+import { FAILURES_ID, failureLogIn, newFailureLog } from './stored-timers.ts'
+import type { StoredTimers } from './stored-timers.ts'
 
 /** Each entry takes the failure of a host, so older entries belong to functions that have long ended. */
 const INTERRUPTIONS_MAX = 32
 
-/** The id of the function of each interruption, oldest first. */
-type Interruptions = readonly string[]
-
-function interruptionsIn(timers: StoredTimers): Interruptions {
-  return (timers[FAILURES_ID] as { interrupted?: Interruptions } | undefined)?.interrupted ?? []
-}
-
 export function wasInterruptedTwice(timers: StoredTimers, id: string): boolean {
-  const ids = interruptionsIn(timers)
+  const ids = failureLogIn(timers)?.interrupted ?? []
   return ids.indexOf(id) !== ids.lastIndexOf(id)
 }
 
 export function interruptionChange(timers: StoredTimers, id: string): Change {
-  const interrupted = [...interruptionsIn(timers), id].slice(-INTERRUPTIONS_MAX)
-  const empty = { at: Number.MAX_SAFE_INTEGER, name: '', args: [], failures: {} }
-  return ['set', ['timers'], FAILURES_ID, { ...empty, ...timers[FAILURES_ID], interrupted }]
+  const log = failureLogIn(timers) ?? newFailureLog({})
+  const interrupted = [...(log.interrupted ?? []), id].slice(-INTERRUPTIONS_MAX)
+  return ['set', ['timers'], FAILURES_ID, { ...log, interrupted }]
 }
 
 /** Logs an interruption at the current revision, so that it counts once however many hosts have noticed it. */
@@ -40,7 +31,7 @@ export async function recordInterruption(
 ): Promise<void> {
   const { machine, host, logFields } = context
   const line = lineOf([JSON.stringify(interruptionChange(machine.timersOf(), id))])
-  if (await proposeLines(context, [line], machine.ledger?.revision ?? 0, {}))
+  if (await proposeLines(context, [line], machine.requireLedger().revision, {}))
     host.logger.warn({ ...logFields, command: name }, 'a slow command was interrupted')
   await catchUp(context)
 }

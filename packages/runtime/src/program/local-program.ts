@@ -4,7 +4,6 @@ import { Batch } from './batch.ts'
 import { encodeEntry, lineOf } from './entries.ts'
 import type { Header, Step } from './entries.ts'
 import { ProgramMachine } from './machine.ts'
-import type { Ledger } from './machine.ts'
 import type { BatchRequest } from './messages.ts'
 import { migrationSteps } from './migration.ts'
 import type { Program } from './program.ts'
@@ -55,9 +54,9 @@ export class LocalProgram {
   }
 
   #raiseVersion(): void {
-    const { program, ledger, form, declaration } = this.machine
+    const { program, form, declaration } = this.machine
     if (form.migrationEntry === 'raise') return this.#apply({ ...declaration, type: 'raise' })
-    const steps = migrationSteps(this, ledger as Ledger, (work) => work())
+    const steps = migrationSteps(this, this.machine.requireLedger(), (work) => work())
     const last = JSON.stringify(['version', program.version, program.initial] satisfies Step)
     this.#commit([...steps, [last]].map((changes) => lineOf(changes)))
   }
@@ -79,7 +78,7 @@ export class LocalProgram {
   }
 
   #commit(lines: readonly string[]): void {
-    this.#apply({ type: 'page', base: (this.machine.ledger as Ledger).revision }, lines.join(''))
+    this.#apply({ type: 'page', base: this.machine.requireLedger().revision }, lines.join(''))
   }
 
   #apply(header: Header, text?: string): void {

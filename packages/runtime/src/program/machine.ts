@@ -33,7 +33,7 @@
 //
 // A snapshot holds the state, the sessions, the revision and any staged pages of one moment, so
 // both rules survive restarts and moves. For a restore from a backup, see `revise`.
-import { QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
+import { QuorateError, assert, createRandom, defined, encodeUtf8 } from '@quorate/core'
 import type {
   Clock,
   Command,
@@ -70,7 +70,7 @@ import { withStack } from './stacks.ts'
 import type { Failure } from './stacks.ts'
 import { TimersAndTasks } from './tasks/task-index.ts'
 import type { TaskIndex } from './tasks/task-index.ts'
-import type { StoredTimers } from './timers.ts'
+import type { StoredTimers } from './stored-timers.ts'
 import { recordForm } from './records/record-form.ts'
 import { sharedForm } from './shared-form.ts'
 import type { StateForm } from './state-form.ts'
@@ -195,6 +195,10 @@ export class ProgramMachine implements StateMachine {
       )
     }
     return this.#declared === initial
+  }
+
+  requireLedger(): Ledger {
+    return defined(this.ledger, 'batches, claims and migrations follow a declaration')
   }
 
   /** The timers of the shard, or of a key in a store with `perKey`, for reading. */
@@ -408,7 +412,8 @@ export class ProgramMachine implements StateMachine {
         return
       case 'version': {
         const initial = copyOf(step[2] as Container, 'initial')
-        this.ledger = { ...(this.ledger as Ledger), version: step[1], initial }
+        assert(step[1] >= this.version, 'a batch never lowers the version of a state')
+        this.ledger = { ...this.requireLedger(), version: step[1], initial }
         this.reportRecord(undefined)
         return
       }
@@ -425,9 +430,9 @@ export class ProgramMachine implements StateMachine {
   #applyChange(change: Change): void {
     if (change[1][0] === 'timers') {
       const id = change[1][1] ?? (change[2] as string)
-      this.timers.remove(this.timersOf()[id])
+      this.timers.leave(this.timersOf()[id])
       this.tree.apply(change)
-      this.timers.add(this.timersOf()[id], id)
+      this.timers.enter(this.timersOf()[id], id)
     } else this.form.apply(this, change)
   }
 

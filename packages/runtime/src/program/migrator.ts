@@ -88,7 +88,7 @@ export class Migrator {
     if (migrator === host.id) return this.#isMigrating
     const nowMs = host.clock.now()
     if (this.#progress[0] !== machine.ledger) this.#progress = [machine.ledger, nowMs]
-    const revision = machine.ledger?.revision as LogIndex
+    const { revision } = machine.requireLedger()
     const limitMs = host.reachable(migrator)
       ? CLAIM_MS.reachable
       : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)

@@ -5,7 +5,6 @@ import { guardingBuiltIns } from '../json/built-ins.ts'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
-import { refuseInternal } from './internal-commands.ts'
 import { resultResponse } from './messages.ts'
 import type { Invocation } from './messages.ts'
 import { timeLimitsOf } from './time-limits.ts'
@@ -121,4 +120,14 @@ export function runMigration(
     throw new TypeError(
       'a migration must change the state in place, synchronously, and return nothing',
     )
+}
+
+/** @throws QuorateError `UNAUTHORIZED` if the command is internal */
+export function refuseInternal(
+  program: Pick<Program, 'internal'>,
+  name: string,
+): void {
+  if (!program.internal.includes(name)) return
+  const message = `"${name}" is an internal command: only timers, tasks and a host's own client can call it`
+  throw new QuorateError('UNAUTHORIZED', message)
 }

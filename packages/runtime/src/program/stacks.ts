@@ -3,17 +3,11 @@
 // A stack reveals paths and code, so a response has one only if its request has `isFromHost`. Every gateway since
 // release 0.3.0 rebuilds a remote request from the fields that it knows, so a remote caller cannot set it. Sessions record
 // the response without the stack, which keeps stacks out of retries, the replicated log and backups.
-import type { LogFields } from '@quorate/core'
-import type { Host } from '../api/host.ts'
 import type { Invocation, Response } from './messages.ts'
 import type { Program } from './program.ts'
+import type { ProgramContext } from './context.ts'
 
-/** The replica on which a function has thrown. */
-interface Reporter {
-  readonly host: Host
-  readonly logFields: LogFields
-  readonly machine: { readonly program: Program }
-}
+type Reporter = Pick<ProgramContext, 'host' | 'logFields' | 'machine' | 'onRun'>
 
 const STACK_LENGTH_MAX = 4_096
 const NAME_FIELDS = { command: 'command', timer: 'command', query: 'query', migration: 'key' }
@@ -30,6 +24,9 @@ export interface Failure {
   readonly failure: string
   readonly thrown?: unknown
 }
+
+/** A function that has run in a batch, and may have thrown. */
+export type Outcome = Omit<Failure, 'failure'> & { readonly failure: string | undefined }
 
 /** By function and log level. */
 type Pauses = Map<string, { readonly untilMs: number; suppressed: number }>
@@ -78,6 +75,14 @@ export function logFailure(context: Reporter, { kind, name, failure, thrown }: F
     },
     kind === 'timer' ? 'the command of a timer has failed' : `a ${kind} has failed`,
   )
+}
+
+/** Counts the functions of an applied batch, and logs their failures. */
+export function reportOutcomes(context: Reporter, outcomes: readonly Outcome[]): void {
+  for (const { kind, name, failure, thrown } of outcomes) {
+    if (kind !== 'migration') context.onRun?.(kind, failure !== undefined)
+    if (failure !== undefined) logFailure(context, { kind, name, failure, thrown })
+  }
 }
 
 function pausesOf({ host, machine: { program } }: Reporter): Pauses {

@@ -3,7 +3,9 @@ import { footprint } from '../json/values.ts'
 import type { CommandRunner } from './command-runner.ts'
 import { cancelTimer, forgetFailure, recordFailure } from './failed-timers.ts'
 import { isErrorResponse } from './messages.ts'
-import type { StoredTimer, TimerId } from './timers.ts'
+import { isTimer } from './stored-timers.ts'
+import type { StoredTimer } from './stored-timers.ts'
+import type { TimerId } from './timers.ts'
 import { migrateRecord } from './records/record-commands.ts'
 
 /** A timer has no caller who could retry. It waits this long for free space, or for a host that has its command. */
@@ -18,7 +20,7 @@ const POSTPONE_MS = 5_000
 export function fireTimer(runner: CommandRunner, due: TimerId): void {
   const { machine } = runner
   const timer = machine.timersOf(due.key)[due.id]
-  if (timer === undefined || timer.at > runner.now()) return
+  if (!isTimer(timer) || timer.at > runner.now()) return
   if (runner.deferredKeys.has(due.key)) return
   if (!machine.isOld(due.key)) return runCommand(runner, due, timer)
   runner.deferredKeys.add(due.key)

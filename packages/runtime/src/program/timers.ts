@@ -1,20 +1,4 @@
 // Finds the timers that are due. The timers themselves are part of the replicated tree.
-import type { Invocation } from './messages.ts'
-
-/** A command that runs at a time, in milliseconds since 1970. */
-export interface StoredTimer extends Invocation {
-  readonly at: number
-  /** What the command starts derives its identity from this UUID; see `tasks/identities.ts`. */
-  readonly identity?: string | undefined
-  /** Marks the `done` or `failed` command of a task. */
-  readonly isOutcome?: true
-}
-
-/** The timers of a group or record, by id. */
-export type StoredTimers = Record<string, StoredTimer | undefined>
-
-/** The reserved id under which `failed-timers.ts` keeps its record. */
-export const FAILURES_ID = '\0quorate.failures'
 
 /** Identifies a timer in its shard. Only the timers of records have a key here. */
 export interface TimerId {
@@ -22,7 +6,7 @@ export interface TimerId {
   readonly key?: string | undefined
 }
 
-type Timed = Pick<StoredTimer, 'at'>
+type Timed = { readonly at: number }
 
 interface Slot extends TimerId {
   readonly at: number
@@ -33,11 +17,7 @@ interface Slot extends TimerId {
 /** A binary heap of timers. Remove a timer before it is changed or deleted, and add it afterwards. */
 export class TimerQueue {
   readonly #heap: Slot[] = []
-  readonly #slots = new Map<Timed | undefined, Slot>()
-
-  constructor(timers: StoredTimers) {
-    for (const id in timers) this.add(timers[id], id)
-  }
+  readonly #slots = new Map<Timed, Slot>()
 
   get size(): number {
     return this.#heap.length
@@ -48,14 +28,13 @@ export class TimerQueue {
     return this.#heap[0]?.at ?? Infinity
   }
 
-  add(timer: Timed | undefined, id: string, key?: string): void {
-    if (timer === undefined || id === FAILURES_ID) return
+  add(timer: Timed, id: string, key?: string): void {
     const slot = { at: timer.at, id, key, index: 0 }
     this.#slots.set(timer, slot)
     this.#settle(slot, this.#heap.length)
   }
 
-  remove(timer: Timed | undefined): void {
+  remove(timer: Timed): void {
     const slot = this.#slots.get(timer)
     if (slot === undefined) return
     this.#slots.delete(timer)

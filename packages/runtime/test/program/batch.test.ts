@@ -13,7 +13,7 @@ import { programOf } from '../../src/program/program.ts'
 import { encodeResults, linesOf, requestBatcher } from '../../src/program/request-batcher.ts'
 import { SlowFunctions } from '../../src/program/slow-functions.ts'
 import { TimerQueue } from '../../src/program/timers.ts'
-import type { StoredTimers } from '../../src/program/timers.ts'
+import type { StoredTimer } from '../../src/program/stored-timers.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const initial = { count: 0 }
@@ -124,17 +124,17 @@ test('a command that needs an unknown time has no effect, even if it catches the
 })
 
 test(`the timer queue lists due timers in order through replacements and cancellations (SOAK_SEED=${seed})`, () => {
-  const [random, timers] = [createRandom(seed), {} as StoredTimers]
-  const queue = new TimerQueue(timers)
+  const [random, timers] = [createRandom(seed), {} as Record<string, StoredTimer>]
+  const queue = new TimerQueue()
   for (let step = 1; step <= 6_000; step++) {
     const id = `t${random.below(40)}`
-    queue.remove(timers[id])
+    if (timers[id]) queue.remove(timers[id])
     if (random.below(3) === 0) delete timers[id]
     else timers[id] = { at: random.below(100), name: '', args: [] }
-    queue.add(timers[id], id)
+    if (timers[id]) queue.add(timers[id], id)
     if (step % 50 > 0) continue
     const times = Object.values(timers)
-      .map((timer) => timer!.at)
+      .map((timer) => timer.at)
       .sort((a, b) => a - b)
     expect(queue.due(30, 8).map((due) => timers[due.id]?.at)).toEqual(
       times.filter((at) => at <= 30).slice(0, 8),

@@ -2,31 +2,12 @@
 // and from there to the leaders of the shards.
 import { QuorateError, checkInteger, decodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
+import type { TimerRef, TimerRow } from '@quorate/runtime/internal'
+
+export type { TimerRef, TimerRow }
 
 /** The most rows of a page. */
 export const TIMER_ROWS_MAX = 1_000
-
-/** Identifies a row. Timers and tasks share their ids. */
-export interface TimerRef {
-  readonly kind: 'timer' | 'task'
-  readonly shard: ShardId
-  readonly id: string
-  /** With `initial`, ids are unique in a shard, and the key is only that of the scheduling command. */
-  readonly key?: string | undefined
-}
-
-/** A timer or task as operators see it. Its arguments are left out, because they can be large. */
-export interface TimerRow extends TimerRef {
-  readonly state: 'waiting' | 'running' | 'failed'
-  /** The number of a task's attempts that have started. */
-  readonly attempt?: number | undefined
-  /** The function that the timer runs. */
-  readonly name: string
-  /** When the timer is due or has failed, or when the lease of a running task ends, in milliseconds since 1970. */
-  readonly atMs: number
-  readonly user?: string | undefined
-  readonly error?: string | undefined
-}
 
 /** Selects a page of the rows that match all given filters. */
 export interface TimerFilter {

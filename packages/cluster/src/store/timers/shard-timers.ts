@@ -1,13 +1,8 @@
 // Lists and cancels the timers and tasks of one shard, on its leader.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
-import type { CallOptions, Replica, ShardId } from '@quorate/core'
-import { EXPIRED, FAILURES_ID, failedTimers, isTask } from '@quorate/runtime/internal'
-import type {
-  CancelRequest,
-  ProgramMachine,
-  ProgramReplica,
-  StoredTimers,
-} from '@quorate/runtime/internal'
+import type { CallOptions, Replica } from '@quorate/core'
+import { EXPIRED, timerRows } from '@quorate/runtime/internal'
+import type { CancelRequest, ProgramReplica } from '@quorate/runtime/internal'
 import { cursorAfter, parseCursor, parseTimerMessage, timersNotSupported } from './protocol.ts'
 import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 
@@ -41,7 +36,7 @@ export async function listShardTimers(
     (user === undefined || row.user === user) &&
     (state === undefined || row.state === state)
   // One more row than the limit shows whether another page follows.
-  const rows = firstById(rowsOfShard(machine, key), matches, limit + 1)
+  const rows = firstById(timerRows(machine, key), matches, limit + 1)
   return encodeUtf8(JSON.stringify(pageOf(rows, limit)))
 }
 
@@ -67,28 +62,6 @@ export function pageOf(sorted: readonly TimerRow[], limit: number): TimerPage {
       return { rows: sorted.slice(0, at + 1), next: cursorAfter(row) }
   }
   return { rows: sorted }
-}
-
-function* rowsOfShard(machine: ProgramMachine, onlyKey: string | undefined): Generator<TimerRow> {
-  for (const key of machine.form.timerScopes(machine, onlyKey))
-    yield* rowsOf(machine.timersOf(key), machine.shard, key)
-}
-
-function* rowsOf(timers: StoredTimers, shard: ShardId, recordKey?: string): Generator<TimerRow> {
-  for (const [id, { kind = 'timer', key = recordKey, at, name, user, error }] of failedTimers(
-    timers,
-  ))
-    yield { kind, shard, id, key, state: 'failed', name, atMs: at, user, error }
-  for (const id in timers) {
-    const timer = timers[id]
-    if (timer === undefined || id === FAILURES_ID) continue
-    const { name, user, key = recordKey } = timer
-    if (isTask(timer)) {
-      const { at, lease, started: attempt, error } = timer.task
-      const state = lease === undefined ? 'waiting' : 'running'
-      yield { kind: 'task', shard, id, key, state, name, atMs: at, user, attempt, error }
-    } else yield { kind: 'timer', shard, id, key, state: 'waiting', name, atMs: timer.at, user }
-  }
 }
 
 function isAfter(row: TimerRow, other: Pick<TimerRef, 'id' | 'key'>): boolean {

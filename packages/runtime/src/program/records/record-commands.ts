@@ -2,7 +2,7 @@
 import type { CommandKind, CommandRunner } from '../command-runner.ts'
 import { errorText } from '../failed-timers.ts'
 import type { Invocation } from '../messages.ts'
-import { isTask } from '../tasks/stored-task.ts'
+import { isTimer } from '../stored-timers.ts'
 import { isStopped, migratedCopy, migrationCodeOf, notMigratedError } from './record-migration.ts'
 import * as recordWrites from './record-writes.ts'
 import { needsMigration } from './record.ts'
@@ -85,9 +85,7 @@ function storeMigrated(runner: CommandRunner, key: string, record: StoredRecord)
   // A migration that schedules a stored timer again only converts it. The timer may have fired before a restore.
   const ofTimer = (id: string): string => {
     const stored = record.timers?.[id]
-    return stored === undefined || isTask(stored)
-      ? runner.randomIdentities.ofTimer(id)
-      : runner.identityOf({ id, key }, stored)
+    return isTimer(stored) ? runner.identityOf({ id, key }, stored) : runner.randomIdentities.ofTimer(id)
   }
   const where = { key, shard, now: runner.now, identities: { ofTimer } }
   const migrated = runner.guarded(() => migratedCopy(program, record, where))

@@ -5,9 +5,8 @@ import type { Change } from '../../json/changes.ts'
 import type { Tree } from '../../json/tree.ts'
 import { countFailures } from '../failed-timers.ts'
 import type { FailureCounts } from '../failed-timers.ts'
-import { isTask } from '../tasks/stored-task.ts'
-import { FAILURES_ID } from '../timers.ts'
-import type { TimerQueue } from '../timers.ts'
+import { FAILURES_ID, isTask } from '../stored-timers.ts'
+import type { TimersAndTasks } from '../tasks/task-index.ts'
 import type { StoredRecord, StoredRecords } from './record.ts'
 
 const KEYS_PER_TURN = 8_192
@@ -23,10 +22,10 @@ export class RecordIndex {
   /** The keys whose migration has failed. */
   readonly failed: Set<string> = new Set()
   readonly #tree: Tree
-  readonly #queue: TimerQueue
+  readonly #queue: TimersAndTasks
   readonly #sizeByVersion = new Map<number, number>()
 
-  constructor(tree: Tree, queue: TimerQueue) {
+  constructor(tree: Tree, queue: TimersAndTasks) {
     this.#tree = tree
     this.#queue = queue
   }
@@ -103,12 +102,12 @@ export class RecordIndex {
   /** The timers of a failed record cannot run. In the queue, they would be due again and again. Its tasks need no state. */
   #enterTimer(key: string, { timers, failure }: StoredRecord, id: string): void {
     if (id === FAILURES_ID) countFailures(this.failureCounts, { [id]: timers?.[id] }, 1)
-    if (failure === undefined || isTask(timers?.[id])) this.#queue.add(timers?.[id], id, key)
+    if (failure === undefined || isTask(timers?.[id])) this.#queue.enter(timers?.[id], id, key)
   }
 
   #leaveTimer({ timers }: StoredRecord, id: string): void {
     if (id === FAILURES_ID) countFailures(this.failureCounts, { [id]: timers?.[id] }, -1)
-    this.#queue.remove(timers?.[id])
+    this.#queue.leave(timers?.[id])
   }
 
   #count({ version, state }: StoredRecord, change: number): void {

@@ -1,6 +1,7 @@
 // The stored form of one key of a store with `perKey` (ADR 102).
 import type { Container } from '../../json/values.ts'
-import type { StoredTimer, StoredTimers } from '../timers.ts'
+import { isTask, isTimer } from '../stored-timers.ts'
+import type { StoredTimers, TimersMember } from '../stored-timers.ts'
 
 /** Everything that belongs to a key. It refers to nothing outside itself, so it is valid in any shard. */
 export interface StoredRecord {
@@ -30,6 +31,6 @@ export function needsMigration(record: StoredRecord | undefined, version: number
 }
 
 /** A started task stays when its key is deleted, so that a command can send a last message and delete its record. */
-export function outlivesRecord(timer: StoredTimer | undefined): boolean {
-  return timer !== undefined && ('task' in timer || timer.isOutcome === true)
+export function outlivesRecord(timer: TimersMember | undefined): boolean {
+  return isTask(timer) || (isTimer(timer) && timer.isOutcome === true)
 }

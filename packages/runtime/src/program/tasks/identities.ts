@@ -5,7 +5,7 @@
 // The derivation is part of the stored format: a later release must compute the same identities from a backup.
 import { encodeUtf8 } from '@quorate/core'
 import type { Random } from '@quorate/core'
-import type { StoredTimer } from '../timers.ts'
+import type { StoredTimer } from '../stored-timers.ts'
 import { sha256 } from './sha256.ts'
 
 /** The identities of what one run of a function starts. */

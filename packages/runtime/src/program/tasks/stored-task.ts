@@ -1,10 +1,8 @@
 // A task in the replicated state, and how `this.task` creates one.
-//
-// A task is stored among the timers, so that it is moved, backed up and cancelled like a timer. As a timer it is never due:
-// hosts of release 0.3.0 therefore replicate it without running or dropping it. Its real due time is `task.at`.
 import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
 import { copyOf } from '../../json/values.ts'
-import type { StoredTimer } from '../timers.ts'
+import type { Invocation } from '../messages.ts'
+import { neverDue } from '../stored-timers.ts'
 
 const DEFAULTS = { attempts: 10, timeoutMs: 60_000 }
 const NAME_LENGTH_MAX = 256
@@ -40,7 +38,7 @@ export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
 }
 
 /** `name` and `args` are those of the host's function. */
-export interface StoredTask extends StoredTimer {
+export interface StoredTask extends Invocation {
   readonly task: TaskState
 }
 
@@ -49,10 +47,6 @@ interface Origin {
   readonly commands: object
   readonly nowMs: number
   readonly keyOf: (name: string, args: object) => string
-}
-
-export function isTask(timer: StoredTimer | undefined): timer is StoredTask {
-  return timer !== undefined && 'task' in timer
 }
 
 /** Validates the arguments of `this.task`, and returns the task with its id. */
@@ -88,7 +82,7 @@ export function newTask(
     at: Math.floor(nowMs),
     started: 0,
   }
-  return [id, { at: Number.MAX_SAFE_INTEGER, name, args, task }]
+  return [id, neverDue({ name, args, task })]
 }
 
 /** JSON has no `Infinity`, so the largest value stands for it. */

@@ -1,7 +1,8 @@
 // What a replica derives from its stored tasks: where each is, and which are due.
 import { TimerQueue } from '../timers.ts'
-import type { StoredTimer, StoredTimers, TimerId } from '../timers.ts'
-import { isTask } from './stored-task.ts'
+import { isTask, isTimer } from '../stored-timers.ts'
+import type { StoredTimers, TimersMember } from '../stored-timers.ts'
+import type { TimerId } from '../timers.ts'
 import type { StoredTask } from './stored-task.ts'
 
 /** The tasks of a shard, by idempotency key. */
@@ -44,7 +45,7 @@ export class TaskIndex {
 
   add(stored: StoredTask, id: string, key: string | undefined): void {
     const { name, task } = stored
-    const queue = this.#queues.get(name) ?? new TimerQueue({})
+    const queue = this.#queues.get(name) ?? new TimerQueue()
     queue.add(task, task.idempotencyKey)
     this.#queues.set(name, queue)
     this.#entries.set(task.idempotencyKey, { id, key, stored })
@@ -62,17 +63,17 @@ export class TimersAndTasks extends TimerQueue {
   readonly tasks: TaskIndex = new TaskIndex()
 
   constructor(timers: StoredTimers) {
-    super({})
-    for (const id in timers) this.add(timers[id], id)
+    super()
+    for (const id in timers) this.enter(timers[id], id)
   }
 
-  override add(timer: StoredTimer | undefined, id: string, key?: string): void {
+  enter(timer: TimersMember | undefined, id: string, key?: string): void {
     if (isTask(timer)) this.tasks.add(timer, id, key)
-    else super.add(timer, id, key)
+    else if (isTimer(timer)) this.add(timer, id, key)
   }
 
-  override remove(timer: StoredTimer | undefined): void {
+  leave(timer: TimersMember | undefined): void {
     if (isTask(timer)) this.tasks.remove(timer)
-    else super.remove(timer)
+    else if (isTimer(timer)) this.remove(timer)
   }
 }

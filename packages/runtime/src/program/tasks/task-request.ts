@@ -1,7 +1,7 @@
 // Runs a step of a task within a batch.
 import type { CommandRunner } from '../command-runner.ts'
 import { recordFailure } from '../failed-timers.ts'
-import { isTask } from './stored-task.ts'
+import { isTask } from '../stored-timers.ts'
 import type { StoredTask } from './stored-task.ts'
 import { runTaskStep } from './task-steps.ts'
 import type { StepContext, TaskRequest } from './task-steps.ts'
@@ -27,7 +27,7 @@ export function runTaskRequest(runner: CommandRunner, request: TaskRequest): boo
         else timers[id] = timer
         // An `ApplicationError` that a command handles, such as a declined card, needs no operator.
         if (error !== undefined && (timer === undefined || error.details === undefined))
-          recordFailure(timers, id, { ...current, at: nowMs }, JSON.stringify({ error }))
+          recordFailure(timers, id, { ...current, kind: 'task', at: nowMs }, JSON.stringify({ error }))
       }
       isAccepted = runTaskStep(timers[id] as StoredTask, request, {
         nowMs,

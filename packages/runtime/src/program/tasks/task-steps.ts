@@ -5,7 +5,7 @@
 import { backoffMs } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { errorText } from '../failed-timers.ts'
-import type { StoredTimer } from '../timers.ts'
+import type { StoredTimer } from '../stored-timers.ts'
 import type { StoredTask, TaskState } from './stored-task.ts'
 import type { TaskError, TaskOutcome } from './task-outcome.ts'
 
