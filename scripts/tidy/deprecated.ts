@@ -14,7 +14,7 @@ const exempt: ReadonlySet<string> = new Set([
   'CHANGELOG.md',
   'docs/operate/upgrades.md',
   'packages/cluster/src/store/sharded-store.ts',
-  'packages/runtime/src/program/session-client.ts',
+  'packages/runtime/src/program/calls/session-client.ts',
 ])
 
 /** The parts of a file that users copy or follow. */

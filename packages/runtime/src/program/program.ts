@@ -5,10 +5,10 @@ import { guardingBuiltIns } from '../json/built-ins.ts'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
-import { resultResponse } from './messages.ts'
-import type { Invocation } from './messages.ts'
-import { timeLimitsOf } from './time-limits.ts'
-import type { TimeLimitOptions, TimeLimits } from './time-limits.ts'
+import { resultResponse } from './calls/messages.ts'
+import type { Invocation } from './calls/messages.ts'
+import { timeLimitsOf } from './limits/time-limits.ts'
+import type { TimeLimitOptions, TimeLimits } from './limits/time-limits.ts'
 
 const ARGUMENTS_MAX = 131_072
 
@@ -123,10 +123,7 @@ export function runMigration(
 }
 
 /** @throws QuorateError `UNAUTHORIZED` if the command is internal */
-export function refuseInternal(
-  program: Pick<Program, 'internal'>,
-  name: string,
-): void {
+export function refuseInternal(program: Pick<Program, 'internal'>, name: string): void {
   if (!program.internal.includes(name)) return
   const message = `"${name}" is an internal command: only timers, tasks and a host's own client can call it`
   throw new QuorateError('UNAUTHORIZED', message)

@@ -2,7 +2,7 @@
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Clock, Random } from '@quorate/core'
 import { copyOf } from '../json/values.ts'
-import { SessionClient } from '../program/session-client.ts'
+import { SessionClient } from '../program/calls/session-client.ts'
 
 /** Options of {@link commandClient}. */
 export interface CommandClientOptions {

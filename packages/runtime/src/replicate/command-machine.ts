@@ -1,6 +1,6 @@
 // A state machine made of an initial value and named functions, with sessions, rollback and snapshots built in.
 import type { StateMachine } from '@quorate/core'
-import { ProgramMachine } from '../program/machine.ts'
+import { ProgramMachine } from '../program/state/machine.ts'
 import { programOf } from '../program/program.ts'
 import { ON_OPEN } from '../replica/companion.ts'
 import type { OpenHook } from '../replica/companion.ts'

@@ -2,9 +2,9 @@
 import { crc32c, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import type { Host } from '../api/host.ts'
-import { NOT_REPLAYED } from '../program/machine.ts'
-import type { ProgramMachine } from '../program/machine.ts'
-import { ProgramReplica } from '../program/program-replica.ts'
+import { NOT_REPLAYED } from '../program/state/machine.ts'
+import type { ProgramMachine } from '../program/state/machine.ts'
+import { ProgramReplica } from '../program/replica/program-replica.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 
 interface ServeOptions {

@@ -1,14 +1,14 @@
 // No key from a caller makes a command, timer, query or migration change a built-in object.
 import { expect, test } from 'vitest'
 import { guardingBuiltIns } from '../../src/json/built-ins.ts'
-import { Batch } from '../../src/program/batch.ts'
-import type { ProgramContext } from '../../src/program/context.ts'
-import { encodeEntry } from '../../src/program/entries.ts'
-import { ProgramMachine } from '../../src/program/machine.ts'
-import { migrationSteps } from '../../src/program/migration.ts'
+import { Batch } from '../../src/program/batches/batch.ts'
+import type { ProgramContext } from '../../src/program/replica/context.ts'
+import { encodeEntry } from '../../src/program/state/entries.ts'
+import { ProgramMachine } from '../../src/program/state/machine.ts'
+import { migrationSteps } from '../../src/program/store/migrations/migration.ts'
 import { programOf } from '../../src/program/program.ts'
-import { Queries } from '../../src/program/queries.ts'
-import { SlowFunctions } from '../../src/program/slow-functions.ts'
+import { Queries } from '../../src/program/replica/queries.ts'
+import { SlowFunctions } from '../../src/program/limits/slow-functions.ts'
 import type { Untyped } from './trees.ts'
 
 const initial = { count: 0, list: [], text: '' }

@@ -2,17 +2,21 @@
 import { Readable } from 'node:stream'
 import { QuorateError, createRandom, decodeUtf8, encodeUtf8, systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { Batch } from '../../src/program/batch.ts'
-import { APPLIED, STALE, decodeEntry, encodeEntry } from '../../src/program/entries.ts'
-import { notRun } from '../../src/program/executor.ts'
-import { ProgramMachine } from '../../src/program/machine.ts'
-import { EXPIRED } from '../../src/program/messages.ts'
-import { askPeer } from '../../src/program/peers.ts'
+import { Batch } from '../../src/program/batches/batch.ts'
+import { APPLIED, STALE, decodeEntry, encodeEntry } from '../../src/program/state/entries.ts'
+import { notRun } from '../../src/program/batches/executor.ts'
+import { ProgramMachine } from '../../src/program/state/machine.ts'
+import { EXPIRED } from '../../src/program/calls/messages.ts'
+import { askPeer } from '../../src/program/replica/peers.ts'
 import { programOf } from '../../src/program/program.ts'
-import { proposeLines } from '../../src/program/proposer.ts'
-import { requestBatcher } from '../../src/program/request-batcher.ts'
-import { Sessions } from '../../src/program/sessions.ts'
-import { blockingHost, proposeForReplay, snapshotPolicyOf } from '../../src/program/upgrade.ts'
+import { proposeLines } from '../../src/program/batches/proposer.ts'
+import { requestBatcher } from '../../src/program/calls/request-batcher.ts'
+import { Sessions } from '../../src/program/state/sessions.ts'
+import {
+  blockingHost,
+  proposeForReplay,
+  snapshotPolicyOf,
+} from '../../src/program/replica/upgrade.ts'
 
 const clock = systemClock()
 const commands = {

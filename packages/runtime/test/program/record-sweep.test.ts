@@ -1,10 +1,10 @@
 // The pace at which a host migrates records in the background.
 import { defaultLimits, encodeUtf8, sleep } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { BackgroundJob } from '../../src/program/background.ts'
-import type { ProgramContext } from '../../src/program/context.ts'
-import { MIGRATED } from '../../src/program/messages.ts'
-import { RecordSweep } from '../../src/program/records/record-sweep.ts'
+import { BackgroundJob } from '../../src/program/replica/background.ts'
+import type { ProgramContext } from '../../src/program/replica/context.ts'
+import { MIGRATED } from '../../src/program/calls/messages.ts'
+import { RecordSweep } from '../../src/program/store/records/record-sweep.ts'
 import { manualClock } from '../support/manual-clock.ts'
 
 test('the shards of a host pause for twice the duration of the last step, up to a second', async () => {

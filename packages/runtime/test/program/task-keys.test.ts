@@ -2,13 +2,13 @@
 import { createHash } from 'node:crypto'
 import { createRandom, systemClock } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
-import { Batch } from '../../src/program/batch.ts'
-import { encodeEntry, lineOf } from '../../src/program/entries.ts'
-import { ProgramMachine } from '../../src/program/machine.ts'
+import { Batch } from '../../src/program/batches/batch.ts'
+import { encodeEntry, lineOf } from '../../src/program/state/entries.ts'
+import { ProgramMachine } from '../../src/program/state/machine.ts'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
-import { derivedIdentities } from '../../src/program/tasks/identities.ts'
-import { sha256 } from '../../src/program/tasks/sha256.ts'
+import { derivedIdentities } from '../../src/program/store/tasks/identities.ts'
+import { sha256 } from '../../src/program/store/tasks/sha256.ts'
 
 type Self = Record<'task' | 'schedule' | 'now' | 'delete', (...args: unknown[]) => unknown>
 type State = { customers: string[] }
@@ -158,7 +158,7 @@ test('a restored timer that a migration schedules again repeats its keys', async
   const payload = encodeEntry({ type: 'page', base: revision }, line)
   await machine.apply([{ index: revision + 1, payload }])
   copy.call('set', ['ann'])
-  expect(machine.timersOf('k')['t']?.at).toBe(2)
+  expect(machine.timersOf('k')['t']).toHaveProperty('at', 2)
   expect(copy.run(1)).toEqual([shard.run(1)[0]])
 })
 

@@ -1,9 +1,9 @@
 // The steps of a task when requests race, repeat or share a batch.
 import { systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { Batch } from '../../src/program/batch.ts'
-import { encodeEntry } from '../../src/program/entries.ts'
-import { ProgramMachine } from '../../src/program/machine.ts'
+import { Batch } from '../../src/program/batches/batch.ts'
+import { encodeEntry } from '../../src/program/state/entries.ts'
+import { ProgramMachine } from '../../src/program/state/machine.ts'
 import { programOf } from '../../src/program/program.ts'
 
 type Self = Record<'task' | 'delete', (...args: unknown[]) => unknown>
@@ -95,5 +95,5 @@ test('a result beyond the quota is refused, and the task stays', () => {
 })
 
 test('a task is never due for release 0.3.0, which takes it for a timer', () => {
-  expect(withTask().machine.timersOf('k')['t']?.at).toBe(Number.MAX_SAFE_INTEGER)
+  expect(withTask().machine.timersOf('k')['t']).toHaveProperty('at', Number.MAX_SAFE_INTEGER)
 })

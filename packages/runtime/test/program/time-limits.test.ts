@@ -1,11 +1,11 @@
 // Real stops by the system clock, which can land anywhere in a command or in the code that records its changes.
 import { createRandom, systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { Batch } from '../../src/program/batch.ts'
-import { encodeEntry } from '../../src/program/entries.ts'
-import { ProgramMachine } from '../../src/program/machine.ts'
+import { Batch } from '../../src/program/batches/batch.ts'
+import { encodeEntry } from '../../src/program/state/entries.ts'
+import { ProgramMachine } from '../../src/program/state/machine.ts'
 import { programOf } from '../../src/program/program.ts'
-import { timeLimitsOf } from '../../src/program/time-limits.ts'
+import { timeLimitsOf } from '../../src/program/limits/time-limits.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const clock = systemClock()

@@ -50,7 +50,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'remote-stores-caller-gets-stack',
-    file: 'packages/runtime/src/program/stacks.ts',
+    file: 'packages/runtime/src/program/calls/stacks.ts',
     find: 'call.isFromHost !== true || ',
     replace: '',
     breaks: 'A remote caller never gets a stack.',
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'remote-stores-session-share',
-    file: 'packages/runtime/src/program/batch.ts',
+    file: 'packages/runtime/src/program/batches/batch.ts',
     find: 'call.isEndUser &&',
     replace: 'false &&',
     breaks: 'An end user cannot fill the session table.',

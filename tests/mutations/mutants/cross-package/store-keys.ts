@@ -38,7 +38,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'store-keys-restore-over-quota',
-    file: 'packages/runtime/src/program/records/repartition.ts',
+    file: 'packages/runtime/src/program/store/records/repartition.ts',
     find: 'this.sizes = this.#sizes',
     replace: '',
     breaks: 'A restore into other shards checks the quota.',

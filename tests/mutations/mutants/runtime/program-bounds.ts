@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-interruptions',
-    file: `${source}/interruptions.ts`,
+    file: `${source}/limits/interruptions.ts`,
     find: '.slice(-INTERRUPTIONS_MAX)',
     replace: '',
     breaks: 'The record of interruptions is bounded.',
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-job-overlaps',
-    file: `${source}/background.ts`,
+    file: `${source}/replica/background.ts`,
     find: "this.#state = 'running'",
     replace: '',
     breaks: 'A job never runs twice at once.',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-job-idle-timer',
-    file: `${source}/background.ts`,
+    file: `${source}/replica/background.ts`,
     find: 'if (dueInMs === Infinity) return',
     replace: '',
     breaks: 'An idle job has no timer.',
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-job-no-pause',
-    file: `${source}/background.ts`,
+    file: `${source}/replica/background.ts`,
     find: ' + pauseMs',
     replace: '',
     breaks: 'A job pauses between runs.',
@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-job-sleeps',
-    file: `${source}/background.ts`,
+    file: `${source}/replica/background.ts`,
     find: 'WAIT_MS_MAX = 5_000',
     replace: 'WAIT_MS_MAX = Infinity',
     breaks: 'A job notices a corrected clock.',
@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-job-starves',
-    file: `${source}/background.ts`,
+    file: `${source}/replica/background.ts`,
     find: 'if (atMs >= this.#timerAtMs) return',
     replace: '',
     breaks: 'Updates do not postpone a job.',
@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-job-early',
-    file: `${source}/background.ts`,
+    file: `${source}/replica/background.ts`,
     find: 'this.#work.dueInMs() <= 0',
     replace: 'true',
     breaks: 'A job runs only when it is due.',
@@ -71,7 +71,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-job-reopens',
-    file: `${source}/background.ts`,
+    file: `${source}/replica/background.ts`,
     find: "if (this.#state === 'running') ",
     replace: '',
     breaks: 'A job that is closed while it runs stays closed.',
@@ -79,7 +79,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-job-keeps-timer',
-    file: `${source}/background.ts`,
+    file: `${source}/replica/background.ts`,
     find: "'closed'\n    this.#timer?.cancel()",
     replace: "'closed'",
     breaks: 'A closed job has no timer.',
@@ -87,7 +87,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-calls',
-    file: `${source}/session-client.ts`,
+    file: `${source}/calls/session-client.ts`,
     find: 'this.#pending.size >= CALLS_MAX',
     replace: 'false',
     breaks: 'The calls of a client are bounded.',
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-command-size',
-    file: `${source}/program-replica.ts`,
+    file: `${source}/replica/program-replica.ts`,
     find: 'if (size <= limit) return',
     replace: 'if (true) return',
     breaks: 'An oversized command is refused.',
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-long-stack',
-    file: `${source}/stacks.ts`,
+    file: `${source}/calls/stacks.ts`,
     find: 'stack.length > 2 * half',
     replace: 'false',
     breaks: 'A stack is bounded.',
@@ -111,7 +111,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-odd-stack',
-    file: `${source}/stacks.ts`,
+    file: `${source}/calls/stacks.ts`,
     find: "if (typeof stack !== 'string') return undefined",
     replace: '',
     breaks: 'A stack is a string.',
@@ -119,7 +119,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-stack-throws',
-    file: `${source}/stacks.ts`,
+    file: `${source}/calls/stacks.ts`,
     find: 'catch {\n    return undefined',
     replace: 'catch (error) {\n    throw error',
     breaks: 'A function may throw any value.',
@@ -127,7 +127,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-refusal-stack',
-    file: `${source}/stacks.ts`,
+    file: `${source}/calls/stacks.ts`,
     find: ' || !UNEXPECTED.test(response)',
     replace: '',
     breaks: 'A refusal has no stack.',
@@ -135,7 +135,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-log-flood',
-    file: `${source}/stacks.ts`,
+    file: `${source}/calls/stacks.ts`,
     find: 'nowMs < pause.untilMs',
     replace: 'false',
     breaks: 'Failures are logged at a limited rate.',
@@ -143,7 +143,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-log-names',
-    file: `${source}/stacks.ts`,
+    file: `${source}/calls/stacks.ts`,
     find: 'Object.hasOwn(functions, name)',
     replace: 'true',
     breaks: 'Unknown names share one rate limit.',
@@ -151,7 +151,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-log-timer',
-    file: `${source}/stacks.ts`,
+    file: `${source}/calls/stacks.ts`,
     find: "kind === 'timer' || ",
     replace: '',
     breaks: 'The refusal of a timer is logged as an error.',
@@ -159,7 +159,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-log-refusal',
-    file: `${source}/stacks.ts`,
+    file: `${source}/calls/stacks.ts`,
     find: 'UNEXPECTED.test(failure)',
     replace: 'true',
     breaks: 'The refusal of a call is not logged as an error.',
@@ -167,7 +167,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-error-size',
-    file: `${source}/application-error.ts`,
+    file: `${source}/calls/application-error.ts`,
     find: 'json.length <= ERROR_DATA_LENGTH_MAX',
     replace: 'true',
     breaks: 'The data of an error is bounded.',
@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-error-json',
-    file: `${source}/application-error.ts`,
+    file: `${source}/calls/application-error.ts`,
     find: 'copyOf(value, name)',
     replace: 'value',
     breaks: 'The data of an error is JSON.',
@@ -183,7 +183,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-error-copy',
-    file: `${source}/application-error.ts`,
+    file: `${source}/calls/application-error.ts`,
     find: 'return JSON.parse(json)',
     replace: 'return value',
     breaks: 'An error keeps a copy of its data.',
@@ -191,7 +191,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-error-brand',
-    file: `${source}/application-error.ts`,
+    file: `${source}/calls/application-error.ts`,
     find: 'BRAND in Object(value)',
     replace: 'true',
     breaks: 'Other errors keep their details private.',
@@ -199,7 +199,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-bounds-error-subclass',
-    file: `${source}/application-error.ts`,
+    file: `${source}/calls/application-error.ts`,
     find: 'this === ApplicationError',
     replace: 'true',
     breaks: 'A subclass matches only its own instances.',

@@ -10,7 +10,7 @@ const loops = 'tests/integration/test/composition/replicate-time-limits.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'program-claims-erased-field',
-    file: `${source}/command-runner.ts`,
+    file: `${source}/batches/command-runner.ts`,
     find: 'if (erased !== undefined) this.#undeclare(erased())',
     replace: '',
     breaks: 'A field that old code erases returns.',
@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-undo-order',
-    file: `${source}/batch-writes.ts`,
+    file: `${source}/batches/batch-writes.ts`,
     find: 'this.#writes.pop()) this.#writes.at(-1)',
     replace: 'this.#writes.splice(kept, 1)) this.#writes.at(kept)',
     breaks: 'Later drafts are undone first.',
@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-failure-runs',
-    file: `${source}/command-runner.ts`,
+    file: `${source}/batches/command-runner.ts`,
     find: 'if (this.failure !== undefined) throw this.failure',
     replace: '',
     breaks: 'A stopped command does not run again.',
@@ -34,7 +34,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-no-undo',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'round?.batch.undo()',
     replace: '',
     breaks: 'A batch leaves the applied state alone.',
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-ignores-migration',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'this.#checkNoMigration()',
     replace: '',
     breaks: 'Commands wait for a migration.',
@@ -50,7 +50,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-declares-over-claim',
-    file: `${source}/proposer.ts`,
+    file: `${source}/batches/proposer.ts`,
     find: 'checkNotHeld(context)',
     replace: '',
     breaks: 'A declaration waits for a slow command.',
@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-failure-times-out',
-    file: `${source}/peers.ts`,
+    file: `${source}/replica/peers.ts`,
     find: 'hasAll && (',
     replace: 'false && (',
     breaks: 'A failed migration refuses calls at once.',
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-postponed-fails',
-    file: `${source}/session-client.ts`,
+    file: `${source}/calls/session-client.ts`,
     find: 'if (response === POSTPONED)',
     replace: 'if (false)',
     breaks: 'A postponed query is retried.',
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-shared-objects',
-    file: `${source}/migration.ts`,
+    file: `${source}/store/migrations/migration.ts`,
     find: 'if (at > 0)',
     replace: 'if (false)',
     breaks: 'Each migration gets a stored state.',
@@ -90,7 +90,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-large-claim',
-    file: `${source}/migrator.ts`,
+    file: `${source}/store/migrations/migrator.ts`,
     find: 'limitMs + workMs',
     replace: 'limitMs',
     breaks: 'A large state gets a longer claim.',
@@ -98,7 +98,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-stopped-migration',
-    file: `${source}/migrator.ts`,
+    file: `${source}/store/migrations/migrator.ts`,
     find: 'steps.throw(error)',
     replace: 'error',
     breaks: 'A stopped migration keeps the version.',
@@ -106,7 +106,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-running-query-spreads',
-    file: `${source}/queries.ts`,
+    file: `${source}/replica/queries.ts`,
     find: 'if (slow.mustWait(run))',
     replace: 'if (false)',
     breaks: 'A running query starts nowhere else.',
@@ -114,7 +114,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-stopped-query-spreads',
-    file: `${source}/slow-functions.ts`,
+    file: `${source}/limits/slow-functions.ts`,
     find: "if (state === 'stopped')",
     replace: 'if (false)',
     breaks: 'A stopped function starts on no other host.',
@@ -122,7 +122,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-claim-ends-early',
-    file: `${source}/interruptions.ts`,
+    file: `${source}/limits/interruptions.ts`,
     find: ' + claim.limitMs + GRACE_MS',
     replace: '',
     breaks: 'A claim outlasts its function.',
@@ -130,7 +130,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-claim-outlives-restart',
-    file: `${source}/interruptions.ts`,
+    file: `${source}/limits/interruptions.ts`,
     find: 'claim.host === host.id',
     replace: 'false',
     breaks: 'A restarted host ends its claim.',
@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-abandoned-timer-runs',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'if (lost !== undefined)',
     replace: 'if (false)',
     breaks: 'A timer is given up at its second interruption.',
@@ -146,7 +146,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-crash-loses-timer',
-    file: `${source}/interruptions.ts`,
+    file: `${source}/limits/interruptions.ts`,
     find: 'ids.indexOf(id) !== ids.lastIndexOf(id)',
     replace: 'ids.includes(id)',
     breaks: 'An interrupted timer runs once more.',
@@ -154,7 +154,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-any-limit',
-    file: `${source}/time-limits.ts`,
+    file: `${source}/limits/time-limits.ts`,
     find: 'limitMs === Infinity ? limitMs',
     replace: 'true ? limitMs',
     breaks: 'A time limit is checked.',
@@ -162,7 +162,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-eternal-claim',
-    file: `${source}/migrator.ts`,
+    file: `${source}/store/migrations/migrator.ts`,
     find: 'this.#expired.add(revision)',
     replace: '{}',
     breaks: 'The claim of a dead host expires.',
@@ -170,7 +170,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-foreign-version',
-    file: `${source}/queries.ts`,
+    file: `${source}/replica/queries.ts`,
     find: 'machine.version !== machine.program.version) return undefined',
     replace: 'machine.version !== machine.program.version) return read()',
     breaks: 'A query reads only its own version.',
@@ -178,7 +178,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-no-delegate',
-    file: `${source}/program-replica.ts`,
+    file: `${source}/replica/program-replica.ts`,
     find: '(machine.version || 1) === machine.program.version',
     replace: 'true',
     breaks: 'A leader of another version forwards commands.',
@@ -186,7 +186,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-no-hold',
-    file: `${source}/slow-functions.ts`,
+    file: `${source}/limits/slow-functions.ts`,
     find: 'run.revision >= revision',
     replace: 'false',
     breaks: 'A slow command keeps its revision.',
@@ -194,7 +194,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-claims-namesakes-start',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'else if (slow.mustWait(run))',
     replace: 'else if (false)',
     breaks: 'A slow function blocks one host.',

@@ -9,7 +9,7 @@ const replay = 'packages/runtime/test/replicate/command-machine.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'program-guards-retry-in-batch',
-    file: `${source}/batch.ts`,
+    file: `${source}/batches/batch.ts`,
     find: ' ?? responses.get(seq)',
     replace: '',
     breaks: 'A retry in the same batch runs once.',
@@ -17,7 +17,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-ended-session',
-    file: `${source}/batch.ts`,
+    file: `${source}/batches/batch.ts`,
     find: 'if (!sessions.accepts(session, seq)) return EXPIRED',
     replace: '',
     breaks: 'A call needs a session of its user.',
@@ -25,7 +25,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-forged-session',
-    file: `${source}/batch.ts`,
+    file: `${source}/batches/batch.ts`,
     find: "id.replaceAll('@', '')",
     replace: 'id',
     breaks: 'A session id cannot name another user.',
@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-early-timer',
-    file: `${source}/timer-firing.ts`,
+    file: `${source}/store/timers/timer-firing.ts`,
     find: ' || timer.at > runner.now()',
     replace: '',
     breaks: 'A postponed timer does not fire.',
@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-full-host-drops-timer',
-    file: `${source}/command-runner.ts`,
+    file: `${source}/batches/command-runner.ts`,
     find: 'this.refusals++',
     replace: '',
     breaks: 'A timer waits for space.',
@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-unknown-timer',
-    file: `${source}/timer-firing.ts`,
+    file: `${source}/store/timers/timer-firing.ts`,
     find: ' || isUnknown',
     replace: '',
     breaks: 'A timer waits for its command.',
@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-no-quota',
-    file: `${source}/command-runner.ts`,
+    file: `${source}/batches/command-runner.ts`,
     find: 'writes.growth - before.growth > freed',
     replace: 'false',
     breaks: 'Growth needs space.',
@@ -65,7 +65,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-caught-time-error',
-    file: `${source}/command-runner.ts`,
+    file: `${source}/batches/command-runner.ts`,
     find: 'if (this.#timeError !== undefined) throw this.#timeError',
     replace: '',
     breaks: 'A command cannot ignore an unknown time.',
@@ -73,7 +73,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-timer-id',
-    file: `${source}/command-context.ts`,
+    file: `${source}/store/command-context.ts`,
     find: "typeof id !== 'string' || ",
     replace: '',
     breaks: "A timer's id is a string.",
@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-timer-delay',
-    file: `${source}/command-context.ts`,
+    file: `${source}/store/command-context.ts`,
     find: '!Number.isFinite(delayMs) || ',
     replace: '',
     breaks: "A timer's delay is a number.",
@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-timer-command',
-    file: `${source}/command-context.ts`,
+    file: `${source}/store/command-context.ts`,
     find: ' || !Object.hasOwn(commands, name)',
     replace: '',
     breaks: 'A timer names a command.',
@@ -97,7 +97,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-unbounded-queue',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'load >= 1 &&',
     replace: 'false &&',
     breaks: 'The queue is bounded.',
@@ -105,7 +105,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-no-turns',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'if (this.#jobs.length > 1)',
     replace: 'if (false)',
     breaks: 'Users take turns.',
@@ -113,7 +113,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-stale-responds',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'if (outcome !== false) {',
     replace: 'if (true) {',
     breaks: 'A stale batch gives no responses.',
@@ -121,7 +121,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-unbounded-responses',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'job.length > RESPONSES_LENGTH_MAX',
     replace: 'false',
     breaks: 'A job holds one message of responses.',
@@ -129,7 +129,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-waiting-is-unknown',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: "(cause as QuorateError).code !== 'OUTCOME_UNKNOWN'",
     replace: 'true',
     breaks: 'A waiting request has not run.',
@@ -137,7 +137,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-foreign-pages',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: 'ledger.staged?.upload === upload',
     replace: 'ledger.staged !== undefined',
     breaks: 'Pages belong to one upload.',
@@ -145,7 +145,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-missing-page',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: 'if (page > pages.length) return STALE',
     replace: '',
     breaks: 'A batch needs all its pages.',
@@ -153,7 +153,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-duplicate-page',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: 'if (page === pages.length)',
     replace: '',
     breaks: 'A page is staged once.',
@@ -161,7 +161,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-late-replay',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: 'this.ledger === undefined ? this.#replay',
     replace: 'true ? this.#replay',
     breaks: 'Nothing is replayed after the switch.',
@@ -169,7 +169,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-claim-version',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: 'if (ledger?.version !== version) return STALE',
     replace: '',
     breaks: 'A claim belongs to one version.',
@@ -177,7 +177,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-stolen-claim',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: 'ledger.migrator !== undefined &&',
     replace: 'false &&',
     breaks: 'A claim replaces only the one that it names.',
@@ -185,7 +185,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-declared-version',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: 'version !== this.ledger.version || ',
     replace: '',
     breaks: 'A declaration keeps the version.',
@@ -193,7 +193,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-empty-declaration',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: ' || fields.length === 0',
     replace: '',
     breaks: 'An empty declaration keeps the revision.',
@@ -201,7 +201,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-snapshot-format',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: "throw unknownFormat('snapshot')",
     replace: '{}',
     breaks: 'An unknown snapshot is refused.',
@@ -209,7 +209,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-replay-keeps-failure',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: 'draft.rollBack()',
     replace: '',
     breaks: 'A replayed command that throws changes nothing.',
@@ -217,7 +217,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-replay-skips-unknown',
-    file: `${source}/machine.ts`,
+    file: `${source}/state/machine.ts`,
     find: '!Object.hasOwn(commands, call.name) || ',
     replace: '',
     breaks: 'An unknown replayed command stops the replica.',
@@ -225,7 +225,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-any-result',
-    file: `${source}/messages.ts`,
+    file: `${source}/calls/messages.ts`,
     find: 'response.length <= RESPONSE_LENGTH_MAX',
     replace: 'true',
     breaks: 'A result is bounded.',
@@ -233,7 +233,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-promise-result',
-    file: `${source}/messages.ts`,
+    file: `${source}/calls/messages.ts`,
     find: 'if (isPromise(value))',
     replace: 'if (false)',
     breaks: 'A promise is refused with the reason.',
@@ -273,7 +273,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-split-pair',
-    file: `${source}/proposer.ts`,
+    file: `${source}/batches/proposer.ts`,
     find: '(splitsPair ? 1 : 0)',
     replace: '0',
     breaks: 'Pages keep characters whole.',
@@ -281,7 +281,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-stale-upload',
-    file: `${source}/proposer.ts`,
+    file: `${source}/batches/proposer.ts`,
     find: 'if (!isStaged) return false',
     replace: '',
     breaks: 'A stale upload ends.',
@@ -289,7 +289,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-closed-peer',
-    file: `${source}/peers.ts`,
+    file: `${source}/replica/peers.ts`,
     find: '!REPLICA_FAILURES.has(cause.code)',
     replace: 'true',
     breaks: 'A closed peer does not fail a call.',
@@ -297,7 +297,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-message-count',
-    file: `${source}/request-batcher.ts`,
+    file: `${source}/calls/request-batcher.ts`,
     find: 'open.requests.length < REQUESTS_MAX',
     replace: 'true',
     breaks: 'A message has few requests.',
@@ -305,7 +305,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-message-size',
-    file: `${source}/request-batcher.ts`,
+    file: `${source}/calls/request-batcher.ts`,
     find: '3 * (open.length + length) < bytesMax',
     replace: 'true',
     breaks: 'A message fits an entry.',
@@ -313,7 +313,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-shared-timeout',
-    file: `${source}/request-batcher.ts`,
+    file: `${source}/calls/request-batcher.ts`,
     find: 'open.options.timeoutMs === options.timeoutMs',
     replace: 'true',
     breaks: 'A request keeps its timeout.',
@@ -321,7 +321,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-shared-signal',
-    file: `${source}/request-batcher.ts`,
+    file: `${source}/calls/request-batcher.ts`,
     find: 'open.options.signal === options.signal',
     replace: 'true',
     breaks: 'A request keeps its signal.',
@@ -329,7 +329,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-lost-response',
-    file: `${source}/request-batcher.ts`,
+    file: `${source}/calls/request-batcher.ts`,
     find: 'response === AGAIN.notRun',
     replace: 'true',
     breaks: 'A lost response stays uncertain.',
@@ -337,7 +337,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-expired-resend',
-    file: `${source}/request-batcher.ts`,
+    file: `${source}/calls/request-batcher.ts`,
     find: ' && result !== EXPIRED',
     replace: '',
     breaks: 'An evicted call stays uncertain.',
@@ -345,7 +345,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-uncertain-reopens',
-    file: `${source}/session-client.ts`,
+    file: `${source}/calls/session-client.ts`,
     find: 'pinnedSession = session',
     replace: 'void 0',
     breaks: 'An uncertain call stays in its session.',
@@ -353,7 +353,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-acknowledged-call',
-    file: `${source}/sessions.ts`,
+    file: `${source}/state/sessions.ts`,
     find: 'seq >= (this.#sessions.get(id)?.floor ?? Infinity)',
     replace: 'this.#sessions.has(id)',
     breaks: 'An acknowledged call does not run.',
@@ -361,7 +361,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-late-duplicate',
-    file: `${source}/sessions.ts`,
+    file: `${source}/state/sessions.ts`,
     find: ' || seq < session.floor',
     replace: '',
     breaks: 'A late duplicate is not replayed.',
@@ -369,7 +369,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-kept-responses',
-    file: `${source}/sessions.ts`,
+    file: `${source}/state/sessions.ts`,
     find: 'this.#dropResponses(session, session.floor)',
     replace: '',
     breaks: 'Acknowledged responses are dropped.',
@@ -377,7 +377,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-session-count',
-    file: `${source}/sessions.ts`,
+    file: `${source}/state/sessions.ts`,
     find: 'this.#sessions.size > SESSIONS_MAX',
     replace: 'false',
     breaks: 'Sessions are bounded.',
@@ -385,7 +385,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-session-bytes',
-    file: `${source}/sessions.ts`,
+    file: `${source}/state/sessions.ts`,
     find: 'this.#length > LENGTH_MAX',
     replace: 'false',
     breaks: 'Stored responses are bounded.',
@@ -393,7 +393,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-greedy-session',
-    file: `${source}/sessions.ts`,
+    file: `${source}/state/sessions.ts`,
     find: '> RESPONSES_MAX / 2',
     replace: '> Infinity',
     breaks: 'One client cannot evict the others.',
@@ -401,7 +401,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-replaced-timer',
-    file: `${source}/timers.ts`,
+    file: `${source}/store/timers/timers.ts`,
     find: 'this.#take(slot.index)',
     replace: '',
     breaks: 'A replaced timer loses its old time.',
@@ -409,7 +409,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-all-timers',
-    file: `${source}/timers.ts`,
+    file: `${source}/store/timers/timers.ts`,
     find: 'found.length < countMax',
     replace: 'true',
     breaks: 'A batch has few timers.',
@@ -417,7 +417,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-silent-old-host',
-    file: `${source}/upgrade.ts`,
+    file: `${source}/replica/upgrade.ts`,
     find: '(isReplayed ?',
     replace: '(false ?',
     breaks: 'The switch waits for silent hosts.',
@@ -425,7 +425,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-replayed-context',
-    file: `${source}/upgrade.ts`,
+    file: `${source}/replica/upgrade.ts`,
     find: 'if (machine.program.hasContext)',
     replace: 'if (false)',
     breaks: 'Nondeterministic commands are never replayed.',
@@ -433,7 +433,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-kept-commands',
-    file: `${source}/upgrade.ts`,
+    file: `${source}/replica/upgrade.ts`,
     find: 'given.keepEntries : 0',
     replace: 'given.keepEntries : 5',
     breaks: 'Replayed commands leave the log.',
@@ -441,7 +441,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-late-start',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'untilMs <= beganMs',
     replace: 'false',
     breaks: 'No request starts after its deadline.',
@@ -449,7 +449,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-endless-batch',
-    file: `${source}/executor.ts`,
+    file: `${source}/batches/executor.ts`,
     find: 'if (isFull(1)) return',
     replace: '',
     breaks: 'A batch leaves time for others.',

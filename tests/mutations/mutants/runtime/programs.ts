@@ -4,7 +4,7 @@ import type { Mutant } from '../../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'programs-any-revision',
-    file: 'packages/runtime/src/program/machine.ts',
+    file: 'packages/runtime/src/program/state/machine.ts',
     find: 'if (ledger?.revision !== base) return STALE',
     replace: 'if (ledger === undefined) return STALE',
     breaks: 'A batch is applied only at the revision that it has read.',
@@ -17,7 +17,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'programs-retry-runs-again',
-    file: 'packages/runtime/src/program/batch.ts',
+    file: 'packages/runtime/src/program/batches/batch.ts',
     find: 'if (earlier !== undefined) return earlier',
     replace: '',
     breaks: 'A retried command takes effect once.',
@@ -56,9 +56,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'programs-minority-migrates',
-    file: 'packages/runtime/src/program/migrator.ts',
-    find: 'return majority >= version && this.#isWanted',
-    replace: 'return this.#isWanted',
+    file: 'packages/runtime/src/program/store/migrations/migrator.ts',
+    find: 'majority < version || !this.#isWanted',
+    replace: '!this.#isWanted',
     breaks: 'A minority with a new version can be rolled back.',
     killedBy: [
       {

@@ -7,7 +7,7 @@ const file = 'packages/runtime/test/program/tasks.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'tasks-ended-in-batch',
-    file: `${source}/tasks/task-request.ts`,
+    file: `${source}/store/tasks/task-request.ts`,
     find: ' || current.task.idempotencyKey !== request.idempotencyKey',
     replace: '',
     breaks: 'An outcome does not end a later task with the same id.',
@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'tasks-second-start',
-    file: `${source}/tasks/task-steps.ts`,
+    file: `${source}/store/tasks/task-steps.ts`,
     find: ' || request.at !== task.at || request.started !== task.started',
     replace: '',
     breaks: 'Only one of two hosts gets the lease.',
@@ -23,15 +23,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'tasks-due-as-timer',
-    file: `${source}/tasks/stored-task.ts`,
-    find: '{ at: Number.MAX_SAFE_INTEGER, name',
-    replace: '{ at: nowMs, name',
+    file: `${source}/store/tasks/stored-task.ts`,
+    find: 'neverDue({ name',
+    replace: '({ at: nowMs, name',
     breaks: 'A task is never due as a timer.',
     killedBy: [{ file, name: 'never due' }],
   },
   {
     id: 'tasks-result-quota',
-    file: `${source}/tasks/task-request.ts`,
+    file: `${source}/store/tasks/task-request.ts`,
     find: "request.step === 'succeed'",
     replace: 'false',
     breaks: 'A result must fit the quota.',
@@ -39,15 +39,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'tasks-deleted-outcome',
-    file: `${source}/records/record.ts`,
-    find: ' || timer.isOutcome === true',
+    file: `${source}/store/records/record.ts`,
+    find: ' || (isTimer(timer) && timer.isOutcome === true)',
     replace: '',
     breaks: 'An outcome outlives its key.',
     killedBy: [{ file, name: 'deleted' }],
   },
   {
     id: 'tasks-key-after-restore',
-    file: `${source}/command-runner.ts`,
+    file: `${source}/batches/command-runner.ts`,
     find: 'derivedIdentities(parent)',
     replace: 'this.#randomIdentities',
     breaks: 'A task that starts again after a restore keeps its idempotency key.',
@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'tasks-two-outcomes',
-    file: `${source}/tasks/task-request.ts`,
+    file: `${source}/store/tasks/task-request.ts`,
     find: 'else timers[id] = timer',
     replace: 'else Object.assign(timers, { [id]: timer, again: structuredClone(timer) })',
     breaks: 'An outcome runs one command.',

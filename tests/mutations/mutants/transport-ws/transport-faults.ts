@@ -290,8 +290,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'transport-faults-null-certificates',
     file: `${ws}/transport.ts`,
-    find: 'tls?.identify',
-    replace: 'tls.identify',
+    find: 'hello.from, tls?.identify',
+    replace: 'hello.from, tls.identify',
     breaks: 'The handshake of a peer does not end a process that has `tls: null`.',
     killedBy: [{ file: tls, name: 'null for certificates' }],
     hangs: true,

@@ -1,0 +1,101 @@
+// The writes of a batch: they change the applied state, are collected as steps for the log, and are undone.
+//
+// A time limit can stop a batch anywhere. Each write is therefore listed before it is made, and undoing it twice is safe.
+import { deleteText, setText } from '../../json/changes.ts'
+import { Draft } from '../../json/draft.ts'
+import type { AddedKeys } from '../../json/draft.ts'
+import { footprint, withoutPrototypes } from '../../json/values.ts'
+import type { Container } from '../../json/values.ts'
+import type { Scope } from '../store/command-context.ts'
+import { lineOf } from '../state/entries.ts'
+import type { ProgramMachine } from '../state/machine.ts'
+import type { StoredRecord } from '../store/records/record.ts'
+
+const STEPS_PER_LINE = 2_048
+const RECORDS_PATH = '["state"]'
+
+/** A moment of a batch that it can return to. */
+export type Savepoint = Readonly<Record<'writes' | 'steps' | 'length' | 'growth', number>>
+
+export class BatchWrites {
+  /** The length of the steps, in characters. */
+  length = 0
+  /** The change of the state's footprint, in bytes. */
+  growth = 0
+  readonly #machine: ProgramMachine
+  readonly #steps: string[] = []
+  readonly #writes: Pick<Draft, 'undo'>[] = []
+  readonly #added: AddedKeys = new Map()
+
+  constructor(machine: ProgramMachine) {
+    this.#machine = machine
+  }
+
+  /** The steps, in lines that are quick to apply. */
+  *lines(): Generator<string> {
+    for (let at = 0; at < this.#steps.length; at += STEPS_PER_LINE)
+      yield lineOf(this.#steps.slice(at, at + STEPS_PER_LINE))
+  }
+
+  /** Adds the JSON of a step. */
+  add(step: string): void {
+    this.#steps.push(step)
+    this.length += step.length
+  }
+
+  /**
+   * Lets `write` change a scope through a draft, and returns whether it has. If it throws, the caller must roll back.
+   *
+   * @param key - selects the record in a store with `perKey`
+   * @param guardsAssigned - whether `write` runs a function of the application; see {@link Draft}
+   */
+  change(
+    key: string | undefined,
+    write: (scope: Scope) => unknown,
+    guardsAssigned: boolean = false,
+  ): boolean {
+    const { tree, form } = this.#machine
+    // Starting at the scope saves each command on a record two proxies.
+    const scope = form.scopeOf(this.#machine, key) as Container
+    const draft = new Draft(scope, this.#added, guardsAssigned, tree.index, form.positionOf(key))
+    this.#writes.push(draft)
+    write(draft.root)
+    const { changes, growth } = draft.finish()
+    for (const change of changes) this.add(change)
+    this.growth += growth
+    return changes.length > 0
+  }
+
+  /** Stores a copy of a record, which must be JSON, or deletes the record. */
+  putRecord(key: string, record: StoredRecord | undefined): void {
+    const records = this.#machine.state
+    const [before, wasInPlace] = [records[key], key in records]
+    const text = record && JSON.stringify(record)
+    const after: unknown = text && withoutPrototypes(JSON.parse(text))
+    // As in a draft, a deleted key stays in place, so that the undo restores the order of the keys.
+    this.#writes.push({
+      undo: () => void (wasInPlace ? (records[key] = before) : delete records[key]),
+    })
+    records[key] = after
+    this.add(text === undefined ? deleteText(RECORDS_PATH, key) : setText(RECORDS_PATH, key, text))
+    this.growth += footprint(records, key, after) - footprint(records, key, before)
+  }
+
+  savepoint(): Savepoint {
+    const { length, growth } = this
+    return { writes: this.#writes.length, steps: this.#steps.length, length, growth }
+  }
+
+  /** Undoes the writes since a savepoint, and drops their steps. */
+  rollBack({ writes, steps, length, growth }: Savepoint): void {
+    this.undo(writes)
+    this.#steps.length = steps
+    this.length = length
+    this.growth = growth
+  }
+
+  /** Undoes all but the first `kept` writes. The steps stay. */
+  undo(kept: number = 0): void {
+    for (; this.#writes.length > kept; this.#writes.pop()) this.#writes.at(-1)?.undo()
+  }
+}

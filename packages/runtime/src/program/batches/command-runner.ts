@@ -1,0 +1,178 @@
+// Runs the application's functions within a batch. Each either succeeds and fits the quota, or changes nothing.
+import type { QuorateError } from '@quorate/core'
+import { repairBuiltIns } from '../../json/built-ins.ts'
+import { valueAt, watchErasure } from '../../json/new-fields.ts'
+import type { Field } from '../../json/new-fields.ts'
+import { copyOf } from '../../json/values.ts'
+import type { Container } from '../../json/values.ts'
+import { BatchWrites } from './batch-writes.ts'
+import type { Savepoint } from './batch-writes.ts'
+import { commandContext, timersOf, unknownTimeError } from '../store/command-context.ts'
+import type { Run, Scope, Target } from '../store/command-context.ts'
+import type { ProgramContext } from '../replica/context.ts'
+import type { Step } from '../state/entries.ts'
+import type { ProgramMachine } from '../state/machine.ts'
+import { errorResponse, isErrorResponse } from '../calls/messages.ts'
+import type { Invocation } from '../calls/messages.ts'
+import { invoke } from '../program.ts'
+import { derivedIdentities, identityOf, randomIdentities } from '../store/tasks/identities.ts'
+import type { Identities } from '../store/tasks/identities.ts'
+import type { StoredTimer, StoredTimers } from '../store/timers/stored-timers.ts'
+import type { TimerId } from '../store/timers/timers.ts'
+import type { Outcome } from '../calls/stacks.ts'
+
+export type CommandKind = 'command' | 'timer'
+
+/** What a batch needs of its replica. */
+export type BatchContext = Pick<ProgramContext, 'machine' | 'checkGrowth' | 'store'>
+
+interface Result {
+  response: string
+  hasChanged: boolean
+}
+
+export class CommandRunner {
+  readonly machine: ProgramMachine
+  readonly writes: BatchWrites
+  readonly randomIdentities: Identities
+  readonly outcomes: Outcome[] = []
+  /** The keys whose timers wait for the next batch; see `timer-firing.ts`. */
+  readonly deferredKeys: Set<string | undefined> = new Set()
+  /** While it is set, functions throw it instead of running. */
+  failure: Error | undefined
+  /** How many functions were refused for lack of space. */
+  refusals = 0
+  readonly #context: BatchContext
+  readonly #nowMs: number | undefined
+  readonly #erased: Field[] = []
+  /** Set if the current function has asked for the time while it is unknown. */
+  #timeError: QuorateError | undefined
+
+  constructor(context: BatchContext, nowMs: number | undefined) {
+    this.machine = context.machine
+    this.writes = new BatchWrites(this.machine)
+    this.#context = context
+    this.#nowMs = nowMs
+    this.randomIdentities = randomIdentities(this.now, this.machine.random)
+  }
+
+  readonly now = (): number => {
+    if (this.#nowMs !== undefined) return this.#nowMs
+    throw (this.#timeError = unknownTimeError())
+  }
+
+  identityOf({ id, key }: TimerId, timer: StoredTimer): string {
+    return identityOf(timer, id, this.#context.store, key ?? this.machine.shard)
+  }
+
+  /**
+   * Runs a command and returns its response. Throws if it needs the time, which is unknown.
+   *
+   * @param freed - the bytes that the command may use even on a full host
+   */
+  invoke(kind: CommandKind, call: Invocation, freed: number = 0): string {
+    const { machine, writes } = this
+    const before = writes.savepoint()
+    let response: string
+    let thrown: unknown
+    try {
+      if (this.failure !== undefined) throw this.failure
+      if (kind === 'command') machine.form.checkKey(machine, call.key)
+      const { state, unknownFields } = machine
+      const erased = unknownFields.length > 0 ? watchErasure(state, unknownFields) : undefined
+      response = machine.form.runCommand(this, kind, call)
+      if (writes.growth - before.growth > freed) this.reserve()
+      if (erased !== undefined) this.#undeclare(erased())
+    } catch (error) {
+      thrown = error
+      response = this.abort(error, before)
+    }
+    const failure = isErrorResponse(response) ? response : undefined
+    this.outcomes.push({ kind, name: call.name, failure, thrown })
+    return response
+  }
+
+  /** Changes the timers of the shard, or of a key in a store with `perKey`. Returns the growth of the state. */
+  changeTimers(key: string | undefined, change: (timers: StoredTimers) => void): number {
+    const { growth } = this.writes
+    this.machine.form.change(this, key, (scope) => change(timersOf(scope)))
+    return this.writes.growth - growth
+  }
+
+  /** Makes changes that run no function of the application, or throws and makes none. */
+  atomically(needsQuota: boolean, change: () => void): void {
+    const before = this.writes.savepoint()
+    try {
+      change()
+      if (needsQuota && this.writes.growth > before.growth) this.reserve()
+    } catch (error) {
+      this.abort(error, before)
+      throw error
+    }
+  }
+
+  /** Restores the state, and first the built-in objects, which a stopped function may have changed. */
+  undo(): void {
+    repairBuiltIns()
+    this.writes.undo()
+  }
+
+  /**
+   * Calls a command's function on the scope of its key.
+   *
+   * @param standIn - what the command gets instead of its state
+   */
+  run(kind: CommandKind, call: Invocation, target: Target, standIn?: object): Result {
+    const { program, shard } = this.machine
+    // A client must not choose an identity by adding it to its request.
+    const parent = kind === 'timer' ? (call as StoredTimer).identity : undefined
+    const identities = parent === undefined ? this.randomIdentities : derivedIdentities(parent)
+    const { user, key } = call
+    let response = ''
+    const write = (scope: Scope): void => {
+      const run: Run = { scope, user, key, shard, target, now: this.now, identities }
+      const self = program.hasContext ? commandContext(program, run) : program.commands
+      response = this.guarded(() => invoke(program, kind, call, standIn ?? scope.state, self))
+    }
+    const hasChanged = this.writes.change(key, write, program.hasContext)
+    return { response, hasChanged }
+  }
+
+  /** Runs code of the application. If it has caught the error of `this.now()`, it must still run again later. */
+  guarded<T>(code: () => T): T {
+    const result = code()
+    if (this.#timeError !== undefined) throw this.#timeError
+    return result
+  }
+
+  /** Undoes a function that has thrown, and returns its response. */
+  abort(thrown: unknown, before: Savepoint): string {
+    // The error's code may be a part of the draft.
+    const response = errorResponse(thrown)
+    this.writes.rollBack(before)
+    const timeError = this.#timeError
+    this.#timeError = undefined
+    if (timeError !== undefined) throw timeError
+    return response
+  }
+
+  /** Throws unless the growth of the batch fits the quota. */
+  reserve(): void {
+    try {
+      this.#context.checkGrowth?.(this.writes.growth)
+    } catch (error) {
+      this.refusals++
+      throw error
+    }
+  }
+
+  /** `state.stats = { count: 0 }` in old code drops a new `stats.max`. The release that has the field must add it again. */
+  #undeclare(fields: readonly Field[]): void {
+    if (fields.length === 0) return
+    this.#erased.push(...fields)
+    const { version, initial: declared } = this.machine.requireLedger()
+    const initial = copyOf(declared, 'initial')
+    for (const [path, key] of this.#erased) delete (valueAt(initial, path) as Container)[key]
+    this.writes.add(JSON.stringify(['version', version, initial] satisfies Step))
+  }
+}

@@ -1,0 +1,376 @@
+// Runs the commands and timers of a group on this host, one batch at a time.
+//
+// The executor runs a batch on the applied state, undoes it, and proposes its effects. The state
+// changes only when that entry is applied, here as on every other replica. If another entry has
+// changed the revision first, the batch is ignored and its requests run again. Safety therefore
+// depends neither on leadership nor on a fresh state: two executors at once only waste work.
+// `machine.ts` has the whole argument.
+//
+// Only one batch is in flight, because the next must read the state that this batch produces.
+import { QuorateError } from '@quorate/core'
+import { retry } from '../../time/retry.ts'
+import { ignore, within } from '../../time/waiting.ts'
+import { Batch } from './batch.ts'
+import { checkNotHeld } from '../limits/claims.ts'
+import type { ProgramContext } from '../replica/context.ts'
+import { pageLength } from '../state/entries.ts'
+import { recordInterruption, wasInterruptedTwice } from '../limits/interruptions.ts'
+import { NOT_MIGRATED, RESPONSES_LENGTH_MAX } from '../calls/messages.ts'
+import type { BatchRequest, CallRequest, MigrateRequest, Request } from '../calls/messages.ts'
+import { reportOutcomes } from '../calls/stacks.ts'
+import { catchUp, declare, proposeLines } from './proposer.ts'
+import { recordRunOf } from '../store/records/trial-migration.ts'
+import type { Begin, Run } from '../limits/slow-functions.ts'
+import {
+  GRACE_MS,
+  interruptedError,
+  keyOf,
+  recordLimitOf,
+  stoppedError,
+} from '../limits/time-limits.ts'
+import type { TimerId } from '../store/timers/timers.ts'
+import { isTimer } from '../store/timers/stored-timers.ts'
+
+const BATCH_TIMERS_MAX = 256
+/** A batch blocks the event loop, so it takes no more requests after this time. */
+const BATCH_MS_MAX = 20
+const PROPOSAL_MS_MIN = 1_000
+/** After this long, the watchdog may have announced a batch, and other hosts wait for it. */
+const SLOW_MS = 200
+
+/** The response to a request, or why it has not run. */
+export type Result = string | Error
+
+/** Requests that arrived together. Without any, the job only runs due timers. */
+interface Job {
+  /** Parsed for each run, because a command may change its arguments. */
+  readonly requests: readonly string[]
+  readonly user: string | undefined
+  readonly bytes: number
+  readonly untilMs: number
+  /** The results of the first requests, which are final. */
+  readonly results: Result[]
+  /** The length of all their responses, in characters. */
+  length: number
+  resolve(results: readonly Result[]): void
+}
+
+/** What runs a function of the application in a batch. */
+type Work = CallRequest | MigrateRequest | (TimerId & { readonly type: 'timer' })
+
+/** One attempt to fill a batch. */
+interface Round {
+  batch: Batch
+  readonly base: number
+  readonly beganMs: number
+  readonly nowMs: number | undefined
+  readonly begin: Begin
+  /** The results that count once the batch is applied. */
+  readonly pending: Map<Job, Result[]>
+  /** The function that started last. */
+  running?: readonly [Work, Run] | undefined
+}
+
+export class Executor {
+  readonly #context: ProgramContext
+  readonly #checkNoMigration: () => void
+  #jobs: Job[] = []
+  #requests = 0
+  #bytes = 0
+  #isRunning = false
+  /** The last block of this host after which the state has been current. */
+  #caughtUpAfterMs = -Infinity
+
+  constructor(context: ProgramContext, checkNoMigration: () => void) {
+    this.#context = context
+    this.#checkNoMigration = checkNoMigration
+  }
+
+  /** Resolves with a result for each request. No request starts after `timeoutMs`. */
+  run(requests: readonly string[], bytes: number, timeoutMs: number): Promise<readonly Result[]> {
+    const { clock, limits } = this.#context.host
+    const [first = ''] = requests
+    const user = first.includes('"user"') ? (JSON.parse(first) as Request).user : undefined
+    const load = Math.max(
+      this.#requests / limits.pendingCallsMax,
+      this.#bytes / limits.uncommittedBytesMax,
+    )
+    // A full queue still admits one job of each other user, so that one user cannot lock out the
+    // rest. Twice the limit bounds the queue, however many users there are.
+    if (load >= 2 || (load >= 1 && this.#jobs.some((job) => job.user === user)))
+      throw new QuorateError('LIMIT_EXCEEDED', 'too many commands are pending', { retryable: true })
+    this.#requests += requests.length
+    this.#bytes += bytes
+    return new Promise((resolve) => {
+      this.#jobs.push({
+        requests,
+        user,
+        bytes,
+        untilMs: clock.now() + timeoutMs,
+        results: [],
+        length: 0,
+        resolve,
+      })
+      if (!this.#isRunning) this.#runAll().catch(ignore)
+    })
+  }
+
+  async #runAll(): Promise<void> {
+    const { machine } = this.#context
+    this.#isRunning = true
+    // Requests that arrive together share the first batch.
+    await Promise.resolve()
+    while (this.#jobs.length > 0) {
+      try {
+        if (machine.applying !== undefined) await machine.applying
+        else if (machine.fitsProgram) await this.#runBatch()
+        else await this.#declareProgram()
+      } catch (error) {
+        for (const job of this.#jobs.splice(0)) this.#finish(job, notRun(error as Error))
+      }
+    }
+    this.#isRunning = false
+  }
+
+  /**
+   * Makes the state fit this host's program, or throws if their versions differ. It catches up
+   * first, because the state may only seem unfit on a replica that lags.
+   */
+  async #declareProgram(): Promise<void> {
+    const { machine, name, host } = this.#context
+    await catchUp(this.#context)
+    const { version, ledger, program } = machine
+    if (machine.fitsProgram || machine.applying !== undefined) return
+    if (version === 0 || ledger?.version === program.version) return declare(this.#context)
+    const message = `${name} has version ${version}, and host ${host.id} cannot run it with version ${program.version}`
+    throw new QuorateError('UNAVAILABLE', message)
+  }
+
+  /**
+   * Runs and proposes one batch. The proposal has three possible outcomes:
+   *
+   * - `true`: the batch was applied, and its responses are final.
+   * - `false`: the batch was ignored. Its responses are discarded, and its requests stay queued.
+   * - An error: its requests fail with that error. After `OUTCOME_UNKNOWN` the batch may still be
+   *   applied, so the clients retry in the same sessions.
+   *
+   * No response leaves earlier, not even that of a command that has thrown or changed nothing. A
+   * deposed leader could otherwise respond "seat taken" from its old state, after the seat was
+   * released. A batch with requests is therefore proposed even if it has no effects.
+   */
+  async #runBatch(): Promise<void> {
+    const { machine, host, slow, replica } = this.#context
+    const lost = slow.interrupted(
+      ({ kind, group, revision }) =>
+        kind === 'command' && group === replica.group && revision === machine.ledger?.revision,
+    )
+    checkNotHeld(this.#context)
+    if (lost !== undefined) return recordInterruption(this.#context, lost.name, lost.id)
+    const round = await this.#execute()
+    if (round === undefined) return
+    const { batch, pending, base, beganMs } = round
+    const untilMs = this.#jobs[pending.size - 1]?.untilMs ?? 0
+    const timeoutMs = Math.max(PROPOSAL_MS_MIN, untilMs - beganMs)
+    const isEmpty = batch.length === 0 && this.#requests === 0
+    const propose = (): Promise<boolean> =>
+      host.clock.now() - beganMs < SLOW_MS
+        ? proposeLines(this.#context, batch.lines(), base, { timeoutMs })
+        : this.#proposeSlow(round)
+    const outcome = isEmpty || (await propose().catch((error: Error) => error))
+    if (outcome !== false) {
+      for (const [job, results] of pending)
+        for (const result of results) addResult(job, outcome === true ? result : outcome)
+      this.#finishWhere((job) => pending.has(job) && job.results.length === job.requests.length)
+    }
+    this.#endTurnOf(pending.keys().next().value?.user)
+    if (outcome === true) reportOutcomes(this.#context, batch.outcomes)
+    else if (outcome !== false) throw outcome
+    // A follower gets the result from the leader before it has applied the entry itself. Without
+    // this wait, its next batch would read the old revision and be ignored.
+    if (!isEmpty && machine.ledger?.revision === base) await catchUp(this.#context, { timeoutMs })
+  }
+
+  /**
+   * Proposes with retries, because a slow function has probably cost this host its leadership. Any
+   * leader can log the batch, and the revision check applies at most one copy.
+   */
+  async #proposeSlow({ batch, base }: Round): Promise<boolean> {
+    const { host, slow } = this.#context
+    let cause: unknown
+    const proposing = retry(host.clock, 'a slow command', { timeoutMs: GRACE_MS }, (left) =>
+      proposeLines(this.#context, batch.lines(), base, left).catch((error: unknown) => {
+        throw (cause = error)
+      }),
+    ).catch(() => false)
+    const isApplied = await (slow.committing = proposing)
+    if (slow.committing === proposing) slow.committing = undefined
+    if (isApplied || cause === undefined) return isApplied
+    // A failed attempt may have been applied. Only the sessions know.
+    throw new QuorateError('OUTCOME_UNKNOWN', 'a slow command has no result yet', { cause })
+  }
+
+  /**
+   * Fills a batch under the time limit, and undoes it before any query or snapshot can see its
+   * changes. Resolves with `undefined` if the batch could not start.
+   */
+  async #execute(): Promise<Round | undefined> {
+    const { machine, host, slow, timeMs } = this.#context
+    // While this host was blocked, another may have run these requests and timers.
+    const wasBlocked = this.#caughtUpAfterMs < slow.blockedAtMs
+    if (wasBlocked) {
+      if (slow.committing) await within(host.clock, slow.committing, PROPOSAL_MS_MIN, {})
+      await catchUp(this.#context)
+      this.#caughtUpAfterMs = slow.blockedAtMs
+    }
+    let round: Round | undefined
+    const fill = (begin: Begin): void => {
+      if (this.#caughtUpAfterMs < slow.blockedAtMs && (!wasBlocked || slow.committing)) return
+      if (machine.applying !== undefined || !machine.fitsProgram) return
+      checkNotHeld(this.#context)
+      this.#checkNoMigration()
+      const [base, beganMs] = [machine.requireLedger().revision, host.clock.now()]
+      this.#finishWhere(({ untilMs }) => untilMs <= beganMs)
+      const nowMs = machine.program.hasContext ? timeMs?.() : undefined
+      const batch = new Batch(this.#context, nowMs)
+      this.#fill((round = { batch, base, beganMs, nowMs, begin, pending: new Map() }))
+    }
+    await slow.run(machine.program.limits.functionTimeoutMs, fill, (hasFinished) => {
+      round?.batch.undo()
+      if (hasFinished || round === undefined) return
+      // The effects may be incomplete, so only the failure is logged. All requests stay queued.
+      round.pending.clear()
+      round.batch = new Batch(this.#context, round.nowMs)
+      if (round.running !== undefined && slow.wasStopped(round.running[1]))
+        this.#perform(round, round.running[0])
+      round.batch.undo()
+    })
+    return round
+  }
+
+  /** Runs due timers and the first requests. Timers get at most half of the batch, so that requests never starve. */
+  #fill(round: Round): void {
+    const { host, machine } = this.#context
+    const { batch, pending, beganMs, nowMs } = round
+    const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
+    const isFull = (share: number): boolean =>
+      host.clock.now() - beganMs > share * BATCH_MS_MAX || batch.length > share * lengthMax
+    for (const timer of nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX))
+      if (this.#perform(round, { type: 'timer', ...timer }) === undefined || isFull(0.5)) break
+    for (const job of this.#jobs) {
+      const results: Result[] = []
+      pending.set(job, results)
+      for (const request of job.requests.slice(job.results.length)) {
+        results.push(this.#resultOf(round, request))
+        if (round.running?.[0].type === 'migrate' && isFull(0.5)) {
+          // Commands must not queue behind background work. The sweep submits the rest again.
+          while (job.results.length + results.length < job.requests.length)
+            results.push(NOT_MIGRATED)
+          break
+        }
+        if (isFull(1)) return
+      }
+    }
+  }
+
+  #resultOf(round: Round, text: string): Result {
+    try {
+      round.running = undefined
+      const request = JSON.parse(text) as BatchRequest
+      if (request.type === 'migrate') return this.#perform(round, request) ?? NOT_MIGRATED
+      if (request.type === 'call')
+        return (
+          this.#perform(round, request) ??
+          new QuorateError('UNAVAILABLE', `"${request.name}" is slow, and blocks another host`)
+        )
+      return round.batch.run(request)
+    } catch (error) {
+      return error as Error
+    }
+  }
+
+  /** Runs a function, or fails it if an earlier run has not finished. Returns `undefined` if it must wait. */
+  #perform(round: Round, work: Work): string | undefined {
+    const { machine, slow } = this.#context
+    const isMigration =
+      work.type === 'migrate' || (work.type === 'timer' && machine.isOld(work.key))
+    const run = isMigration ? recordRunOf(this.#context, work.key) : this.#runOf(work)
+    const what = isMigration ? 'the migration' : `the command "${run.name}"`
+    const { limits } = machine.program
+    const option = isMigration ? recordLimitOf(limits) : 'functionTimeoutMs'
+    let failure: Error | undefined
+    if (slow.wasStopped(run)) failure = stoppedError(what, limits, option)
+    // An interrupted migration always runs again, because its record cannot be used without it.
+    else if (!isMigration && wasInterruptedTwice(machine.timersOf(), run.id))
+      failure = interruptedError(what)
+    else if (slow.mustWait(run)) return undefined
+    else round.begin(run, limits[option])
+    round.running = [work, run]
+    round.batch.failWith(failure)
+    try {
+      if (work.type !== 'timer') return round.batch.run(work)
+      round.batch.fire(work.id, work.key)
+      return ''
+    } finally {
+      round.batch.failWith(undefined)
+    }
+  }
+
+  /** The ids are those that release 0.4.0 stores for interruptions. Each run of a repeating timer has its own. */
+  #runOf(work: Exclude<Work, MigrateRequest>): Run {
+    const { machine, runOf } = this.#context
+    if (work.type === 'call') {
+      const { type, name, session, seq, user } = work
+      return runOf('command', name, keyOf(JSON.stringify({ type, name, session, seq, user })))
+    }
+    const { type, id, key } = work
+    const timer = machine.timersOf(key)[id]
+    const { name, at } = isTimer(timer) ? timer : { name: '', at: 0 }
+    return runOf('command', name, keyOf(JSON.stringify({ type, name, at, idHash: keyOf(id), key })))
+  }
+
+  /** Users take turns at the front of a batch, so that one user's slow commands do not make the others' expire. */
+  #endTurnOf(user: string | undefined): void {
+    if (this.#jobs.length > 1)
+      this.#jobs.sort((a, b) => Number(a.user === user) - Number(b.user === user))
+  }
+
+  #finishWhere(isOver: (job: Job) => boolean): void {
+    this.#jobs = this.#jobs.filter((job) => !isOver(job) || this.#finish(job))
+  }
+
+  /** @param reason - why the remaining requests have not run. Default: the job's deadline. */
+  #finish({ requests, results, bytes, resolve }: Job, reason?: Error): false {
+    this.#requests -= requests.length
+    this.#bytes -= bytes
+    let error = reason
+    while (results.length < requests.length)
+      results.push((error ??= new QuorateError('PROPOSAL_DROPPED', 'the command waited too long')))
+    resolve(results)
+    return false
+  }
+}
+
+/**
+ * Adds a final result, but drops a response that will not fit the job's message. Otherwise one job
+ * could hold hundreds of megabytes until it ends. The session has stored the response, so the
+ * client gets it by a retry.
+ */
+function addResult(job: Job, result: Result): void {
+  const isResponse = typeof result === 'string'
+  if (isResponse) job.length += result.length
+  const isDropped = isResponse && job.results.length > 0 && job.length > RESPONSES_LENGTH_MAX
+  job.results.push(
+    isDropped ? new QuorateError('OUTCOME_UNKNOWN', 'the response did not fit') : result,
+  )
+}
+
+/**
+ * The error for requests that were waiting behind a failed proposal. They were not in its entry, so
+ * they have certainly not run, even if the outcome of that entry is unknown.
+ */
+export function notRun(cause: Error): Error {
+  if ((cause as QuorateError).code !== 'OUTCOME_UNKNOWN') return cause
+  return new QuorateError('PROPOSAL_DROPPED', `the command has not run: ${cause.message}`, {
+    cause,
+  })
+}

@@ -1,0 +1,77 @@
+// The error with which a command or query sends data to its caller. It is a class of its own because the errors of many
+// libraries have a property `details`, which may hold data that the caller must not see.
+import { copyOf } from '../../json/values.ts'
+
+/** The most characters of JSON in the `code` of an error, and in its `details`. */
+const ERROR_DATA_LENGTH_MAX = 4_096
+const BRAND = Symbol.for('@quorate/application-error')
+
+/** Options of {@link ApplicationError}. Each value can have up to 4,096 characters of JSON. */
+export interface ApplicationErrorOptions {
+  /** Any JSON value that identifies the error, such as `'TAKEN'` or `409`. */
+  readonly code?: unknown
+  /**
+   * JSON data for the caller. The error keeps a copy.
+   *
+   * @defaultValue `{}`
+   */
+  readonly details?: object | undefined
+}
+
+/**
+ * An error of a command or query whose `details` reach every caller, including remote callers.
+ *
+ * Other errors keep only their `name`, `message` and `code`.
+ *
+ * @example
+ * ```ts
+ * import { ApplicationError } from '@quorate/runtime'
+ *
+ * function hold(state: { free: string[] }, seat: string) {
+ *   if (!state.free.includes(seat))
+ *     throw new ApplicationError('seat taken', { code: 409, details: { free: state.free } })
+ * }
+ * ```
+ */
+export class ApplicationError extends Error {
+  /** `ApplicationError`, unless a subclass sets another name. */
+  override name: string = 'ApplicationError'
+  /** Identifies the error for programs. */
+  readonly code: unknown
+  /** The data for the caller. */
+  readonly details: Readonly<Record<string, unknown>>
+
+  /**
+   * Creates an error with copies of `code` and `details`.
+   *
+   * @throws `TypeError` if `code` or `details` is not JSON.
+   * @throws `RangeError` if `code` or `details` is too large.
+   */
+  constructor(message: string, options: ApplicationErrorOptions = {}) {
+    super(message)
+    this.code = errorData(options.code, 'code')
+    this.details = errorData(options.details ?? {}, 'details') as Record<string, unknown>
+    Object.defineProperty(this, BRAND, { value: true })
+  }
+
+  static {
+    // A store's module may import another copy of this package than its host does.
+    Object.defineProperty(this, Symbol.hasInstance, {
+      value(this: unknown, value: unknown): boolean {
+        return this === ApplicationError
+          ? BRAND in Object(value)
+          : Function.prototype[Symbol.hasInstance].call(this, value)
+      },
+    })
+  }
+}
+
+/** A copy of an error's `code` or `details`. Throws unless the value is JSON within the limit. */
+export function errorData(value: unknown, name: string): unknown {
+  if (value === undefined) return undefined
+  const json = JSON.stringify(copyOf(value, name))
+  if (json.length <= ERROR_DATA_LENGTH_MAX) return JSON.parse(json)
+  throw new RangeError(
+    `the ${name} of an error must have at most ${ERROR_DATA_LENGTH_MAX} characters of JSON, got ${json.length}; return large data from a query`,
+  )
+}

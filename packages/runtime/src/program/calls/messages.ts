@@ -1,0 +1,166 @@
+// What a command client and a group exchange, as JSON. Release 0.2.0 stored the requests in the log.
+import { BytePool, QuorateError, decodeUtf8, exactJson } from '@quorate/core'
+import { copyOf, isContainer } from '../../json/values.ts'
+import type { Container } from '../../json/values.ts'
+import { ignore, isPromise } from '../../time/waiting.ts'
+import { ApplicationError, errorData } from './application-error.ts'
+
+const RESPONSE_LENGTH_MAX = 1_048_576
+/** The responses in one message, in characters, unless the first is longer. The client requests the others again. */
+export const RESPONSES_LENGTH_MAX = 262_144
+const [pool, encoder] = [new BytePool(), new TextEncoder()]
+
+/** A call of a command or query. The arguments are an object, because JSON has no `undefined` in arrays. */
+export interface Invocation {
+  readonly name: string
+  readonly args: ArrayLike<unknown>
+  /** The key that the call is for. The executing host checks that it belongs to the shard. */
+  readonly key?: string | undefined
+  /** The caller. A server of remote clients must set it, whatever the client has sent. */
+  readonly user?: string | undefined
+  /**
+   * Marks a host's own call, which gets stacks and may be an internal command. A server of remote clients must drop it.
+   *
+   * Marking the remote calls instead would fail open, because a gateway of release 0.3.0 would not set the mark.
+   */
+  readonly isFromHost?: true
+}
+
+/** A call of a command in a session. */
+export interface CallRequest extends Invocation {
+  readonly type: 'call'
+  readonly session: string
+  readonly seq: number
+  /** The client no longer waits for calls with a lower number. */
+  readonly floor: number
+  /** Limits the stored responses of the user. */
+  readonly isEndUser?: true
+}
+
+/** Opens a session, which only the same user can use. */
+export interface OpenRequest extends Pick<Invocation, 'user'> {
+  readonly type: 'open'
+  readonly nonce: number
+  /** The initial state of a group that replays commands. */
+  readonly initial: object
+}
+
+/** An operator's request to delete a timer or its failure. It is never logged. Release 0.3.0 responds with {@link EXPIRED}. */
+export interface CancelRequest {
+  readonly type: 'cancel'
+  readonly id: string
+  /** The timer's key, in a store with `perKey`. */
+  readonly key?: string | undefined
+}
+
+/** A leader's request to bring a record up to date. It is never logged. */
+export interface MigrateRequest {
+  readonly type: 'migrate'
+  readonly key: string
+}
+
+export type Request = OpenRequest | CallRequest
+
+/** What a batch can run. */
+export type BatchRequest = Request | CancelRequest | MigrateRequest
+
+/** The response to a {@link MigrateRequest} if the record is up to date, or has its failure stored. */
+export const MIGRATED = '{"value":true}'
+/** The response to a {@link MigrateRequest} for which there was no time or space. */
+export const NOT_MIGRATED = '{"value":false}'
+
+/** The result of a function, what it threw, or that it was not run because its session has ended. */
+export interface Response {
+  readonly value?: unknown
+  readonly error?: {
+    readonly name: string
+    readonly message: string
+    readonly code?: unknown
+    /** Present if the error is an `ApplicationError`. */
+    readonly details?: object
+  }
+  readonly stack?: string
+  readonly expired?: true
+}
+
+/** The response to a call whose session has ended. */
+export const EXPIRED = '{"expired":true}'
+
+/** The response to a slow query that has not run, and must be retried. A host of release 0.3.0 passes the error to its caller. */
+export const POSTPONED =
+  '{"error":{"name":"QuorateError","message":"the query is slow, and waits while a slow function blocks a host","code":"UNAVAILABLE"}}'
+
+/** The UTF-8 of a message. Short ones share buffers, because allocating one costs more than encoding. */
+export function bytesOf(text: string): Uint8Array {
+  const bytes = pool.allocate(text.length)
+  return encoder.encodeInto(text, bytes).read === text.length ? bytes : encoder.encode(text)
+}
+
+export function parse<T>(bytes: Uint8Array): T {
+  return JSON.parse(decodeUtf8(bytes)) as T
+}
+
+/** The response for a value of any size. */
+export function valueResponse(value: unknown): string {
+  if (isPromise(value)) {
+    value.then(ignore, ignore)
+    throw new TypeError('a command or read must be synchronous, but returned a promise')
+  }
+  if (isContainer(value)) return JSON.stringify({ value: copyOf(value, 'the result') })
+  return value === undefined ? '{}' : `{"value":${exactJson(value, 'the result')}}`
+}
+
+/** The response for what the function `name` has returned. */
+export function resultResponse(name: string, value: unknown): string {
+  const response = valueResponse(value)
+  if (response.length <= RESPONSE_LENGTH_MAX) return response
+  const message = `the result of ${name} must have at most ${RESPONSE_LENGTH_MAX} characters of JSON, got ${response.length}`
+  throw new QuorateError('LIMIT_EXCEEDED', message)
+}
+
+/** The response for what a function has thrown. It never throws itself, which would fail the other calls of a batch. */
+export function errorResponse(thrown: unknown): string {
+  try {
+    return encodeError(thrown)
+  } catch {
+    return encodeError('the function threw a value that cannot be read; throw an Error')
+  }
+}
+
+/** Like {@link errorResponse}, for a command that every replica runs. All releases must record the same response. */
+export function replayedErrorResponse(thrown: unknown): string {
+  const { name, message, code } = (JSON.parse(errorResponse(thrown)) as Required<Response>).error
+  return JSON.stringify({ error: { name, message, code: textOf(code) } })
+}
+
+function encodeError(thrown: unknown): string {
+  const { name, message, code } = isContainer(thrown)
+    ? thrown
+    : ({ message: String(thrown) } as Container)
+  return JSON.stringify({
+    error: {
+      name: textOf(name) ?? 'Error',
+      message: textOf(message) ?? '',
+      code: textOf(code) ?? (name === 'QuorateError' ? undefined : dataOf(code)),
+      details: thrown instanceof ApplicationError ? (dataOf(thrown.details) ?? {}) : undefined,
+    },
+  })
+}
+
+function textOf(value: unknown): string | undefined {
+  return typeof value === 'string' ? value.slice(0, 4_096) : undefined
+}
+
+/** A value that cannot be sent is left out, so that the caller still gets the rest of the error. */
+function dataOf(value: unknown): unknown {
+  try {
+    return errorData(value, 'data')
+  } catch {
+    return undefined
+  }
+}
+
+/** Whether {@link errorResponse} has made a response. */
+export function isErrorResponse(response: string): boolean {
+  return response.startsWith('{"error"')
+}

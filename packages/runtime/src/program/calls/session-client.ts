@@ -1,0 +1,176 @@
+// The caller's side of a program: numbers the calls of a session and retries them, so that each
+// takes effect only once. `machine.ts` describes the whole path of a command.
+import { QuorateError, decodeUtf8, encodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
+import { timeoutOf, within } from '../../time/waiting.ts'
+import { ApplicationError } from './application-error.ts'
+import { POSTPONED } from './messages.ts'
+import type { Request, Response } from './messages.ts'
+import { retry } from '../../time/retry.ts'
+
+/** Most concurrent calls of one client. */
+const CALLS_MAX = 65_536
+
+/** How a {@link SessionClient} reaches its group. */
+export interface SessionChannel {
+  readonly clock: Clock
+  readonly random: Random
+  /** The initial state, for a group that replays commands as release 0.2.0 did. */
+  readonly initial: object
+  /** Whether the caller is in a host's process. It then gets stacks, and may call internal commands. */
+  readonly isFromHost?: boolean | undefined
+  /** Sends a request once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
+  send(request: string, options: CallOptions): Promise<string>
+  query?: ((query: Uint8Array, options: CallOptions) => Promise<Uint8Array>) | undefined
+}
+
+/** Calls the functions of one group. Its session opens with the first command. */
+export class SessionClient {
+  readonly #channel: SessionChannel
+  /** The numbers of the calls in flight, ascending. */
+  readonly #pending = new Set<number>()
+  #seq = 0
+  #session: string | undefined
+  #opening: Promise<void> | undefined
+
+  constructor(channel: SessionChannel) {
+    this.#channel = channel
+  }
+
+  /**
+   * Calls a command, and retries until the deadline. If it resolves, the command's effects were
+   * applied exactly once. After `OUTCOME_UNKNOWN` they are applied once or not at all. If the
+   * application then calls again, that call has a new number, and both may take effect.
+   *
+   * An attempt that may have run pins the call to its session, because only that session can
+   * recognize the retry. Example: call 7 is applied, its response is lost, and the session is
+   * evicted. In a new session, call 7 would be applied again, so it fails with `OUTCOME_UNKNOWN`
+   * instead. If no attempt can have run, the call moves to a new session unnoticed.
+   */
+  async call(
+    name: string,
+    args: readonly unknown[],
+    options: CallOptions = {},
+    key?: string,
+  ): Promise<unknown> {
+    if (this.#pending.size >= CALLS_MAX) {
+      throw new QuorateError('LIMIT_EXCEEDED', `${CALLS_MAX} commands are already in flight`, {
+        retryable: true,
+      })
+    }
+    const invocation = this.#invocationOf(name, args, key)
+    const seq = ++this.#seq
+    // Set by the first attempt with an unknown outcome.
+    let pinnedSession: string | undefined
+    const attempt = async (left: CallOptions): Promise<Response> => {
+      const { clock } = this.#channel
+      const deadline = clock.now() + timeoutOf(left)
+      const known = pinnedSession ?? this.#session
+      const session = known ?? (await this.#open(left))
+      // The floor lets the group drop earlier responses. It is the oldest call in flight, not this
+      // call: call 8 must not release the response that a retry of call 7 still needs.
+      const [floor = seq] = this.#pending
+      const rest =
+        known !== undefined
+          ? left
+          : { ...left, timeoutMs: Math.max(1, Math.ceil(deadline - clock.now())) }
+      const request = `{"type":"call","session":${JSON.stringify(session)},"seq":${seq},"floor":${floor},${invocation}}`
+      let response: Response
+      try {
+        response = JSON.parse(await this.#channel.send(request, rest)) as Response
+      } catch (error) {
+        if (isQuorateError(error, 'OUTCOME_UNKNOWN')) pinnedSession = session
+        throw error
+      }
+      if (response.expired !== true) return response
+      if (this.#session === session) this.#session = undefined
+      throw new QuorateError('SESSION_EXPIRED', 'the session was evicted', {
+        retryable: pinnedSession === undefined,
+      })
+    }
+    this.#pending.add(seq)
+    let response: Response
+    try {
+      response = await retry(this.#channel.clock, name, options, attempt)
+    } catch (cause) {
+      if (pinnedSession === undefined) throw cause
+      // The last error describes only the last attempt. An earlier attempt may still take effect.
+      const message = `${name} may have run: ${(cause as Error).message}`
+      throw new QuorateError('OUTCOME_UNKNOWN', message, { cause })
+    } finally {
+      this.#pending.delete(seq)
+    }
+    return valueOf(response)
+  }
+
+  async query(
+    name: string,
+    args: readonly unknown[],
+    options: CallOptions = {},
+    key?: string,
+  ): Promise<unknown> {
+    const { query } = this.#channel
+    if (query === undefined) throw new TypeError('commandClient needs the option query for this')
+    const bytes = encodeUtf8(`{${this.#invocationOf(name, args, key)}}`)
+    const response = await retry(this.#channel.clock, name, options, async (left) =>
+      unlessPostponed(decodeUtf8(await query(bytes, left))),
+    )
+    return valueOf(JSON.parse(response) as Response)
+  }
+
+  #invocationOf(name: string, args: readonly unknown[], key?: string): string {
+    return (
+      invocationOf(name, args, key) +
+      (this.#channel.isFromHost === true ? ',"isFromHost":true' : '')
+    )
+  }
+
+  /**
+   * Opens a session. Concurrent calls share one request, which none of their signals may abort. The
+   * request needs no deduplication: a retry at worst leaves an unused session for eviction.
+   */
+  async #open(options: CallOptions): Promise<string> {
+    const { clock, random, initial } = this.#channel
+    const timeoutMs = timeoutOf(options)
+    this.#opening ??= this.#send(
+      JSON.stringify({ type: 'open', nonce: random.below(2 ** 30), initial } satisfies Request),
+      { timeoutMs },
+    )
+      .then((response) => void (this.#session = valueOf(response) as string))
+      .finally(() => (this.#opening = undefined))
+    await within(clock, this.#opening, timeoutMs, options)
+    if (this.#session !== undefined) return this.#session
+    throw new QuorateError('TIMEOUT', 'the session was not opened in time')
+  }
+
+  async #send(request: string, options: CallOptions): Promise<Response> {
+    return JSON.parse(await this.#channel.send(request, options)) as Response
+  }
+}
+
+/** The JSON members of an invocation. Made once, since the caller may change the arguments before a retry. */
+export function invocationOf(name: string, args: readonly unknown[], key?: string): string {
+  let members = ''
+  for (const [at, value] of args.entries())
+    if (value !== undefined) members += `"${at}":${exactJson(value, `arguments.${at}`)},`
+  const keyMember = key === undefined ? '' : `"key":${JSON.stringify(key)},`
+  return `"name":${JSON.stringify(name)},${keyMember}"args":{${members}"length":${args.length}}`
+}
+
+/** Returns the response to a query. Throws a retryable error if the query has not run. */
+export function unlessPostponed(response: string): string {
+  if (response === POSTPONED) valueOf(JSON.parse(response) as Response)
+  return response
+}
+
+/** The value of a response. Throws its error. */
+export function valueOf({ value, error, stack }: Response): unknown {
+  if (error === undefined) return value
+  if (error.name === 'QuorateError') throw new QuorateError(error.code as ErrorCode, error.message)
+  const { name, message, details } = error
+  const Plain = name === 'TypeError' ? TypeError : Error
+  if (details !== undefined) throw Object.assign(new ApplicationError(message), error)
+  if (stack === undefined) throw Object.assign(new Plain(message), error)
+  const cause = Object.assign(new Plain(message), { name, stack })
+  throw Object.assign(new Plain(message, { cause }), error)
+}

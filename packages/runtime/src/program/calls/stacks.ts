@@ -1,0 +1,93 @@
+// Where the stack of a function's error goes: to the host's log, and to callers inside a host's process.
+//
+// A stack reveals paths and code, so a response has one only if its request has `isFromHost`. Every gateway since
+// release 0.3.0 rebuilds a remote request from the fields that it knows, so a remote caller cannot set it. Sessions record
+// the response without the stack, which keeps stacks out of retries, the replicated log and backups.
+import type { Invocation, Response } from './messages.ts'
+import type { Program } from '../program.ts'
+import type { ProgramContext } from '../replica/context.ts'
+
+type Reporter = Pick<ProgramContext, 'host' | 'logFields' | 'machine' | 'onRun'>
+
+const STACK_LENGTH_MAX = 4_096
+const NAME_FIELDS = { command: 'command', timer: 'command', query: 'query', migration: 'key' }
+const LOG_EVERY_MS = 10_000
+/** The errors that JavaScript itself and assertions throw. Any other error is taken for a deliberate refusal. */
+const UNEXPECTED = /^\{"error":\{"name":"(Type|Range|Reference|Syntax|URI|Eval|Assertion)Error"/
+
+/** A function that has thrown. */
+export interface Failure {
+  readonly kind: 'command' | 'query' | 'timer' | 'migration'
+  /** The name of the function, or the key of the record that was to migrate. */
+  readonly name: string
+  /** The result of `errorResponse`. */
+  readonly failure: string
+  readonly thrown?: unknown
+}
+
+/** A function that has run in a batch, and may have thrown. */
+export type Outcome = Omit<Failure, 'failure'> & { readonly failure: string | undefined }
+
+/** By function and log level. */
+type Pauses = Map<string, { readonly untilMs: number; suppressed: number }>
+
+/** All shards of a store on one host share a rate limit. */
+const pausesByHost = new WeakMap<object, WeakMap<Program, Pauses>>()
+
+/** The stack of a thrown value, if it has one. Never throws. */
+export function stackOf(thrown: unknown): string | undefined {
+  try {
+    const { stack } = thrown as Error
+    if (typeof stack !== 'string') return undefined
+    // The frames follow the message, which can be long.
+    const half = STACK_LENGTH_MAX / 2
+    return stack.length > 2 * half ? `${stack.slice(0, half - 1)}…${stack.slice(-half)}` : stack
+  } catch {
+    return undefined
+  }
+}
+
+/** Adds the stack of an unexpected error to its response, if the caller is a host. */
+export function withStack(response: string, call: Invocation, thrown: unknown): string {
+  if (call.isFromHost !== true || !UNEXPECTED.test(response)) return response
+  return JSON.stringify({ ...(JSON.parse(response) as Response), stack: stackOf(thrown) })
+}
+
+/** Logs a failure with its stack, rate-limited. A refusal is logged at debug level, unless it has no caller to go to. */
+export function logFailure(context: Reporter, { kind, name, failure, thrown }: Failure): void {
+  const { host, logFields, machine } = context
+  const level =
+    kind === 'timer' || kind === 'migration' || UNEXPECTED.test(failure) ? 'error' : 'debug'
+  const functions = machine.program[kind === 'query' ? 'queries' : 'commands']
+  // Callers can invent any number of names.
+  const key = `${level}/${kind}/${Object.hasOwn(functions, name) ? name : ''}`
+  const [pauses, nowMs] = [pausesOf(context), host.clock.now()]
+  const pause = pauses.get(key)
+  if (pause !== undefined && nowMs < pause.untilMs) return void pause.suppressed++
+  pauses.set(key, { untilMs: nowMs + LOG_EVERY_MS, suppressed: 0 })
+  host.logger[level](
+    {
+      ...logFields,
+      [NAME_FIELDS[kind]]: name,
+      count: 1 + (pause?.suppressed ?? 0),
+      error: (JSON.parse(failure) as Response).error,
+      stack: stackOf(thrown),
+    },
+    kind === 'timer' ? 'the command of a timer has failed' : `a ${kind} has failed`,
+  )
+}
+
+/** Counts the functions of an applied batch, and logs their failures. */
+export function reportOutcomes(context: Reporter, outcomes: readonly Outcome[]): void {
+  for (const { kind, name, failure, thrown } of outcomes) {
+    if (kind !== 'migration') context.onRun?.(kind, failure !== undefined)
+    if (failure !== undefined) logFailure(context, { kind, name, failure, thrown })
+  }
+}
+
+function pausesOf({ host, machine: { program } }: Reporter): Pauses {
+  const byProgram = pausesByHost.get(host) ?? new WeakMap<Program, Pauses>()
+  const pauses: Pauses = byProgram.get(program) ?? new Map()
+  pausesByHost.set(host, byProgram.set(program, pauses))
+  return pauses
+}

@@ -1,0 +1,173 @@
+// Runs the application's functions under the clock's watchdog, and tracks the slow functions of other hosts (ADR 100).
+//
+// A blocked host loses its leaderships, and retries and due timers would carry its function to each new leader. Its notices
+// let the others wait instead. They protect only availability: safety rests on the revision check of `machine.ts`.
+import type { GroupId, LogIndex, NodeId, WorkNotice } from '@quorate/core'
+import type { Host } from '../../api/host.ts'
+import { repairBuiltIns } from '../../json/built-ins.ts'
+import { noticesOf } from '../../rpc/notices.ts'
+import { ignore } from '../../time/waiting.ts'
+import { GRACE_MS, watch } from './time-limits.ts'
+
+/** A host whose notices have ceased for this long has failed. */
+const SILENCE_MS = 3_000
+/** A function that runs this long may cost its host its leaderships. */
+const BLOCKING_MS = 1_000
+const MEMORY_MS = 300_000
+
+/** One run of a function, as its notices describe it. */
+export interface Run {
+  /** Timers and the migrations of records count as commands. */
+  readonly kind: 'command' | 'query' | 'migration'
+  readonly store: string
+  readonly group: GroupId
+  readonly revision: LogIndex
+  readonly name: string
+  /** The same for each attempt, on any host. */
+  readonly id: string
+}
+
+/** Starts the time limit of a function. */
+export type Begin = (run: Run, lowerLimitMs?: number) => void
+
+interface RemoteRun extends Run, Omit<WorkNotice, 'label'> {
+  readonly host: NodeId
+  readonly heardAtMs: number
+}
+
+const instances = new WeakMap<object, SlowFunctions>()
+
+/** All programs of a host share one instance. */
+export function slowFunctionsOf(host: Host): SlowFunctions {
+  if (!instances.has(host.clock)) instances.set(host.clock, new SlowFunctions(host))
+  return instances.get(host.clock) as SlowFunctions
+}
+
+export class SlowFunctions {
+  /** When a function last blocked this host, whose states and notices were then out of date. */
+  blockedAtMs: number = -Infinity
+  /** Set while this host proposes the batch of a slow function. */
+  committing: Promise<unknown> | undefined
+  #blockedFromMs = -Infinity
+  readonly #host: Host
+  /** The last run of each host, group and kind. */
+  readonly #remote = new Map<string, RemoteRun>()
+  /** When functions were stopped on any host. */
+  readonly #stops = new Map<string, number>()
+
+  constructor(host: Host) {
+    this.#host = host
+    noticesOf(host.clock).onNotice = (from, notice) => this.#receive(from, notice)
+    // Starts the watchdog now, so that functions do not inherit the asynchronous context of the first caller.
+    host.clock.watch?.({ limitMs: Infinity, run: ignore, end: ignore })
+  }
+
+  /**
+   * Runs `work`, which calls `begin` before each function, and resolves with whether it has finished. A stop can land
+   * between any two instructions, and skips `finally` blocks. Other code may run before `work`, but not before its `undo`.
+   */
+  run(
+    limitMs: number,
+    work: (begin: Begin) => void,
+    undo: (hasFinished: boolean) => void = ignore,
+  ): Promise<boolean> {
+    const { clock, logger } = this.#host
+    let [last, beganMs] = [undefined as Run | undefined, 0]
+    return new Promise((resolve, reject) => {
+      let settle = (): void => resolve(true)
+      const run = (begin: (label: string, limitMs?: number) => void): void => {
+        beganMs = clock.now()
+        try {
+          work((next, lowerMs) => begin(JSON.stringify((last = next)), lowerMs))
+        } catch (error) {
+          settle = () => reject(error as Error)
+        }
+      }
+      const end = (hasFinished: boolean): void => {
+        if (!hasFinished) repairBuiltIns()
+        if (!hasFinished && last !== undefined) this.#noteStop(last)
+        try {
+          undo(hasFinished)
+        } catch (error) {
+          reject(error as Error)
+        }
+        if (hasFinished) settle()
+        else resolve(false)
+        const ms = Math.round(clock.now() - beganMs)
+        if (last === undefined || (hasFinished && ms < BLOCKING_MS)) return
+        this.#blockedFromMs = beganMs
+        this.blockedAtMs = clock.now()
+        const fields = { store: last.store, group: last.group, [last.kind]: last.name, ms, limitMs }
+        if (hasFinished) return logger.warn(fields, `a slow ${last.kind} has blocked this host`)
+        logger.error(fields, `a ${last.kind} was stopped at its time limit`)
+      }
+      watch(clock, { limitMs, beacon: noticesOf(clock).beacon?.(), run, end })
+    })
+  }
+
+  /** Whether a host has recently stopped this function. It must then fail without running. */
+  wasStopped(run: Run): boolean {
+    const atMs = this.#stops.size > 0 ? this.#stops.get(stopKeyOf(run)) : undefined
+    return atMs !== undefined && this.#host.clock.now() - atMs < MEMORY_MS
+  }
+
+  /** Whether a function of this name blocks another host. In another shard of the store, it would probably block this one. */
+  mustWait({ kind, store, group, name }: Run): boolean {
+    const isSame = (run: RemoteRun): boolean =>
+      run.kind === kind && run.store === store && run.name === name && run.state === 'running'
+    const isLong = (run: RemoteRun): boolean =>
+      run.ms >= BLOCKING_MS || run.group === group || kind === 'migration'
+    return !!this.#find((run, silentMs) => isSame(run) && isLong(run) && silentMs < SILENCE_MS)
+  }
+
+  /** The function on another host whose work would be lost if the group left this revision. */
+  holderOf(group: GroupId, revision: LogIndex): RemoteRun | undefined {
+    const waitMs = { running: SILENCE_MS, returned: GRACE_MS, stopped: 0 }
+    const needs = (run: Run): boolean =>
+      run.kind !== 'query' && run.group === group && run.revision >= revision
+    return this.#find((run, silentMs) => needs(run) && silentMs < waitMs[run.state])
+  }
+
+  /** A function whose host has failed while it was blocked. */
+  interrupted(matches: (run: Run) => boolean): Run | undefined {
+    const isBlocking = (run: RemoteRun): boolean => run.state === 'running' && run.ms >= BLOCKING_MS
+    return this.#find((run, silentMs) => isBlocking(run) && silentMs >= SILENCE_MS && matches(run))
+  }
+
+  #find(matches: (run: RemoteRun, silentMs: number) => boolean): RemoteRun | undefined {
+    for (const [key, run] of this.#remote) {
+      const nowMs = this.#host.clock.now()
+      // This host hears nothing while it is blocked itself.
+      const sinceMs =
+        this.#blockedFromMs - run.heardAtMs < SILENCE_MS ? this.blockedAtMs : -Infinity
+      const silentMs = nowMs - Math.max(run.heardAtMs, sinceMs)
+      if (silentMs > MEMORY_MS) this.#remote.delete(key)
+      else if (matches(run, silentMs)) return run
+    }
+    return undefined
+  }
+
+  #receive(host: NodeId, notice: string): void {
+    const { label, ms, state } = JSON.parse(notice) as WorkNotice
+    const run = {
+      ...(JSON.parse(label) as Run),
+      host,
+      ms,
+      state,
+      heardAtMs: this.#host.clock.now(),
+    }
+    this.#remote.set(`${host}/${run.group}/${run.kind}`, run)
+    if (state === 'stopped') this.#noteStop(run)
+  }
+
+  #noteStop(run: Run): void {
+    const nowMs = this.#host.clock.now()
+    for (const [key, atMs] of this.#stops) if (nowMs - atMs > MEMORY_MS) this.#stops.delete(key)
+    this.#stops.set(stopKeyOf(run), nowMs)
+  }
+}
+
+/** A query or migration that is endless in one shard must not block a host for each of the others. */
+function stopKeyOf({ kind, store, group, id }: Run): string {
+  return `${kind}/${kind === 'command' ? group : store}/${id}`
+}

@@ -1,0 +1,69 @@
+// The time limits of the application's functions (ADR 100), and the errors of a function that has not finished.
+import { QuorateError, checkInteger, crc32c, isQuorateError } from '@quorate/core'
+import type { Clock, WatchedWork } from '@quorate/core'
+import { ignore } from '../../time/waiting.ts'
+import { bytesOf } from '../calls/messages.ts'
+
+const LIMIT_MS_MIN = 250
+/** How long a host may need after a slow function to reconnect and report, before the others take it for dead. */
+export const GRACE_MS = 15_000
+const DEFAULTS = { functionTimeoutMs: 90_000, migrationTimeoutMs: 3_600_000 }
+
+/** The limits of a program. With `Infinity`, its functions are never stopped. */
+export type TimeLimits = Readonly<Record<'functionTimeoutMs' | 'migrationTimeoutMs', number>>
+/** The limits as the application gives them. */
+export type TimeLimitOptions = { readonly [Name in keyof TimeLimits]?: number | undefined }
+
+/** @throws QuorateError `INVALID_OPTIONS` */
+export function timeLimitsOf(options: TimeLimitOptions): TimeLimits {
+  const checked = (name: keyof TimeLimits): number => {
+    const limitMs = options[name] ?? DEFAULTS[name]
+    return limitMs === Infinity ? limitMs : checkInteger(name, limitMs, LIMIT_MS_MIN, 2 ** 31 - 1)
+  }
+  return {
+    functionTimeoutMs: checked('functionTimeoutMs'),
+    migrationTimeoutMs: checked('migrationTimeoutMs'),
+  }
+}
+
+/** One record must not hold its shard for the hour that the migration of a whole state may take. */
+export function recordLimitOf({
+  functionTimeoutMs,
+  migrationTimeoutMs,
+}: TimeLimits): keyof TimeLimits {
+  return migrationTimeoutMs < functionTimeoutMs ? 'migrationTimeoutMs' : 'functionTimeoutMs'
+}
+
+/** `Clock.watch`, or as much of it as the clock can do. */
+export function watch(clock: Clock, work: WatchedWork): void {
+  if (clock.watch !== undefined) return clock.watch(work)
+  if (clock.runWithin !== undefined && work.limitMs !== Infinity)
+    return work.end(clock.runWithin(work.limitMs, () => work.run(ignore)))
+  work.run(ignore)
+  work.end(true)
+}
+
+/** A short key for a string of any length. Keys are stored, so the format must stay. */
+export function keyOf(text: string): string {
+  return `${text.length}-${crc32c(bytesOf(text))}`
+}
+
+/** @param what - names the function, such as `the query "count"` */
+export function stoppedError(
+  what: string,
+  limits: TimeLimits,
+  option: keyof TimeLimits = 'functionTimeoutMs',
+): QuorateError {
+  const message = `${what} did not finish within ${limits[option]} ms, and has changed nothing; look for an endless loop, or raise ${option}`
+  return new QuorateError('LIMIT_EXCEEDED', message)
+}
+
+export function isStop(error: unknown): boolean {
+  return isQuorateError(error, 'LIMIT_EXCEEDED') && error.message.includes('an endless loop')
+}
+
+/** Nobody can tell whether the function would have finished, or has even caused the failure of its host. */
+export function interruptedError(what: string): QuorateError {
+  const message = `${what} was slow, and its host failed while running it; it has changed nothing, and gets no further attempt in case it is endless`
+  return new QuorateError('LIMIT_EXCEEDED', message)
+}

@@ -1,0 +1,46 @@
+// What the parts of a running program share, and what they need from the store or group around them.
+import type { CallOptions, LogFields, NodeId, Random, Replica } from '@quorate/core'
+import type { Host } from '../../api/host.ts'
+import type { ProgramMachine } from '../state/machine.ts'
+import type { Run, SlowFunctions } from '../limits/slow-functions.ts'
+
+/** The surroundings of one replica of a program. */
+export interface ProgramEnvironment {
+  readonly host: Host
+  /** Names the group in errors, such as `shard 3 of store "seats"`. */
+  readonly name: string
+  /** The store that the group is a shard of. */
+  readonly store?: string
+  /** Names the group in the log. */
+  readonly logFields: LogFields
+  /** Whether a group that replays commands switches to effects only when `replicate` calls it. */
+  readonly keepsReplaying?: boolean
+  /** The tasks that this host implements. */
+  readonly tasks?: readonly string[] | undefined
+  /** Sends a request once to `ProgramReplica.answer` on another host. */
+  ask(to: NodeId, request: Uint8Array, options: CallOptions): Promise<Uint8Array>
+  /** Adds what the state machines around the program's expect of an entry. */
+  wrap?(entry: Uint8Array): Uint8Array
+  /** The hosts that may become members of the group. */
+  candidates?(): readonly NodeId[]
+  /** The time for timers, in milliseconds since 1970; `undefined` while it is unknown. */
+  timeMs?(): number | undefined
+  /**
+   * Throws if there is no space for `bytes` more: the growth of the current batch, or the copy that a migration needs.
+   * A time limit can stop it anywhere, so it must leave any request to a microtask.
+   */
+  checkGrowth?(bytes: number): void
+  /** A function has run on this host, and its result counts. */
+  onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void
+}
+
+/** A replica of a program. */
+export interface ProgramContext extends ProgramEnvironment {
+  readonly machine: ProgramMachine
+  readonly replica: Replica
+  readonly slow: SlowFunctions
+  readonly random: Random
+  isLeader(): boolean
+  /** Describes a function that is about to run on the current state. */
+  runOf(kind: Run['kind'], name: string, id: string): Run
+}

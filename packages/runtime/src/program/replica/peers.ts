@@ -1,0 +1,113 @@
+// The requests between the replicas of a program, and the survey of which version each member runs.
+import { ByteWriter, QuorateError, isQuorateError, membersOf } from '@quorate/core'
+import type { CallOptions, NodeId } from '@quorate/core'
+import { timeoutOf } from '../../time/waiting.ts'
+import type { ProgramContext } from './context.ts'
+import { parse } from '../calls/messages.ts'
+
+const SURVEY: CallOptions = { timeoutMs: 1_000 }
+/** Failures of another replica, after which a request has not run and a third replica may serve it. */
+const REPLICA_FAILURES: ReadonlySet<string> = new Set([
+  'CLOSED',
+  'NOT_LEADER',
+  'STATE_MACHINE_FAILED',
+  'STORAGE_CORRUPT',
+  'STORAGE_FAILED',
+])
+
+/** The first byte of a request. `submit` goes to the leader, which sends `execute` to the host that runs commands. */
+export const PEER_REQUESTS = { report: 0, submit: 1, execute: 2, query: 3 } as const
+
+/** What a member says about its program. */
+export interface Report {
+  readonly version: number
+  /** The tasks that it implements. */
+  readonly tasks?: readonly string[] | undefined
+  /** Whether its host is still replaying logs. */
+  readonly isBehind?: boolean | undefined
+  /** Why its migration has failed. */
+  readonly failure?: string | undefined
+}
+
+/** The reports of the members that have responded. */
+export type Survey = ReadonlyMap<NodeId, Report>
+
+/** Sends a request once to another replica. */
+export async function askPeer(
+  { host, ask }: ProgramContext,
+  to: NodeId,
+  type: keyof typeof PEER_REQUESTS,
+  body: Uint8Array,
+  options: CallOptions,
+): Promise<Uint8Array> {
+  if (!host.reachable(to)) throw new QuorateError('UNAVAILABLE', `host ${to} is unreachable`)
+  const writer = new ByteWriter(body.length + 16)
+  writer.uint8(PEER_REQUESTS[type])
+  writer.varint(Math.min(Math.ceil(timeoutOf(options)), Number.MAX_SAFE_INTEGER))
+  writer.raw(body)
+  try {
+    return await ask(to, writer.finish(), options)
+  } catch (cause) {
+    if (!isQuorateError(cause) || !REPLICA_FAILURES.has(cause.code)) throw cause
+    throw new QuorateError('UNAVAILABLE', `host ${to}: ${cause.message}`, { cause })
+  }
+}
+
+/**
+ * Asks all members, this host included.
+ *
+ * @param isEnough - ends the survey with the first report that it accepts, so that a slow member does not delay it
+ */
+export async function surveyMembers(
+  context: ProgramContext,
+  isEnough?: (report: Report) => boolean,
+): Promise<Survey> {
+  const members = membersOf(context.replica.consensus().membership)
+  return new Promise((resolve, reject) => {
+    const reports = members.map((id) =>
+      askPeer(context, id, 'report', new Uint8Array(0), SURVEY).then(
+        (bytes) => {
+          const entry = [id, parse<Report>(bytes)] as const
+          if (isEnough?.(entry[1]) === true) resolve(new Map([entry]))
+          return [entry]
+        },
+        () => [],
+      ),
+    )
+    Promise.all(reports).then((all) => resolve(new Map(all.flat())), reject)
+  })
+}
+
+/** The highest version that a majority of the voters has reached, if those that have not responded run `assumed`. */
+export function majorityVersion(
+  { replica }: ProgramContext,
+  survey: Survey,
+  assumed: number = 0,
+): number {
+  const versions = replica
+    .consensus()
+    .membership.voters.map((id) => survey.get(id)?.version ?? assumed)
+  return versions.sort((a, b) => b - a)[versions.length >> 1] ?? 0
+}
+
+/** Why no member can run a state of this version. It is final if waiting for a member or a migration cannot help. */
+export function noHostError(
+  context: ProgramContext,
+  survey: Survey,
+  version: number,
+): QuorateError {
+  const reports = [...survey.values()]
+  const [failed] = [...survey].find(([, report]) => report.failure !== undefined) ?? []
+  // The cause may quote the state, which the caller may not be allowed to read.
+  const failure = failed && `its migration has failed, and the log of host ${failed} has the cause`
+  const isRollback = reports.every((report) => report.version < version)
+  const running = [...survey].map(([id, report]) => `${id} runs ${report.version}`).join(', ')
+  const remedy = isRollback
+    ? `a migrated store cannot be rolled back: deploy version ${version} or later`
+    : 'it is migrated once a majority of its voters runs the new version'
+  const hasAll = survey.size === membersOf(context.replica.consensus().membership).length
+  return new QuorateError(
+    hasAll && (isRollback || failure !== undefined) ? 'NOT_SUPPORTED' : 'UNAVAILABLE',
+    `${context.name} has version ${version}, but ${running || 'no member responds'}; ${failure ?? remedy}`,
+  )
+}

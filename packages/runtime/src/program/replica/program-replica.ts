@@ -1,0 +1,382 @@
+// One replica of a program. It passes commands and queries to a host that runs the version of the
+// state, and starts timers, migrations and the upgrade from release 0.2.0 when they are due.
+//
+// Commands go through the leader, so that a group normally has one executor. If the leader's
+// program has another version than the state, as during a deployment, the leader forwards them to a
+// member with that version, its delegate. An outdated route cannot apply a command twice, because
+// replicas check each batch against the revision; see `machine.ts`.
+import { ByteReader, QuorateError, decodeUtf8, encodeUtf8, isMember } from '@quorate/core'
+import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
+import { releaseOf } from '../../compat/releases.ts'
+import { applyBacklogOf } from '../../lanes/apply-backlog.ts'
+import { lacksService } from '../../rpc/calls.ts'
+import { ignore, timeoutOf } from '../../time/waiting.ts'
+import { BackgroundJob } from './background.ts'
+import type { ProgramContext, ProgramEnvironment } from './context.ts'
+import { Executor, notRun } from '../batches/executor.ts'
+import { abandonedClaims } from '../limits/interruptions.ts'
+import type { ProgramMachine } from '../state/machine.ts'
+import { RESPONSES_LENGTH_MAX } from '../calls/messages.ts'
+import { Migrator } from '../store/migrations/migrator.ts'
+import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } from './peers.ts'
+import type { Report, Survey } from './peers.ts'
+import { catchUp, declare } from '../batches/proposer.ts'
+import { Queries } from './queries.ts'
+import { RecordSweep } from '../store/records/record-sweep.ts'
+import { encodeResults, linesOf } from '../calls/request-batcher.ts'
+import { slowFunctionsOf } from '../limits/slow-functions.ts'
+import { logFailure } from '../calls/stacks.ts'
+import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
+
+/** How often background work that waits for other hosts is tried. */
+const POLL_MS = 500
+/** A follower suspects its leader once a timer is this late. */
+const OVERDUE_MS = 1_000
+const BACKGROUND: CallOptions = { timeoutMs: 2_000 }
+/** Most queries of a page that are sent to a delegate. */
+const DELEGATED_MAX = 16
+
+export class ProgramReplica {
+  readonly machine: ProgramMachine
+  readonly #context: ProgramContext
+  readonly #executor: Executor
+  readonly #migrator: Migrator
+  readonly #queries: Queries
+  readonly #jobs: readonly BackgroundJob[]
+  readonly #listeners = new Set<() => void>()
+  #leader: NodeId | undefined
+  /** The member that runs a version of the state that this host does not. */
+  #delegate: { readonly version: number; readonly host: Promise<NodeId> } | undefined
+
+  constructor(environment: ProgramEnvironment, machine: ProgramMachine, replica: Replica) {
+    const { host, name, store = name } = environment
+    const random = host.random.fork(`program/${replica.group}`)
+    const context: ProgramContext = {
+      ...environment,
+      machine,
+      replica,
+      random,
+      slow: slowFunctionsOf(host),
+      runOf(kind, called, id) {
+        const revision = machine.ledger?.revision ?? 0
+        return {
+          kind,
+          store,
+          group: replica.group,
+          revision,
+          name: String(called as unknown).slice(0, 128),
+          id,
+        }
+      },
+      isLeader: () => this.#leader === host.id,
+    }
+    this.machine = machine
+    this.#context = context
+    this.#queries = new Queries(context)
+    this.#migrator = new Migrator(context)
+    this.#executor = new Executor(context, () => {
+      if (this.#migrator.isClaimed)
+        throw new QuorateError('UNAVAILABLE', `${name} is being migrated`)
+    })
+    const sweep = new RecordSweep(context, (requests, options) => this.submit(requests, options))
+    this.#jobs = [
+      new BackgroundJob(host.clock, sweep),
+      this.#job(...abandonedClaims(context)),
+      this.#job(
+        () => this.#timerDueInMs(),
+        () => this.#fireTimers(),
+      ),
+      this.#job(
+        () => (this.#migrator.hasWork ? 0 : Infinity),
+        () => this.#migrator.step(),
+      ),
+      this.#job(
+        () => (needsUpgrade(machine) && environment.keepsReplaying !== true ? 0 : Infinity),
+        () => upgradeStep(context),
+      ),
+    ]
+    machine.timeMs = () => environment.timeMs?.() ?? host.clock.wallNow()
+    // A query runs under a time limit, which must not stop the logger halfway.
+    machine.onFailure = (failure) => queueMicrotask(() => logFailure(context, failure))
+    machine.random = random.fork('tasks')
+    machine.onChange = () => {
+      for (const job of this.#jobs) job.update()
+      for (const listener of this.#listeners) listener()
+    }
+    const follow = ({ leader }: { readonly leader: NodeId | undefined }): void => {
+      this.#leader = leader
+      sweep.restart()
+      for (const job of this.#jobs) job.update()
+    }
+    replica.on('leadership', follow)
+    follow(replica.consensus())
+  }
+
+  /** This host's version of the program, and why its migration has failed. */
+  get report(): Report {
+    const failure = this.#migrator.hasWork ? this.#migrator.failure : undefined
+    const { host, tasks } = this.#context
+    const isBehind = this.#migrator.isCatchingUp || applyBacklogOf(host.clock).isBehind
+    return { version: this.machine.program.version, failure, tasks, isBehind }
+  }
+
+  /** Whether the migration that this host's start has made possible is still to come. */
+  get awaitsMigration(): boolean {
+    return this.#migrator.isAwaited
+  }
+
+  /** Calls `listener`, which must not throw, whenever the local state may have changed. */
+  onChange(listener: () => void): Unsubscribe {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  get isLeader(): boolean {
+    return this.#context.isLeader()
+  }
+
+  /** The reports of the members that respond. */
+  survey(): Promise<Survey> {
+    return surveyMembers(this.#context)
+  }
+
+  /** A host that may still run release 0.2.0, which cannot apply effects. */
+  blockingHost(): Promise<NodeId | undefined> {
+    return blockingHost(this.#context)
+  }
+
+  /**
+   * Runs a message of `requestBatcher` on the leader. It may take longer than `timeoutMs`.
+   *
+   * @throws QuorateError `OUTCOME_UNKNOWN` if a request may have run; any other code if none has
+   */
+  async submit(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const { host, machine } = this.#context
+    if (this.#leader !== host.id) throw this.#notLeader()
+    this.#checkSize(requests)
+    if (machine.ledger === undefined && (await this.#mustReplay(options)))
+      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+    if ((machine.version || 1) === machine.program.version) return this.#execute(requests, options)
+    return this.#askDelegate('execute', requests, options)
+  }
+
+  /** Like {@link ProgramReplica.submit} on any replica, and within `timeoutMs`. */
+  async submitToLeader(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const { host, machine, replica } = this.#context
+    // On a closed or failed replica, the barrier throws the error that explains why.
+    if (replica.status !== 'open') await replica.readBarrier('local')
+    const leader = this.#leader
+    if (leader === undefined) throw this.#notLeader()
+    // A leader of release 0.2.0 has no executor, but accepts forwarded proposals.
+    if (machine.ledger === undefined && (await releaseOf(host, leader)) === 'old')
+      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+    try {
+      return await askPeer(this.#context, leader, 'submit', requests, options)
+    } catch (error) {
+      this.#wakeGroup()
+      if (!lacksService(error)) throw error
+    }
+    // The leader only applies entries: it is a `commandMachine` of release 0.3.0, or one inside another state machine.
+    this.#checkSize(requests)
+    if (machine.ledger === undefined && (await this.#mustReplay(options)))
+      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+    return this.executeHere(requests, options)
+  }
+
+  /** Runs requests on this host, whether or not it leads, within `timeoutMs`. The group must be able to apply effects. */
+  executeHere(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    return askPeer(this.#context, this.#context.host.id, 'execute', requests, options)
+  }
+
+  /** Runs a linearizable query, here or on a member that runs the version of the state. */
+  async query(query: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    return (await this.#queryHere(query, options)) ?? this.#askDelegate('query', query, options)
+  }
+
+  /** Runs the first of several queries, one per line, and responds with a line for each that has run. */
+  async queryMany(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const queries = linesOf(message)
+    await this.#context.replica.readBarrier('quorum', options)
+    const here = await this.#queries.runPage(queries, options)
+    if (here !== undefined) return encodeUtf8(here.join('\n'))
+    const delegated = queries
+      .slice(0, DELEGATED_MAX)
+      .map((query) => this.#askDelegate('query', encodeUtf8(query), options).then(decodeUtf8))
+    let page = ''
+    for (const response of await Promise.all(delegated))
+      if (page.length <= RESPONSES_LENGTH_MAX) page += `\n${response}`
+    return encodeUtf8(page.slice(1))
+  }
+
+  /**
+   * Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version.
+   *
+   * @param limited - the name of `read`, if it runs under the time limit
+   */
+  async whenReadable<T>(
+    mode: ReadMode,
+    options: CallOptions,
+    read: () => T,
+    limited?: string,
+  ): Promise<T | undefined> {
+    await this.#context.replica.readBarrier(mode, options)
+    if (limited !== undefined) return this.#queries.select(limited, options, read)
+    return this.#queries.whenReadable(options, read)
+  }
+
+  /** Handles a request of another replica. */
+  async answer(request: Uint8Array): Promise<Uint8Array> {
+    const reader = new ByteReader(request)
+    const [type, options] = [reader.uint8(), { timeoutMs: reader.varint() }]
+    const body = reader.raw(reader.remaining)
+    switch (type) {
+      case PEER_REQUESTS.report:
+        return encodeUtf8(JSON.stringify(this.report))
+      case PEER_REQUESTS.submit:
+        return this.submit(body, options)
+      case PEER_REQUESTS.execute:
+        return this.#execute(body, options)
+      case PEER_REQUESTS.query: {
+        const response = await this.#queryHere(body, options)
+        if (response !== undefined) return response
+        throw new QuorateError('UNAVAILABLE', `the version of ${this.#context.name} has changed`)
+      }
+      default:
+        throw new QuorateError('NOT_SUPPORTED', 'this host does not know the request: upgrade it')
+    }
+  }
+
+  /** Stops the background work. The replica stays open. */
+  close(): void {
+    for (const job of this.#jobs) job.close()
+  }
+
+  #checkSize({ length: size }: Uint8Array): void {
+    const { commandBytesMax: limit } = this.#context.host.limits
+    if (size <= limit) return
+    const message = `the command has ${size} bytes, the limit is ${limit}`
+    throw new QuorateError('LIMIT_EXCEEDED', message, { details: { limit, size } })
+  }
+
+  async #execute(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const requests = linesOf(message)
+    return encodeResults(await this.#executor.run(requests, message.length, timeoutOf(options)))
+  }
+
+  async #queryHere(query: Uint8Array, options: CallOptions): Promise<Uint8Array | undefined> {
+    const text = decodeUtf8(query)
+    await this.#context.replica.readBarrier('quorum', options)
+    const response = await this.#queries.runOne(text, options)
+    return response === undefined ? undefined : encodeUtf8(response)
+  }
+
+  /**
+   * Whether requests must be logged for replay, because a host may still run release 0.2.0. If no
+   * host does, a group that has replayed commands first switches to effects.
+   */
+  async #mustReplay(options: CallOptions): Promise<boolean> {
+    const { machine } = this
+    if (machine.version === 0) await catchUp(this.#context, options)
+    const isBlocked = (await this.blockingHost()) !== undefined
+    // Another replica may have switched the group during these waits.
+    if (machine.ledger !== undefined) return false
+    if (!isBlocked && machine.version > 0)
+      await declare(this.#context, options).catch((error: Error) => Promise.reject(notRun(error)))
+    return isBlocked
+  }
+
+  async #askDelegate(
+    type: 'execute' | 'query',
+    body: Uint8Array,
+    options: CallOptions,
+  ): Promise<Uint8Array> {
+    const { version } = this.machine
+    if (this.#delegate?.version !== version)
+      this.#delegate = { version, host: this.#findDelegate() }
+    const delegate = this.#delegate
+    try {
+      return await askPeer(this.#context, await delegate.host, type, body, options)
+    } catch (error) {
+      if (this.#delegate === delegate) this.#delegate = undefined
+      throw error
+    }
+  }
+
+  /**
+   * Finds a member that runs the version of the state. A version rises when the host that completes the majority starts, so
+   * that host is usually still replaying its logs, and commands wait neither for its report nor for its replica.
+   *
+   * An unused group starts with the version of the majority, so that a minority can still be rolled back.
+   */
+  async #findDelegate(): Promise<NodeId> {
+    const sought = this.machine.version
+    const survey = await surveyMembers(
+      this.#context,
+      ({ version, isBehind }) => version === sought && isBehind !== true,
+    )
+    await catchUp(this.#context, BACKGROUND)
+    // The survey may have ended early, with a member that runs the previous version.
+    if (sought > 0 && this.machine.version !== sought) return this.#findDelegate()
+    const version = this.machine.version || majorityVersion(this.#context, survey)
+    const hosts = [this.#context.host.id, ...survey.keys()]
+    const found = hosts.find((id) => survey.get(id)?.version === version)
+    if (found !== undefined) return found
+    throw noHostError(this.#context, survey, version)
+  }
+
+  #notLeader(): QuorateError {
+    const { host, name, replica } = this.#context
+    const problem = isMember(replica.consensus().membership, host.id)
+      ? 'does not lead'
+      : 'is not a member of'
+    const details = this.#leader === undefined ? {} : { leader: this.#leader }
+    this.#wakeGroup()
+    return new QuorateError('NOT_LEADER', `host ${host.id} ${problem} ${name}`, { details })
+  }
+
+  /** A hibernating group notices the loss of its leader only when it gets a request. */
+  #wakeGroup(): void {
+    this.#context.replica.readBarrier('quorum', BACKGROUND).catch(ignore)
+  }
+
+  /**
+   * Only the leader fires timers. A follower tries once a timer is overdue: its `submit` fails, but
+   * wakes a hibernating group, which would otherwise not replace a dead leader.
+   */
+  #timerDueInMs(): number {
+    const { nextAt } = this.machine.timers
+    if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
+    const nowMs = this.#context.timeMs?.()
+    if (nowMs === undefined) return POLL_MS
+    return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
+  }
+
+  /**
+   * Every batch runs the timers that are due, so an empty message is enough. A timer needs no
+   * session: one batch both deletes it and holds its command's effects, so they are applied once.
+   */
+  async #fireTimers(): Promise<void> {
+    const { ledger } = this.machine
+    await this.submit(new Uint8Array(0), BACKGROUND)
+    // The delegate may have been restarted with another version.
+    if (ledger === this.machine.ledger) this.#delegate = undefined
+  }
+
+  /** A job continues at once after it has changed the state, and otherwise waits. */
+  #job(dueInMs: () => number, step: () => Promise<void>): BackgroundJob {
+    const { host, replica, logFields, machine } = this.#context
+    return new BackgroundJob(host.clock, {
+      dueInMs: () => (replica.status === 'open' ? dueInMs() : Infinity),
+      async run() {
+        const { ledger } = machine
+        try {
+          await step()
+          return ledger === machine.ledger ? POLL_MS : 0
+        } catch (error) {
+          host.logger.debug({ ...logFields, error }, 'background work of a store will be retried')
+          return POLL_MS
+        }
+      },
+    })
+  }
+}

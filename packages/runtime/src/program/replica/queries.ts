@@ -1,0 +1,148 @@
+// Runs queries on the local state, in pages, under the time limit.
+import type { CallOptions } from '@quorate/core'
+import { ignore, timeoutOf } from '../../time/waiting.ts'
+import type { ProgramContext } from './context.ts'
+import {
+  POSTPONED,
+  RESPONSES_LENGTH_MAX,
+  errorResponse,
+  isErrorResponse,
+} from '../calls/messages.ts'
+import type { Invocation } from '../calls/messages.ts'
+import { declare } from '../batches/proposer.ts'
+import type { Begin } from '../limits/slow-functions.ts'
+import { interruptedError, keyOf, stoppedError } from '../limits/time-limits.ts'
+
+const PAGE_QUERIES_MAX = 512
+const PAGE_MS_MAX = 10
+
+interface Waiting {
+  readonly query: string
+  readonly untilMs: number
+  resolve(response: string | undefined): void
+  reject(error: unknown): void
+}
+
+/** The caller passes a read barrier first. Each method resolves with `undefined` if the state has another version. */
+export class Queries {
+  readonly #context: ProgramContext
+  readonly #waiting: Waiting[] = []
+
+  constructor(context: ProgramContext) {
+    this.#context = context
+  }
+
+  /** Calls `read` once the program can read the local state. */
+  async whenReadable<T>(options: CallOptions, read: () => T): Promise<T | undefined> {
+    const { machine } = this.#context
+    for (;;) {
+      if (this.#isReadable) return read()
+      if (machine.applying !== undefined) await machine.applying
+      else if (machine.version > 0 && machine.version !== machine.program.version) return undefined
+      else await declare(this.#context, options)
+    }
+  }
+
+  /** Concurrent queries share a page, and with it one task of the watchdog. */
+  runOne(query: string, options: CallOptions): Promise<string | undefined> {
+    const untilMs = this.#context.host.clock.now() + timeoutOf(options)
+    return new Promise((resolve, reject) => {
+      if (this.#waiting.push({ query, untilMs, resolve, reject }) === 1)
+        this.#runWaiting(options).catch(ignore)
+    })
+  }
+
+  /** Resolves with the responses to the first queries: at least one, unless there are no queries. */
+  async runPage(queries: readonly string[], options: CallOptions): Promise<string[] | undefined> {
+    const responses: string[] = []
+    // After a stop, the next round finds the query among those that must fail.
+    do {
+      const ran = await this.#runLimited(options, (begin) => this.#fill(responses, queries, begin))
+      if (ran === undefined) return undefined
+    } while (responses.length === 0 && queries.length > 0)
+    for (const response of responses)
+      if (response !== POSTPONED) this.#context.onRun?.('query', isErrorResponse(response))
+    return responses
+  }
+
+  /** Like `whenReadable`, under the time limit. */
+  async select<T>(name: string, options: CallOptions, read: () => T): Promise<T | undefined> {
+    let value: T | undefined
+    const hasFinished = await this.#runLimited(options, (begin) => {
+      begin(this.#context.runOf('query', name, ''))
+      value = read()
+    })
+    if (hasFinished === false) throw stoppedError(name, this.#context.machine.program.limits)
+    return value
+  }
+
+  async #runWaiting(options: CallOptions): Promise<void> {
+    const waiting = this.#waiting
+    await Promise.resolve()
+    while (waiting.length > 0) {
+      const queries = waiting.slice(0, PAGE_QUERIES_MAX).map(({ query }) => query)
+      try {
+        const responses = await this.runPage(queries, options)
+        for (const [at, { resolve }] of waiting.splice(0, (responses ?? queries).length).entries())
+          resolve(responses?.[at])
+      } catch (error) {
+        for (const { reject } of waiting.splice(0, queries.length)) reject(error)
+      }
+      // Nobody waits for these any longer.
+      while ((waiting[0]?.untilMs ?? Infinity) < this.#context.host.clock.now())
+        waiting.shift()?.resolve(POSTPONED)
+    }
+  }
+
+  /** Resolves with whether `work` has finished. The state may become unreadable before the watchdog starts it. */
+  async #runLimited(
+    options: CallOptions,
+    work: (begin: Begin) => void,
+  ): Promise<boolean | undefined> {
+    const { machine, slow } = this.#context
+    while (this.#isReadable || (await this.whenReadable(options, () => true))) {
+      let hasStarted = false
+      const hasFinished = await slow.run(machine.program.limits.functionTimeoutMs, (begin) => {
+        hasStarted = this.#isReadable
+        if (hasStarted) work(begin)
+      })
+      if (hasStarted) return hasFinished
+    }
+    return undefined
+  }
+
+  get #isReadable(): boolean {
+    const { applying, ledger, fitsProgram, version, program } = this.#context.machine
+    if (applying !== undefined) return false
+    return ledger === undefined ? version === 0 || version === program.version : fitsProgram
+  }
+
+  #fill(responses: string[], queries: readonly string[], begin: Begin): void {
+    const { clock } = this.#context.host
+    const untilMs = clock.now() + PAGE_MS_MAX
+    let length = 0
+    for (const query of queries) {
+      const response = this.#answer(query, begin)
+      length += response.length
+      const isFull = clock.now() > untilMs || length > RESPONSES_LENGTH_MAX
+      responses.push(response)
+      if (isFull) return
+    }
+  }
+
+  #answer(query: string, begin: Begin): string {
+    const { machine, slow, runOf } = this.#context
+    const { limits } = machine.program
+    const invocation = JSON.parse(query) as Invocation
+    // A release with a higher limit gets a new chance.
+    const id = keyOf(limits.functionTimeoutMs + query.replace(/,"isFromHost":true\}$/, '}'))
+    const run = runOf('query', invocation.name, id)
+    const what = `the query "${run.name}"`
+    if (slow.wasStopped(run)) return errorResponse(stoppedError(what, limits))
+    if (slow.interrupted((other) => other.id === id && other.store === run.store))
+      return errorResponse(interruptedError(what))
+    if (slow.mustWait(run)) return POSTPONED
+    begin(run)
+    return machine.answer(invocation)
+  }
+}

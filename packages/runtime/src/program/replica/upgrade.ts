@@ -1,0 +1,86 @@
+// Takes a group from the replay of commands, as in release 0.2.0, to the replication of effects.
+import { QuorateError, decodeUtf8, encodeUtf8, membersOf } from '@quorate/core'
+import type { CallOptions, NodeId } from '@quorate/core'
+import type { SnapshotPolicy } from '../../api/host.ts'
+import { releaseOf } from '../../compat/releases.ts'
+import { newFields } from '../../json/new-fields.ts'
+import type { ProgramContext } from './context.ts'
+import type { Result } from '../batches/executor.ts'
+import { NOT_REPLAYED } from '../state/machine.ts'
+import type { ProgramMachine } from '../state/machine.ts'
+import { catchUp, declare } from '../batches/proposer.ts'
+
+/**
+ * A host that keeps the group from switching. An unused group does not wait for silent hosts: otherwise one stopped host
+ * would make a new cluster replay commands.
+ */
+export async function blockingHost(context: ProgramContext): Promise<NodeId | undefined> {
+  const { host, replica, machine, candidates } = context
+  const hosts = [...membersOf(replica.consensus().membership), ...(candidates?.() ?? [])]
+  const releases = await Promise.all(hosts.map((id) => releaseOf(host, id)))
+  const isReplayed = machine.ledger === undefined && machine.version > 0
+  return (
+    hosts[releases.indexOf('old')] ?? (isReplayed ? hosts[releases.indexOf('silent')] : undefined)
+  )
+}
+
+/** Whether {@link upgradeStep} has work, now or once other hosts are upgraded. */
+export function needsUpgrade({ ledger, version, replayedUntil }: ProgramMachine): boolean {
+  return ledger === undefined ? version > 0 : replayedUntil !== undefined
+}
+
+/** Switches the group when all hosts can follow. Each replica then drops the commands from its log. */
+export async function upgradeStep(context: ProgramContext): Promise<void> {
+  const { machine, replica } = context
+  const { replayedUntil } = machine
+  if (machine.ledger !== undefined) {
+    if (replayedUntil === undefined || (await replica.takeSnapshot()) < replayedUntil) return
+    machine.replayedUntil = undefined
+    // Release 0.2.0 did not record `initial`, so commands may have deleted these.
+    const fields = newFields(machine.state, machine.ledger?.initial).map(([path, key]) =>
+      [...path, key].join('.'),
+    )
+    if (fields.length > 0)
+      context.host.logger.error(
+        { ...context.logFields, fields: fields.slice(0, 10) },
+        'a state of release 0.2.0 lacks fields of initial: unless commands have deleted them, add them by a command',
+      )
+  } else if ((await blockingHost(context)) === undefined) {
+    await catchUp(context)
+    if (needsUpgrade(machine) && machine.ledger === undefined) await declare(context)
+  }
+}
+
+/** Keeps no entries from before the switch, which a new replica would replay with other code. */
+export function snapshotPolicyOf(
+  machine: ProgramMachine,
+  given: SnapshotPolicy = {},
+): SnapshotPolicy {
+  return {
+    ...given,
+    get keepEntries() {
+      return machine.replayedUntil === undefined ? given.keepEntries : 0
+    },
+  }
+}
+
+/** Proposes the requests themselves, for every replica to run. */
+export async function proposeForReplay(
+  context: ProgramContext,
+  requests: readonly string[],
+  options: CallOptions,
+): Promise<readonly Result[]> {
+  const { replica, machine, wrap, name } = context
+  if (machine.program.hasContext) {
+    const message = `${name} waits for host ${await blockingHost(context)}: start it with a release of Quorate after 0.2.0, or remove it`
+    throw new QuorateError('UNAVAILABLE', message)
+  }
+  const results = requests.map(async (request) => {
+    const entry = encodeUtf8(request)
+    const how = { ...options, forward: true }
+    const response = decodeUtf8(await replica.propose(wrap?.(entry) ?? entry, how))
+    if (response !== NOT_REPLAYED) return response
+    throw new QuorateError('PROPOSAL_DROPPED', `${name} has just been upgraded`)
+  })
+  return Promise.all(results.map((result) => result.catch((error: Error) => error)))
+}

@@ -1,0 +1,82 @@
+// The log entries of a group that replicates effects (ADR 76): a header of JSON and, after a newline, a page of text.
+// The pages of a batch join to lines, and each line is a JSON array of steps.
+import { decodeUtf8 } from '@quorate/core'
+import type { LogIndex, NodeId } from '@quorate/core'
+import type { Change } from '../../json/changes.ts'
+import { bytesOf } from '../calls/messages.ts'
+import type { Request } from '../calls/messages.ts'
+
+/** Room in an entry for its header. */
+const HEADER_BYTES = 256
+
+/** One effect of a batch. */
+export type Step =
+  | Change
+  | readonly [type: 'open', nonce: string]
+  | readonly [type: 'respond', session: string, seq: number, floor: number, response: string]
+  | readonly [type: 'version', version: number, initial: object]
+
+/** Starts the replication of effects, and later adds the new fields of `initial` to the state. */
+export interface Declaration {
+  /** Records have their own type, at which a replica of release 0.3.0 stops instead of taking them for one state. */
+  readonly type: 'declare' | 'declareRecords'
+  readonly version: number
+  readonly initial: object
+}
+
+/** Raises the version of a shard with records. No record changes, so it needs no claim, and commands never pause. */
+export interface Raise extends Omit<Declaration, 'type'> {
+  readonly type: 'raise'
+}
+
+/** Asks the other hosts to run no commands while one host migrates. It replaces only the claim that was made at `base`. */
+export interface Claim {
+  readonly type: 'claim'
+  readonly host: NodeId
+  /** The version of the state. */
+  readonly version: number
+  readonly base: LogIndex
+}
+
+/** A page of a batch. The last page applies the batch, if the state still has the revision `base`. */
+export interface Page {
+  readonly type: 'page'
+  readonly base: LogIndex
+  /** Identifies a batch of several pages. */
+  readonly upload?: string | undefined
+  /** The number of pages before this one. Default 0. */
+  readonly page?: number | undefined
+  readonly more?: true | undefined
+}
+
+export type Header = Declaration | Raise | Claim | Page
+
+/** The result of an entry that took effect. */
+export const APPLIED: Uint8Array = Uint8Array.of(1)
+/** The result of an entry that was made for another revision, and was ignored. */
+export const STALE: Uint8Array = Uint8Array.of(0)
+
+export function encodeEntry(header: Header, text?: string): Uint8Array {
+  return bytesOf(JSON.stringify(header) + (text === undefined ? '' : `\n${text}`))
+}
+
+export function decodeEntry(entry: Uint8Array): readonly [Header | Request, text: string] {
+  const text = decodeUtf8(entry)
+  // Nearly every entry is a batch of one page.
+  const single = /^\{"type":"page","base":(\d+)\}\n/.exec(text)
+  if (single !== null)
+    return [{ type: 'page', base: Number(single[1]) }, text.slice(single[0].length)]
+  const end = text.indexOf('\n')
+  if (end < 0) return [JSON.parse(text) as Header | Request, '']
+  return [JSON.parse(text.slice(0, end)) as Header, text.slice(end + 1)]
+}
+
+/** The line for some steps, given as JSON. */
+export function lineOf(steps: readonly string[]): string {
+  return steps.length === 0 ? '' : `[${steps.join(',')}]\n`
+}
+
+/** The most characters of a page. Each can take three bytes. */
+export function pageLength(commandBytesMax: number): number {
+  return Math.max(16, Math.floor((Math.min(commandBytesMax, 1_048_576) - HEADER_BYTES) / 3))
+}

@@ -1,0 +1,550 @@
+// The state machine of a program: a JSON state with its timers and client sessions. It applies the
+// effects of commands without running them (ADR 76). Until a `declare` entry, it replays commands
+// as release 0.2.0 did.
+//
+// A command's function may run several times, but its effects are applied only once:
+//
+// 1. `session-client.ts` names the call by a session and a sequence number, which its retries
+//    repeat.
+// 2. `program-replica.ts` routes the request to an executor, normally on the leader.
+// 3. `executor.ts` runs a batch of requests on its applied state, and undoes them. A call whose
+//    response is already stored does not run, and gets that response (`batch.ts`, `sessions.ts`).
+// 4. `proposer.ts` logs the batch's effects, which are its changes and its responses, together with
+//    the revision of the state that the batch has read.
+// 5. Every replica applies the effects here, but only if the state still has that revision.
+// 6. The executor responds if the batch was applied, and returns to step 3 if it was ignored.
+//
+// Changes and response are applied together, so a state that has a call's changes also knows that
+// the call has run. The revision check ensures that the lookup of step 3 still holds at step 5.
+// Neither rule is enough alone. Example: call 7 adds 1 to a counter, which is 0 at revision 40. The
+// client times out on host A and retries on host B. Neither finds a response, so both run it.
+//
+//   index  entry                                    result
+//   41     A: base 40, counter = 1, response to 7   applied; the revision is now 41
+//   42     B: base 40, counter = 1, response to 7   ignored
+//
+// B takes the request again at revision 41, finds the stored response, and returns it. Without the
+// session, B would now count to 2. Without the revision check, entry 42 would overwrite whatever
+// the rest of A's batch had added to the counter.
+//
+// A change of leader needs no further rule. If the old leader's entry is lost, so are both changes
+// and response, and the retry runs the call. If the entry survives, the new leader is host B above.
+// Once a session is evicted, its calls are refused instead of running again; see `sessions.ts`.
+//
+// A snapshot holds the state, the sessions, the revision and any staged pages of one moment, so
+// both rules survive restarts and moves. For a restore from a backup, see `revise`.
+import { QuorateError, assert, createRandom, defined, encodeUtf8 } from '@quorate/core'
+import type {
+  Clock,
+  Command,
+  LogIndex,
+  MaybePromise,
+  NodeId,
+  Random,
+  StateMachine,
+  Unsubscribe,
+} from '@quorate/core'
+import { ReplayDraft } from '../../compat/replay-draft.ts'
+import type { Change } from '../../json/changes.ts'
+import { Draft } from '../../json/draft.ts'
+import { missingFields, valueAt } from '../../json/new-fields.ts'
+import type { Field } from '../../json/new-fields.ts'
+import { decodeTree, encodeTree } from '../../json/snapshot.ts'
+import { Tree } from '../../json/tree.ts'
+import { copyOf, emptyLike } from '../../json/values.ts'
+import type { Container } from '../../json/values.ts'
+import { inTurns } from '../../snapshot/in-turns.ts'
+import { ignore, isPromise } from '../../time/waiting.ts'
+import { APPLIED, STALE, decodeEntry } from './entries.ts'
+import type { Claim, Declaration, Page, Raise, Step } from './entries.ts'
+import {
+  EXPIRED,
+  errorResponse,
+  parse,
+  replayedErrorResponse,
+  valueResponse,
+} from '../calls/messages.ts'
+import type { CallRequest, Invocation, Request, Response } from '../calls/messages.ts'
+import { invokeUnguarded } from '../program.ts'
+import type { Program } from '../program.ts'
+import { RecordIndex } from '../store/records/record-index.ts'
+import { needsMigration } from '../store/records/record.ts'
+import type { Placement } from './placement.ts'
+import { Sessions } from './sessions.ts'
+import type { SavedSessions } from './sessions.ts'
+import { withStack } from '../calls/stacks.ts'
+import type { Failure } from '../calls/stacks.ts'
+import { TimersAndTasks } from '../store/tasks/task-index.ts'
+import type { TaskIndex } from '../store/tasks/task-index.ts'
+import type { StoredTimers } from '../store/timers/stored-timers.ts'
+import { recordForm } from '../store/records/record-form.ts'
+import { sharedForm } from './shared-form.ts'
+import type { StateForm } from './state-form.ts'
+import type { FailureCounts } from '../store/timers/failed-timers.ts'
+
+/** The result of a request that was proposed for replay after the group had switched to effects. */
+export const NOT_REPLAYED: string = errorResponse(
+  new QuorateError(
+    'NOT_SUPPORTED',
+    'this group no longer replays commands: call it through replicate of a release after 0.2.0',
+  ),
+)
+
+const FORMS = { initial: sharedForm, perKey: recordForm }
+const ONLY_SHARD: Placement = { shard: 0, shardOf: () => 0 }
+const NO_TIMERS = Object.freeze(emptyLike({})) as StoredTimers
+
+/** What a group records once it replicates effects. */
+export interface Ledger {
+  /** The version of the program that the state belongs to. */
+  readonly version: number
+  /**
+   * The index of the entry that made the current state. A log never repeats an index, so two
+   * replicas with the same revision have the same state, timers and sessions.
+   */
+  readonly revision: LogIndex
+  /** The fields that `initial` has had in this version. */
+  readonly initial: Container
+  /** The host that is migrating the state, or the claim of a slow command; see `claims.ts`. */
+  readonly migrator?: NodeId
+  /** The pages of a large batch that wait for its last page. They have no effect until then. */
+  readonly staged?: { readonly upload: string; readonly pages: readonly string[] }
+}
+
+/**
+ * A snapshot. Format 1 is that of release 0.2.0. Format 2 adds `ledger` and `timers`. In format 3,
+ * `state` holds records.
+ */
+interface Saved {
+  readonly format: number
+  readonly sessions: SavedSessions
+  readonly ledger?: Ledger
+}
+
+export class ProgramMachine implements StateMachine {
+  readonly restoresAtomically: boolean = true
+  readonly program: Program
+  readonly form: StateForm
+  /** Has the members `state` and `timers`. */
+  tree: Tree = new Tree()
+  timers: TimersAndTasks = new TimersAndTasks({})
+  records: RecordIndex = new RecordIndex(this.tree, this.timers)
+  sessions: Sessions = new Sessions()
+  /** `undefined` while the group is unused, or replays commands. */
+  ledger: Ledger | undefined
+  /** Set while a large batch is applied in steps. The state must not be read until it is `undefined`. */
+  applying: Promise<void> | undefined
+  /** The index of the switch to effects, if the log before it has commands for replay. */
+  replayedUntil: LogIndex | undefined
+  /** The nested fields that only other releases have in `initial`. Valid while `fitsProgram`. */
+  unknownFields: readonly Field[] = []
+  /** Called after entries or a snapshot were applied. */
+  onChange: () => void = ignore
+  /** Called when a query or a replayed command has thrown. */
+  onFailure: (failure: Failure) => void = ignore
+  /** Whether a large batch is applied in one step, for readers that cannot wait for `applying`. */
+  appliesAtOnce: boolean = false
+  /** The time for a migration whose result is not stored, as in a query. It may be an estimate. */
+  timeMs: () => number = () => 0
+  /** For the identities of timers and tasks, and for backoff, in the batches that this host runs. */
+  random: Random = createRandom(0)
+  readonly placement: Placement
+  readonly #recordListeners = new Set<(key: string | undefined) => void>()
+  readonly #clock: Pick<Clock, 'defer'>
+  /** A `ledger.initial` that has all fields of this program. */
+  #declared: Container | undefined
+
+  constructor(program: Program, clock: Pick<Clock, 'defer'>, placement: Placement = ONLY_SHARD) {
+    this.placement = placement
+    this.program = program
+    this.form = FORMS[program.form]
+    this.#clock = clock
+    this.tree.put(this.tree.root, 'state', this.#unusedState())
+  }
+
+  get tasks(): TaskIndex {
+    return this.timers.tasks
+  }
+
+  /** The entry that declares this host's program. */
+  get declaration(): Declaration {
+    const { version, initial } = this.program
+    return { type: this.form.declarationType, version, initial }
+  }
+
+  get failureCounts(): FailureCounts {
+    return this.form.failureCounts(this)
+  }
+
+  get shard(): number {
+    return this.placement.shard
+  }
+
+  get state(): Container {
+    return this.tree.root['state'] as Container
+  }
+
+  /** The version of the state: 0 while the group is unused, and 1 while it replays commands. */
+  get version(): number {
+    return this.ledger?.version ?? Math.min(1, this.sessions.opened)
+  }
+
+  /** Whether the state has this program's version, and has got all fields of its `initial`. */
+  get fitsProgram(): boolean {
+    if (this.ledger?.version !== this.program.version) return false
+    const { newFields } = this.form
+    const { initial } = this.ledger
+    if (this.#declared !== initial && newFields(initial, this.program.initial).length === 0) {
+      this.#declared = initial
+      this.unknownFields = newFields(this.program.initial, initial).filter(
+        ([path]) => path.length > 0,
+      )
+    }
+    return this.#declared === initial
+  }
+
+  requireLedger(): Ledger {
+    return defined(this.ledger, 'batches, claims and migrations follow a declaration')
+  }
+
+  /** The timers of the shard, or of a key in a store with `perKey`, for reading. */
+  timersOf(key?: string): StoredTimers {
+    const scope = key === undefined ? this.tree.root : this.form.scopeOf(this, key)
+    return (scope?.timers ?? NO_TIMERS) as StoredTimers
+  }
+
+  /** Whether a key has a record that has yet to reach the version of the shard. */
+  isOld(key: string | undefined): boolean {
+    return needsMigration(this.form.recordOf(this, key), this.version)
+  }
+
+  /**
+   * Calls `listener` with the key of each change to a record, or with `undefined` if all may have changed.
+   *
+   * It is called in the middle of a batch, so it must neither throw nor run a query.
+   */
+  onRecord(listener: (key: string | undefined) => void): Unsubscribe {
+    this.#recordListeners.add(listener)
+    return () => void this.#recordListeners.delete(listener)
+  }
+
+  apply(entries: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
+    const results: Uint8Array[] = []
+    for (const entry of entries) {
+      const result = this.#applyEntry(entry)
+      if (isPromise(result)) {
+        const rest = entries.slice(results.length + 1)
+        return result.then(async (last) => [...results, last, ...(await this.apply(rest))])
+      }
+      results.push(result)
+    }
+    this.onChange()
+    return results
+  }
+
+  query(query: Uint8Array): Uint8Array {
+    // A program that routes queries itself may pass on the bytes of a remote caller.
+    const { name, args, user, key } = parse<Invocation>(query)
+    return encodeUtf8(this.answer({ name, args, user, key }))
+  }
+
+  /** The response of a query on the local state. */
+  answer(query: Invocation): string {
+    try {
+      this.form.checkKey(this, query.key)
+      return this.form.runQuery(this, query)
+    } catch (error) {
+      const failure = errorResponse(error)
+      this.onFailure({ kind: 'query', name: query.name, failure, thrown: error })
+      return withStack(failure, query, error)
+    }
+  }
+
+  /** A copy of what `select` returns for the local state. */
+  read<T>(select: (state: never) => T): T {
+    const response = valueResponse(select(this.view() as never))
+    return (JSON.parse(response) as Response).value as T
+  }
+
+  snapshot(): Iterable<Uint8Array> {
+    const { ledger, tree, state } = this
+    const sessions = this.sessions.save()
+    if (ledger !== undefined) {
+      const format = this.form.snapshotFormat
+      const saved = { format, sessions, ledger, state, timers: tree.root['timers'] }
+      return tree.captured((capture) => encodeTree(capture, saved))
+    }
+    // Replayed commands bypass the tree, so its captures and its index do not hold.
+    const saved = { format: 1, sessions, state: sessions.opened > 0 ? state : null }
+    return [...new Tree().captured((capture) => encodeTree(capture, saved))]
+  }
+
+  /**
+   * Replaces the state, timers, sessions and ledger in one step, after all have been decoded. Until
+   * then queries see the old state, and a snapshot that is refused changes nothing.
+   */
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const tree = await decodeTree(inTurns(this.#clock, chunks))
+    const { root } = tree
+    const { format, sessions, ledger } = root as unknown as Saved
+    if (!(ledger === undefined ? [1] : [2, 3]).includes(format)) throw unknownFormat('snapshot')
+    if (root['state'] !== null) this.#checkForm(format === 3 ? 'perKey' : 'initial')
+    for (const key of ['format', 'sessions', 'ledger']) tree.put(root, key, undefined)
+    if (root['state'] === null) tree.put(root, 'state', this.#unusedState())
+    const timers = new TimersAndTasks((root['timers'] ?? {}) as StoredTimers)
+    const records = new RecordIndex(tree, timers)
+    await this.form.load(records, this.#clock)
+    Object.assign(this, { tree, ledger, timers, records, sessions: new Sessions(sessions) })
+    this.reportRecord(undefined)
+    this.onChange()
+  }
+
+  /**
+   * Gives the state a new revision. That invalidates all batches in flight, and ends any claim or
+   * upload.
+   *
+   * A restore from a backup must call this with the index of its own log entry. The revision in a
+   * backup may be an index of another cluster's log. If it is 40, and a batch in flight has read
+   * revision 40 of this log, that batch would otherwise be applied to a state that it never saw.
+   *
+   * The restore also replaces the sessions, so a call made after the backup loses its response
+   * together with its changes. Its retry is applied once to the restored state or, if that state
+   * lacks its session, is refused as expired.
+   */
+  revise(revision: LogIndex): void {
+    if (this.ledger === undefined) return
+    this.ledger = { version: this.ledger.version, revision, initial: this.ledger.initial }
+  }
+
+  /** Calls the listeners of {@link onRecord}. */
+  reportRecord(key: string | undefined): void {
+    for (const listener of this.#recordListeners) listener(key)
+  }
+
+  /** The state for reading. Replayed commands bypass the tree, so its index holds only with a ledger. */
+  view(state: Container = this.state): Container {
+    return new Draft(state, undefined, false, this.ledger && this.tree.index).root
+  }
+
+  #unusedState(): Container {
+    return this.form.firstState(this.program.initial)
+  }
+
+  /** Functions of one form would corrupt a state of the other. */
+  #checkForm(option: Program['form']): void {
+    if (option === this.program.form) return
+    const message = `the stored data belongs to a store with ${option}; restart the host with a definition that has ${option}`
+    throw new QuorateError('STATE_MACHINE_FAILED', message)
+  }
+
+  #applyEntry({ index, payload }: Command): MaybePromise<Uint8Array> {
+    const [header, text] = decodeEntry(payload)
+    switch (header.type) {
+      case 'page':
+        return this.#applyPage(header, text, index)
+      case 'declare':
+      case 'declareRecords':
+        this.#checkForm(header.type === 'declareRecords' ? 'perKey' : 'initial')
+        return this.#declare(header, index)
+      case 'raise':
+        return this.#raise(header, index)
+      case 'claim':
+        return this.#claim(header, index)
+      case 'open':
+      case 'call':
+        // Requests are logged only for replay, as in release 0.2.0. A request that arrives after
+        // the switch must not run: it would change the state without changing the revision.
+        return encodeUtf8(this.ledger === undefined ? this.#replay(header) : NOT_REPLAYED)
+      default:
+        throw unknownFormat('log entry')
+    }
+  }
+
+  /**
+   * Stages a page of a batch, or applies the whole batch at its last page. The result depends only
+   * on replicated state, so all replicas apply and ignore the same batches.
+   *
+   * Applying a batch changes the revision. Of all batches that have read one revision, therefore,
+   * only the first to be complete in the log takes effect, and a duplicate of it is ignored too.
+   */
+  #applyPage(header: Page, text: string, index: LogIndex): MaybePromise<Uint8Array> {
+    const { base, upload = '', page = 0, more } = header
+    const { ledger } = this
+    if (ledger?.revision !== base) return STALE
+    // Only one upload is staged. The first page of another executor's upload replaces it, and its
+    // later pages then find their predecessors missing. Pages of two batches are thus never mixed.
+    const pages = ledger.staged?.upload === upload ? ledger.staged.pages : []
+    if (page > pages.length) return STALE
+    if (more === true) {
+      // A page whose result was lost is proposed again, and must not be staged twice.
+      if (page === pages.length)
+        this.ledger = { ...ledger, staged: { upload, pages: [...pages, text] } }
+      return APPLIED
+    }
+    this.revise(index)
+    if (page === 0 || this.appliesAtOnce) {
+      this.#applyLines(page === 0 ? text : pages.join('') + text)
+      return APPLIED
+    }
+    this.applying = this.#applyInTurns([...pages, text])
+    return this.applying.then(() => APPLIED)
+  }
+
+  /** Applies one page per turn, so that a large batch does not block the host's other groups. */
+  async #applyInTurns(pages: readonly string[]): Promise<void> {
+    let rest = ''
+    for (const page of pages) {
+      await new Promise<void>((resolve) => this.#clock.defer(resolve))
+      rest = page.includes('\n') ? this.#applyLines(rest + page) : rest + page
+    }
+    this.applying = undefined
+  }
+
+  /** Returns the text after the last whole line. */
+  #applyLines(text: string): string {
+    let from = 0
+    for (let end; (end = text.indexOf('\n', from)) >= 0; from = end + 1)
+      for (const step of JSON.parse(text.slice(from, end)) as Step[]) this.#applyStep(step)
+    return text.slice(from)
+  }
+
+  #applyStep(step: Step): void {
+    switch (step[0]) {
+      case 'open':
+        this.sessions.open(step[1])
+        return
+      case 'respond':
+        this.sessions.record(step[1], step[2], step[3], step[4])
+        return
+      case 'version': {
+        const initial = copyOf(step[2] as Container, 'initial')
+        assert(step[1] >= this.version, 'a batch never lowers the version of a state')
+        this.ledger = { ...this.requireLedger(), version: step[1], initial }
+        this.reportRecord(undefined)
+        return
+      }
+      case 'set':
+      case 'delete':
+      case 'arrange':
+        this.#applyChange(step)
+        return
+      default:
+        throw unknownFormat('log entry')
+    }
+  }
+
+  #applyChange(change: Change): void {
+    if (change[1][0] === 'timers') {
+      const id = change[1][1] ?? (change[2] as string)
+      this.timers.leave(this.timersOf()[id])
+      this.tree.apply(change)
+      this.timers.enter(this.timersOf()[id], id)
+    } else this.form.apply(this, change)
+  }
+
+  /**
+   * Switches the group to effects, or adds the fields that are new in a host's `initial`. The
+   * values come from the entry, because replicas may run programs with different defaults. A
+   * declaration that adds nothing keeps the revision, and so invalidates no batch.
+   */
+  #declare(declaration: Declaration, revision: LogIndex): Uint8Array {
+    const { version } = declaration
+    if (this.ledger === undefined) return this.#switchToEffects(declaration, revision)
+    const fields = this.form.newFields(this.ledger.initial, declaration.initial)
+    if (version !== this.ledger.version || fields.length === 0) return STALE
+    const initial = copyOf(this.ledger.initial, 'initial')
+    for (const [path, key, value] of fields)
+      (valueAt(initial, path) as Container)[key] = copyOf(value, key)
+    for (const [path, key, value] of missingFields(this.state, fields))
+      this.tree.apply(['set', ['state', ...path], key, value])
+    this.ledger = { version, revision, initial }
+    return APPLIED
+  }
+
+  /**
+   * Raises the version of a shard with records. This is refused while a slow command has a claim,
+   * because the new revision would discard that command's work.
+   */
+  #raise({ version, initial }: Raise, revision: LogIndex): Uint8Array {
+    if (version <= this.version || this.ledger?.migrator !== undefined) return STALE
+    this.revise(revision)
+    this.#applyStep(['version', version, initial])
+    return APPLIED
+  }
+
+  /**
+   * Creates the ledger. A state that was made by replay, as in release 0.2.0, is kept as version 1.
+   * An unused group takes the version and the initial state of the first declaration in its log.
+   */
+  #switchToEffects(declared: Declaration, revision: LogIndex): Uint8Array {
+    const isUsed = this.version > 0
+    const version = isUsed ? 1 : declared.version
+    const initial = copyOf(
+      (version === declared.version ? declared.initial : {}) as Container,
+      'initial',
+    )
+    const [tree, timers] = [new Tree(), emptyLike({})]
+    const state = isUsed ? this.state : this.form.firstState(copyOf(initial, 'initial'))
+    tree.put(tree.root, 'state', state)
+    tree.put(tree.root, 'timers', timers)
+    this.tree = tree
+    this.timers = new TimersAndTasks(timers as StoredTimers)
+    this.records = new RecordIndex(tree, this.timers)
+    this.ledger = { version, revision, initial }
+    if (isUsed) this.replayedUntil = revision
+    this.reportRecord(undefined)
+    return APPLIED
+  }
+
+  /**
+   * Records a claim, which pauses other commands. A migration or slow command needs that pause: on
+   * a busy shard, the revision would always have changed before its batch was ready.
+   *
+   * A claim replaces another only if its host has seen that claim, which `base` shows. Of two hosts
+   * that claim at the same time, the second therefore loses instead of displacing the first.
+   */
+  #claim({ host, version, base }: Claim, revision: LogIndex): Uint8Array {
+    const { ledger } = this
+    if (ledger?.version !== version) return STALE
+    if (ledger.migrator !== undefined && ledger.revision !== base) return STALE
+    this.ledger = { version, revision, initial: ledger.initial, migrator: host }
+    return APPLIED
+  }
+
+  /** Runs a logged request on this replica, as every replica of release 0.2.0 does. */
+  #replay(request: Request): string {
+    const { sessions, tree } = this
+    this.#checkForm('initial')
+    if (request.type === 'call') {
+      const { session, seq, floor } = request
+      return sessions.once(session, seq, floor, () => this.#replayCall(request)) ?? EXPIRED
+    }
+    if (sessions.opened === 0) tree.put(tree.root, 'state', copyOf(request.initial, 'initial'))
+    return valueResponse(sessions.open(request.nonce))
+  }
+
+  #replayCall(call: CallRequest): string {
+    const { commands, version } = this.program
+    if (!Object.hasOwn(commands, call.name) || version > 1) {
+      // Skipping the command, or running other code, would make this replica differ.
+      const message = `"${call.name}" is not defined on this host as it was when it was logged; restart the host with version 1 of the program, which must define it`
+      throw new QuorateError('STATE_MACHINE_FAILED', message)
+    }
+    const draft = new ReplayDraft()
+    try {
+      const response = invokeUnguarded(this.program, 'command', call, draft.of(this.state), {})
+      draft.commit()
+      return response
+    } catch (error) {
+      draft.rollBack()
+      const failure = replayedErrorResponse(error)
+      this.onFailure({ kind: 'command', name: call.name, failure, thrown: error })
+      return failure
+    }
+  }
+}
+
+function unknownFormat(what: string): QuorateError {
+  const message = `the ${what} was written by another state machine or a newer release; use another group or upgrade`
+  return new QuorateError('STATE_MACHINE_FAILED', message)
+}

@@ -1,0 +1,42 @@
+// The form of `replicate`, and of a store with `initial`: one state and one set of timers per shard.
+import { ROOT } from '../../json/effects.ts'
+import { newFields } from '../../json/new-fields.ts'
+import { ignore } from '../../time/waiting.ts'
+import { countFailures } from '../store/timers/failed-timers.ts'
+import type { FailureCounts } from '../store/timers/failed-timers.ts'
+import { checkPlacement } from './placement.ts'
+import { invoke } from '../program.ts'
+import type { StateForm } from './state-form.ts'
+
+export const sharedForm: StateForm = {
+  declarationType: 'declare',
+  snapshotFormat: 2,
+  migrationEntry: 'claim',
+  firstState: (initial) => initial,
+  newFields,
+  load: ignore,
+  apply: ({ tree }, change) => tree.apply(change),
+  checkKey({ placement }, key) {
+    if (key !== undefined) checkPlacement(key, placement)
+  },
+  recordOf: () => undefined,
+  scopeOf: ({ tree }) => tree.root,
+  positionOf: () => ROOT,
+  runQuery(machine, query) {
+    const context = { user: query.user, shard: machine.shard }
+    return invoke(machine.program, 'query', query, machine.view(), context)
+  },
+  runCommand: (runner, kind, call) =>
+    runner.run(kind, call, { timerKey: call.key, delete: refuseDelete }).response,
+  change: ({ writes }, key, write) => void writes.change(key, write),
+  timerScopes: () => [undefined],
+  failureCounts(machine) {
+    const counts: FailureCounts = { timer: new Map(), task: new Map() }
+    countFailures(counts, machine.timersOf(), 1)
+    return counts
+  },
+}
+
+function refuseDelete(): never {
+  throw new TypeError('this.delete() needs perKey; with initial, delete a part of the state')
+}

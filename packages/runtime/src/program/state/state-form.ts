@@ -1,0 +1,48 @@
+// Everything in which the two forms of a state differ for the engine. With `initial`, all keys of a
+// shard share one state (`shared-form.ts`). With `perKey`, each key has a record (`record-form.ts`).
+import type { Clock, MaybePromise } from '@quorate/core'
+import type { Change } from '../../json/changes.ts'
+import type { Position } from '../../json/effects.ts'
+import type { Field } from '../../json/new-fields.ts'
+import type { Container } from '../../json/values.ts'
+import type { Scope } from '../store/command-context.ts'
+import type { CommandKind, CommandRunner } from '../batches/command-runner.ts'
+import type { Declaration } from './entries.ts'
+import type { FailureCounts } from '../store/timers/failed-timers.ts'
+import type { ProgramMachine } from './machine.ts'
+import type { Invocation } from '../calls/messages.ts'
+import type { RecordIndex } from '../store/records/record-index.ts'
+import type { StoredRecord } from '../store/records/record.ts'
+
+export interface StateForm {
+  readonly declarationType: Declaration['type']
+  readonly snapshotFormat: number
+  /** The entry that starts a migration: a claim of the whole state, or only a new version. */
+  readonly migrationEntry: 'claim' | 'raise'
+  /** The state of a shard before its first command. */
+  firstState(initial: Container): Container
+  /** The fields that a declaration of `initial` adds to a shard that has `declared`. */
+  newFields(declared: object, initial: object): readonly Field[]
+  /** Fills the index of a restored snapshot. */
+  load(records: RecordIndex, clock: Pick<Clock, 'defer'>): MaybePromise<void>
+  /** Applies a committed change of the state. */
+  apply(machine: ProgramMachine, change: Change): void
+
+  /** Throws unless a caller's key is valid for this shard. */
+  checkKey(machine: ProgramMachine, key: unknown): void
+  recordOf(machine: ProgramMachine, key: string | undefined): StoredRecord | undefined
+  /** The state and timers that a call with this key can change. */
+  scopeOf(machine: ProgramMachine, key: string | undefined): Scope | undefined
+  /** Where that scope is in the tree. */
+  positionOf(key: string | undefined): Position
+  /** Returns the response, or throws what the query throws. */
+  runQuery(machine: ProgramMachine, query: Invocation): string
+  /** Returns the response. If it throws, the runner rolls its writes back. */
+  runCommand(runner: CommandRunner, kind: CommandKind, call: Invocation): string
+  /** Changes a scope without a command. */
+  change(runner: CommandRunner, key: string | undefined, write: (scope: Scope) => void): void
+
+  /** The keys of the scopes that may have timers, or timers of `onlyKey`. */
+  timerScopes(machine: ProgramMachine, onlyKey: string | undefined): Iterable<string | undefined>
+  failureCounts(machine: ProgramMachine): FailureCounts
+}

@@ -1,0 +1,93 @@
+// Runs a program without a replica, for tests of applications. Each batch is applied at once, as if it had been committed.
+import type { Clock, Random } from '@quorate/core'
+import { Batch } from '../batches/batch.ts'
+import { encodeEntry, lineOf } from '../state/entries.ts'
+import type { Header, Step } from '../state/entries.ts'
+import { ProgramMachine } from '../state/machine.ts'
+import type { BatchRequest } from '../calls/messages.ts'
+import { migrationSteps } from './migrations/migration.ts'
+import type { Program } from '../program.ts'
+import type { Placement } from '../state/placement.ts'
+
+export interface LocalContext {
+  readonly clock: Clock
+  /** Shared by all shards, whose tasks would otherwise get equal idempotency keys. */
+  readonly random: Random
+  readonly placement: Placement
+  onChange(): void
+  /** A timer's command or a record's migration has thrown, and has no caller to tell. */
+  onFailure(thrown: unknown): void
+}
+
+export class LocalProgram {
+  readonly machine: ProgramMachine
+  readonly #context: LocalContext
+
+  constructor(program: Program, context: LocalContext) {
+    this.#context = context
+    this.machine = new ProgramMachine(program, context.clock, context.placement)
+    this.machine.random = context.random
+    this.machine.timeMs = () => context.clock.wallNow()
+    this.#apply(this.machine.declaration)
+  }
+
+  /** Returns the response to a request in JSON. */
+  run(request: string, nowMs?: number): string {
+    return this.#inBatch((batch) => batch.run(JSON.parse(request) as BatchRequest), nowMs)
+  }
+
+  fireDueTimers(): void {
+    const due = this.machine.timers.due(this.#context.clock.wallNow(), Infinity)
+    for (const { id, key } of due) this.#inBatch((batch) => batch.fire(id, key))
+  }
+
+  /** Returns a copy that has been restored from a snapshot, and migrated to `program`. */
+  async upgraded(program: Program): Promise<LocalProgram> {
+    const next = new LocalProgram(program, this.#context)
+    const { machine } = next
+    await machine.restore(streamOf([...this.machine.snapshot()]))
+    if (machine.version < program.version) next.#raiseVersion()
+    else if (!machine.fitsProgram) next.#apply(machine.declaration)
+    for (const key of Array.from(machine.records.keys()))
+      next.#inBatch((batch) => batch.run({ type: 'migrate', key }))
+    return next
+  }
+
+  #raiseVersion(): void {
+    const { program, form, declaration } = this.machine
+    if (form.migrationEntry === 'raise') return this.#apply({ ...declaration, type: 'raise' })
+    const steps = migrationSteps(this, this.machine.requireLedger(), (work) => work())
+    const last = JSON.stringify(['version', program.version, program.initial] satisfies Step)
+    this.#commit([...steps, [last]].map((changes) => lineOf(changes)))
+  }
+
+  #inBatch<T>(fill: (batch: Batch) => T, nowMs: number = this.#context.clock.wallNow()): T {
+    const { onChange, onFailure } = this.#context
+    const batch = new Batch(this, nowMs)
+    let result: T
+    try {
+      result = fill(batch)
+    } finally {
+      batch.undo()
+    }
+    this.#commit([...batch.lines()])
+    for (const { kind, failure, thrown } of batch.outcomes)
+      if (kind !== 'command' && failure !== undefined) onFailure(thrown)
+    onChange()
+    return result
+  }
+
+  #commit(lines: readonly string[]): void {
+    this.#apply({ type: 'page', base: this.machine.requireLedger().revision }, lines.join(''))
+  }
+
+  #apply(header: Header, text?: string): void {
+    const index = (this.machine.ledger?.revision ?? 0) + 1
+    // oxlint-disable-next-line typescript/no-floating-promises -- only a batch of several pages is applied asynchronously
+    this.machine.apply([{ index, payload: encodeEntry(header, text) }])
+  }
+}
+
+async function* streamOf(chunks: readonly Uint8Array[]): AsyncIterable<Uint8Array> {
+  yield* chunks
+}

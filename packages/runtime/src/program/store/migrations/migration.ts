@@ -1,0 +1,76 @@
+// Computes the changes that bring a state to this host's version. Migration functions get a plain copy: a proxy for
+// each of a million records would block the host for many times as long.
+import type { Change } from '../../../json/changes.ts'
+import { diff } from '../../../json/diff.ts'
+import { missingFields, newFields, valueAt } from '../../../json/new-fields.ts'
+import type { Field } from '../../../json/new-fields.ts'
+import { copyTree } from '../../../json/snapshot.ts'
+import { Tree } from '../../../json/tree.ts'
+import { copyOf } from '../../../json/values.ts'
+import type { Container } from '../../../json/values.ts'
+import type { ProgramContext } from '../../replica/context.ts'
+import type { Ledger } from '../../state/machine.ts'
+import { runMigration } from '../../program.ts'
+
+/** A migration has thrown, has left a state that is not JSON, or has no space for its copy. */
+export class MigrationError extends Error {}
+
+/**
+ * Yields the JSON of the changes in steps, some of them empty. The state must not change meanwhile.
+ *
+ * @param limit - runs a migration function, at once or before the next step. Its error is thrown into the generator.
+ */
+export function* migrationSteps(
+  { machine, checkGrowth }: Pick<ProgramContext, 'machine' | 'checkGrowth'>,
+  from: Ledger,
+  limit: (work: () => void) => unknown,
+): Generator<readonly string[]> {
+  const { tree, state, program } = machine
+  const fields = newFields(from.initial, program.initial)
+  const migrations = Object.entries(program.migrations).flatMap(([version, migration]) =>
+    Number(version) > from.version ? (migration ?? []) : [],
+  )
+  if (migrations.length === 0) {
+    for (const [path, key, value] of missingFields(state, fields))
+      yield [JSON.stringify(['set', ['state', ...path], key, value] satisfies Change)]
+    return
+  }
+  try {
+    checkGrowth?.(tree.bytes)
+    let copy: Container = {}
+    for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
+    // Nested fields wait, since their parent may still have its old meaning.
+    addMissing(
+      copy,
+      fields.filter(([path]) => path.length === 0),
+    )
+    for (const [at, migration] of migrations.entries()) {
+      if (at > 0) copy = yield* asStored(copy)
+      const work = runMigration.bind(undefined, migration, copy['state'], undefined)
+      limit(work)
+      yield []
+    }
+    addMissing(copy, fields)
+    yield* tree.captured((capture) => diff(capture, ['state'], state, copy['state'] as Container))
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    const message = `the migration from version ${from.version} to ${program.version} has failed: ${reason.slice(0, 1_024)}`
+    throw new MigrationError(message, { cause })
+  }
+}
+
+function addMissing(root: Container, fields: readonly Field[]): void {
+  const state = root['state'] as Container
+  for (const [path, key, value] of missingFields(state, fields))
+    (valueAt(state, path) as Container)[key] = copyOf(value, key)
+}
+
+/** A copy without shared objects or prototypes, which the next migration would get if it were deployed on its own. */
+function* asStored(root: Container): Generator<readonly string[], Container> {
+  const stored = new Tree()
+  for (const changes of new Tree().captured((capture) => diff(capture, [], {}, root))) {
+    for (const change of changes) stored.apply(JSON.parse(change) as Change)
+    yield []
+  }
+  return stored.root
+}

@@ -1,0 +1,244 @@
+// Migrates a state to this host's version, once a majority of the voters runs that version.
+//
+// The host claims the state, which pauses commands; runs the migrations on a copy; and proposes the difference as one
+// batch. The claim is not needed for safety. Without it, a busy group would change before any large migration is uploaded.
+import { QuorateError, backoffMs } from '@quorate/core'
+import type { LogIndex, NodeId } from '@quorate/core'
+import { Exclusive } from '../../../time/exclusive.ts'
+import { retry } from '../../../time/retry.ts'
+import { claimOf, holderOf } from '../../limits/claims.ts'
+import type { ProgramContext } from '../../replica/context.ts'
+import { lineOf } from '../../state/entries.ts'
+import type { Step } from '../../state/entries.ts'
+import type { Ledger } from '../../state/machine.ts'
+import { MigrationError, migrationSteps } from './migration.ts'
+import { majorityVersion, surveyMembers } from '../../replica/peers.ts'
+import type { Report } from '../../replica/peers.ts'
+import { Upload, catchUp, propose } from '../../batches/proposer.ts'
+import { migrationCodeOf } from '../records/record-migration.ts'
+import { recordRunOf, tryMigrations } from '../records/trial-migration.ts'
+import type { Begin, Run } from '../../limits/slow-functions.ts'
+import { stackOf } from '../../calls/stacks.ts'
+import { isStop, stoppedError } from '../../limits/time-limits.ts'
+
+/** A claim ends after this long without progress. A slow migration can make its host seem unreachable, so each expiry doubles that limit. */
+const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
+/** The claim lasts longer for a large state, whose copy and migration function show no progress and block their host. */
+const CLAIM_BYTES_PER_MS = 20_000
+/** A failed migration is tried again after this long, since commands may have corrected the data. */
+const RETRY_MS = 60_000
+const COMMIT_MS = 60_000
+/** About ten seconds, after which a voter that is down no longer holds up a rolling restart. */
+const SILENT_SURVEYS_MAX = 20
+/** About three seconds, in which the first host either announces a slow migration or shows that it is quick. */
+const DEFERRALS_MAX = 6
+
+/** A host migrates one state at a time, because each needs a copy. */
+const queues = new WeakMap<object, Exclusive>()
+
+export class Migrator {
+  /** Why the last migration on this host has failed. */
+  failure: string | undefined
+  readonly #context: ProgramContext
+  #retryAtMs = 0
+  #isMigrating = false
+  /** How often this host has left the migration to another. */
+  #deferrals = 0
+  /** Whether the local state has been current since the start, so that its version means something. */
+  #hasCaughtUp = false
+  /** Whether this host was in a minority with its version. */
+  #isEarly = false
+  #silentSurveys = 0
+  /** The revisions of the claims that this host has seen expire. */
+  readonly #expired = new Set<LogIndex>()
+  /** The ledger when progress was last seen, and the time. */
+  #progress: readonly [unknown, number] = [undefined, 0]
+
+  constructor(context: ProgramContext) {
+    this.#context = context
+  }
+
+  /** Whether the local state has yet to be current for the first time. Version 1 has no migration, and does not check. */
+  get isCatchingUp(): boolean {
+    return this.#context.machine.program.version > 1 && !this.#hasCaughtUp
+  }
+
+  /** Whether {@link Migrator.step} has work, now or once other hosts are upgraded. */
+  get hasWork(): boolean {
+    const { ledger, program } = this.#context.machine
+    if (this.isCatchingUp) return true
+    if (ledger === undefined) return false
+    return ledger.version < program.version || this.#hasClaim
+  }
+
+  /** Whether a rolling restart must wait at this host, because the next host may be the last that can serve the state. */
+  get isAwaited(): boolean {
+    return this.hasWork && !this.#isEarly && this.#silentSurveys < SILENT_SURVEYS_MAX
+  }
+
+  /** Whether a host is migrating the state, or running a slow command on it. */
+  get isClaimed(): boolean {
+    const { machine, host } = this.#context
+    if (holderOf(this.#context) !== undefined) {
+      this.#progress = [machine.ledger, host.clock.now()]
+      return true
+    }
+    const migrator = claimOf(machine)?.host
+    if (migrator === undefined) return false
+    if (migrator === host.id) return this.#isMigrating
+    const nowMs = host.clock.now()
+    if (this.#progress[0] !== machine.ledger) this.#progress = [machine.ledger, nowMs]
+    const { revision } = machine.requireLedger()
+    const limitMs = host.reachable(migrator)
+      ? CLAIM_MS.reachable
+      : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
+    const workMs = machine.tree.bytes / CLAIM_BYTES_PER_MS
+    if (nowMs - this.#progress[1] >= limitMs + workMs) this.#expired.add(revision)
+    return !this.#expired.has(revision)
+  }
+
+  /** Ends a claim that this host has left behind, and migrates if it is time. */
+  async step(): Promise<void> {
+    const { host } = this.#context
+    if (!this.#hasCaughtUp) await catchUp(this.#context)
+    this.#hasCaughtUp = true
+    await this.#release()
+    if (!this.hasWork || !(await this.#isDue())) return
+    const queue = queues.get(host) ?? new Exclusive()
+    queues.set(host, queue)
+    try {
+      await queue.run(() => this.#migrate())
+    } catch (error) {
+      if (!(error instanceof MigrationError)) throw error
+      this.failure = `${error.message}; keep the hosts of the previous version running, and correct the cause`
+      this.#retryAtMs = isStop(error.cause) ? Infinity : host.clock.now() + RETRY_MS
+      const fields = { ...this.#context.logFields, error: error.cause, stack: stackOf(error.cause) }
+      host.logger.error(fields, this.failure)
+      await this.#release()
+    }
+  }
+
+  async #release(): Promise<void> {
+    const { ledger } = this.#context.machine
+    if (ledger && this.#hasClaim) await new Upload(this.#context, ledger.revision).commit({})
+  }
+
+  get #hasClaim(): boolean {
+    const claim = claimOf(this.#context.machine)
+    return claim?.kind === 'migration' && claim.host === this.#context.host.id
+  }
+
+  get #run(): Run {
+    const { machine, runOf } = this.#context
+    return runOf('migration', 'migration', migrationCodeOf(machine.program))
+  }
+
+  get #isWanted(): boolean {
+    const { machine, slow } = this.#context
+    if (slow.mustWait(this.#run) || slow.mustWait(recordRunOf(this.#context, ''))) return false
+    return machine.version < machine.program.version && !this.isClaimed
+  }
+
+  async #isDue(): Promise<boolean> {
+    const { machine, host } = this.#context
+    const { version } = machine.program
+    if (host.clock.now() < this.#retryAtMs || !this.#isWanted) return false
+    const survey = await surveyMembers(this.#context)
+    const majority = majorityVersion(this.#context, survey)
+    this.#isEarly ||= majorityVersion(this.#context, survey, version) < version
+    // A silent voter may be upgraded, and about to connect.
+    this.#silentSurveys = majority < version ? this.#silentSurveys + 1 : 0
+    if (majority < version || !this.#isWanted) return false
+    // Hosts that start a slow migration in different shards at once could block a majority, so the first host goes ahead.
+    const isAhead = ([id, report]: [NodeId, Report]): boolean =>
+      id < host.id && report.version === version && report.failure === undefined
+    return ![...survey].some(isAhead) || ++this.#deferrals > DEFERRALS_MAX
+  }
+
+  async #migrate(): Promise<void> {
+    const { machine } = this.#context
+    await catchUp(this.#context)
+    if (!(await this.#isDue())) return
+    if (machine.form.migrationEntry === 'raise') return this.#raiseVersion()
+    await this.#claimAndUpload()
+  }
+
+  async #runLimited(work: () => void): Promise<void> {
+    const [{ machine, slow }, run] = [this.#context, this.#run]
+    const { limits } = machine.program
+    const migrate = (begin: Begin): void => {
+      begin(run)
+      work()
+    }
+    if (slow.wasStopped(run) || !(await slow.run(limits.migrationTimeoutMs, migrate)))
+      throw stoppedError('its function', limits, 'migrationTimeoutMs')
+  }
+
+  /** The records migrate one by one afterwards. */
+  async #raiseVersion(): Promise<void> {
+    const { machine, host, logFields } = this.#context
+    const { version, initial } = machine.program
+    while (machine.applying !== undefined) await machine.applying
+    if (machine.ledger === undefined) return
+    await tryMigrations(this.#context)
+    if (!this.#isWanted) return
+    const fields = { ...logFields, from: machine.version, to: version }
+    if (await propose(this.#context, { type: 'raise', version, initial }, undefined, {}))
+      host.logger.info(fields, 'a shard of a store has a new version, and migrates its records')
+    this.failure = undefined
+    await catchUp(this.#context)
+  }
+
+  async #claimAndUpload(): Promise<void> {
+    const { machine, host, logFields } = this.#context
+    if (machine.ledger === undefined || !this.#isWanted) return
+    const { version, revision } = machine.ledger
+    this.#isMigrating = true
+    try {
+      const claim = { type: 'claim', host: host.id, version, base: revision } as const
+      if (!(await propose(this.#context, claim, undefined, {}))) return
+      await catchUp(this.#context)
+      const { ledger } = machine
+      if (!ledger || !this.#hasClaim || !(await this.#upload(ledger))) return
+      this.failure = undefined
+      const fields = { ...logFields, from: version, to: machine.program.version }
+      host.logger.info(fields, 'a shard of a store was migrated')
+    } finally {
+      this.#isMigrating = false
+    }
+  }
+
+  /** Resolves with whether the migrated state was applied. */
+  async #upload(from: Ledger): Promise<boolean> {
+    const { version, initial } = this.#context.machine.program
+    const upload = new Upload(this.#context, from.revision)
+    const due: (() => void)[] = []
+    const steps = migrationSteps(this.#context, from, (work) => due.push(work))
+    for (const changes of steps) {
+      for (const work of due.splice(0))
+        await this.#runLimited(work).catch((error: unknown) => steps.throw(error))
+      if (!(await upload.write(lineOf(changes)))) return false
+      await this.#nextTurn(from.revision)
+    }
+    const last = JSON.stringify(['version', version, initial] satisfies Step)
+    if (!(await upload.write(lineOf([last])))) return false
+    // A slow migration has cost this host its leadership, which must not make it run again.
+    return retry(
+      this.#context.host.clock,
+      'the migration',
+      { timeoutMs: COMMIT_MS },
+      async (left) => {
+        const isApplied = await upload.commit(left)
+        await catchUp(this.#context, left)
+        return isApplied || this.#context.machine.version === version
+      },
+    )
+  }
+
+  async #nextTurn(revision: LogIndex): Promise<void> {
+    const { machine, host, replica } = this.#context
+    await new Promise<void>((resolve) => host.clock.defer(resolve))
+    if (machine.ledger?.revision !== revision || replica.status !== 'open')
+      throw new QuorateError('CONFLICT', 'the migration was interrupted')
+  }
+}

@@ -1,0 +1,81 @@
+// The form of a store with `perKey`: each key has a record with its own state, version and timers.
+import { QuorateError, defined, encodeUtf8 } from '@quorate/core'
+import { ROOT } from '../../../json/effects.ts'
+import type { Position } from '../../../json/effects.ts'
+import { emptyLike } from '../../../json/values.ts'
+import type { Container } from '../../../json/values.ts'
+import type { ProgramMachine } from '../../state/machine.ts'
+import type { Invocation } from '../../calls/messages.ts'
+import { checkPlacement } from '../../state/placement.ts'
+import { invoke } from '../../program.ts'
+import type { StateForm } from '../../state/state-form.ts'
+import { fieldsToAdd } from './default-fields.ts'
+import { runOnRecord } from './record-commands.ts'
+import { migratedCopy, notMigratedError } from './record-migration.ts'
+import { changeRecord } from './record-writes.ts'
+import { needsMigration } from './record.ts'
+import type { StoredRecord } from './record.ts'
+
+const KEY_BYTES_MAX = 1_024
+const RECORDS: Position = { parent: ROOT, key: 'state', depth: 1 }
+
+export const recordForm: StateForm = {
+  declarationType: 'declareRecords',
+  snapshotFormat: 3,
+  migrationEntry: 'raise',
+  firstState: () => emptyLike({}),
+  // Each record gets its new fields by itself.
+  newFields: () => [],
+  load: (records, clock) => records.load(clock),
+  apply: (machine, change) => machine.reportRecord(machine.records.apply(change)),
+  checkKey({ records, placement }, key) {
+    if (typeof key === 'string') {
+      // The key of an existing record has passed before.
+      if (records.has(key)) return
+      checkLength(key)
+    }
+    checkPlacement(key, placement)
+  },
+  recordOf,
+  scopeOf: recordOf,
+  positionOf: (key) => ({ parent: RECORDS, key: checked(key), depth: 2 }),
+  runQuery(machine, query) {
+    const { program, shard } = machine
+    const state = currentState(machine, query)
+    const context = { user: query.user, key: query.key, shard, exists: state !== undefined }
+    return invoke(program, 'query', query, machine.view(state ?? program.initial), context)
+  },
+  runCommand: (runner, kind, call) => runOnRecord(runner, kind, call, checked(call.key)),
+  change: (runner, key, write) => changeRecord(runner, checked(key), write),
+  timerScopes: ({ records }, onlyKey) => (onlyKey === undefined ? records.withTimers : [onlyKey]),
+  failureCounts: ({ records }) => records.failureCounts,
+}
+
+function checked(key: string | undefined): string {
+  return defined(key, 'a call of a record has a key')
+}
+
+function checkLength(key: string): void {
+  const mayBeLong = key.length * 3 > KEY_BYTES_MAX
+  if (!mayBeLong || encodeUtf8(key.slice(0, KEY_BYTES_MAX + 1)).length <= KEY_BYTES_MAX) return
+  const message = `a key must have at most ${KEY_BYTES_MAX} bytes; use a shorter id or a hash`
+  throw new QuorateError('LIMIT_EXCEEDED', message)
+}
+
+function recordOf({ records }: ProgramMachine, key: string | undefined): StoredRecord | undefined {
+  return key === undefined ? undefined : records.get(key)
+}
+
+/** The state of a query's key, or an updated copy if it is outdated. */
+function currentState(machine: ProgramMachine, query: Invocation): Container | undefined {
+  const { program, shard, version } = machine
+  const record = recordOf(machine, query.key)
+  if (record?.state === undefined) return undefined
+  if (!needsMigration(record, version) && fieldsToAdd(record, program.initial).length === 0)
+    return record.state
+  try {
+    return migratedCopy(program, record, { key: query.key, shard, now: machine.timeMs }).state
+  } catch (cause) {
+    throw notMigratedError(query, program.version, cause)
+  }
+}

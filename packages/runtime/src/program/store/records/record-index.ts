@@ -1,0 +1,118 @@
+// What a replica derives from the records of its shard: counts, the keys that have timers or failures, and the entries of
+// the timer queue. Each change updates it, so that nothing has to list all keys in one step.
+import type { Clock } from '@quorate/core'
+import type { Change } from '../../../json/changes.ts'
+import type { Tree } from '../../../json/tree.ts'
+import { countFailures } from '../timers/failed-timers.ts'
+import type { FailureCounts } from '../timers/failed-timers.ts'
+import { FAILURES_ID, isTask } from '../timers/stored-timers.ts'
+import type { TimersAndTasks } from '../tasks/task-index.ts'
+import type { StoredRecord, StoredRecords } from './record.ts'
+
+const KEYS_PER_TURN = 8_192
+
+/** The records of one tree. It stays empty in a store with `initial`. */
+export class RecordIndex {
+  /** The number of keys that exist. */
+  size = 0
+  /** The keys that may have timers. */
+  readonly withTimers: Set<string> = new Set()
+  /** The failed timers and tasks of all records. */
+  readonly failureCounts: FailureCounts = { timer: new Map(), task: new Map() }
+  /** The keys whose migration has failed. */
+  readonly failed: Set<string> = new Set()
+  readonly #tree: Tree
+  readonly #queue: TimersAndTasks
+  readonly #sizeByVersion = new Map<number, number>()
+
+  constructor(tree: Tree, queue: TimersAndTasks) {
+    this.#tree = tree
+    this.#queue = queue
+  }
+
+  get(key: string): StoredRecord | undefined {
+    return this.#records[key]
+  }
+
+  /** Whether a key exists. A deleted key can still have a record for its tasks. */
+  has(key: string): boolean {
+    return this.#records[key]?.state !== undefined
+  }
+
+  /** The keys of all records, in no order. Records may change during the iteration; it misses none that stays. */
+  keys(): Generator<string, void> {
+    return this.#tree.index.iterate(this.#records)
+  }
+
+  /** The number of records that have yet to reach `version`, including the failed ones. */
+  countBehind(version: number): number {
+    return this.size - (this.#sizeByVersion.get(version) ?? 0)
+  }
+
+  /** Reads the records of a snapshot. */
+  async load(clock: Pick<Clock, 'defer'>): Promise<void> {
+    let count = 0
+    for (const key of this.keys()) {
+      this.#enter(key)
+      if (++count % KEYS_PER_TURN === 0) await new Promise<void>((resolve) => clock.defer(resolve))
+    }
+  }
+
+  /** Applies a change to the tree, and returns the key of its record. Paths have the form `state, key, member, …`. */
+  apply(change: Change): string {
+    const path = change[1]
+    const key = path[1] ?? (change[2] as string)
+    if (path[2] === 'state') this.#tree.apply(change)
+    else if (path[2] === 'timers') {
+      const id = path[3] ?? (change[2] as string)
+      const record = this.get(key) as StoredRecord
+      this.#leaveTimer(record, id)
+      this.#tree.apply(change)
+      this.#enterTimer(key, record, id)
+    } else {
+      this.#leave(key)
+      this.#tree.apply(change)
+      this.#enter(key)
+    }
+    return key
+  }
+
+  get #records(): StoredRecords {
+    return this.#tree.root['state'] as StoredRecords
+  }
+
+  #enter(key: string): void {
+    const record = this.get(key)
+    if (record === undefined) return
+    this.#count(record, 1)
+    if (record.failure !== undefined) this.failed.add(key)
+    if (record.timers !== undefined) this.withTimers.add(key)
+    for (const id in record.timers) this.#enterTimer(key, record, id)
+  }
+
+  #leave(key: string): void {
+    const record = this.get(key)
+    if (record === undefined) return
+    this.#count(record, -1)
+    this.failed.delete(key)
+    this.withTimers.delete(key)
+    for (const id in record.timers) this.#leaveTimer(record, id)
+  }
+
+  /** The timers of a failed record cannot run. In the queue, they would be due again and again. Its tasks need no state. */
+  #enterTimer(key: string, { timers, failure }: StoredRecord, id: string): void {
+    if (id === FAILURES_ID) countFailures(this.failureCounts, { [id]: timers?.[id] }, 1)
+    if (failure === undefined || isTask(timers?.[id])) this.#queue.enter(timers?.[id], id, key)
+  }
+
+  #leaveTimer({ timers }: StoredRecord, id: string): void {
+    if (id === FAILURES_ID) countFailures(this.failureCounts, { [id]: timers?.[id] }, -1)
+    this.#queue.leave(timers?.[id])
+  }
+
+  #count({ version, state }: StoredRecord, change: number): void {
+    if (state === undefined) return
+    this.size += change
+    this.#sizeByVersion.set(version, (this.#sizeByVersion.get(version) ?? 0) + change)
+  }
+}

@@ -1,0 +1,73 @@
+// Computes a copy of one record in this host's version. A batch stores the copy, and a query only reads it.
+import { QuorateError, exactJson } from '@quorate/core'
+import { valueAt } from '../../../json/new-fields.ts'
+import { STATE_DEPTH_MAX, TOO_DEEP, withoutPrototypes } from '../../../json/values.ts'
+import type { Container } from '../../../json/values.ts'
+import { commandContext } from '../command-context.ts'
+import type { Run } from '../command-context.ts'
+import { errorText } from '../timers/failed-timers.ts'
+import { errorResponse } from '../../calls/messages.ts'
+import type { Invocation } from '../../calls/messages.ts'
+import { runMigration } from '../../program.ts'
+import type { Program } from '../../program.ts'
+import { keyOf } from '../../limits/time-limits.ts'
+import { addFields, fieldsToAdd, removedFields } from './default-fields.ts'
+import type { StoredRecord } from './record.ts'
+
+/**
+ * Returns the migrated copy, which has no `state` if a migration has deleted the key. Throws what a migration throws.
+ */
+export function migratedCopy(
+  program: Program,
+  stored: StoredRecord,
+  where: Pick<Run, 'key' | 'shard' | 'now' | 'identities'>,
+): StoredRecord {
+  const { version, initial, migrations } = program
+  const { state, timers, removed, failure } = stored
+  if (stored.version > version) throw new RangeError('a record cannot be rolled back')
+  if (isStopped(stored, program)) throw new Error(failure?.error)
+  let record = asStored({ version, state, timers, removed })
+  // Nested fields wait, since their parent may still have its old meaning.
+  const outermost = fieldsToAdd(record, initial).filter(([path]) => path.length === 0)
+  addFields(record.state as Container, outermost)
+  let isDeleted = false
+  const target = { exists: true, delete: () => void (isDeleted = true) }
+  for (let next = stored.version + 1; next <= version; next++) {
+    const migration = migrations[next]
+    if (typeof migration !== 'function') continue
+    const run: Run = { ...where, scope: record, user: undefined, target }
+    runMigration(migration, record.state, commandContext(program, run))
+    // The next migration gets no shared objects or prototypes, as if it were deployed on its own.
+    record = asStored(record)
+    if (isDeleted) return { version, timers: record.timers }
+  }
+  const neverHad = fieldsToAdd(record, initial).filter(
+    ([path, key]) => valueAt(state as Container, [...path, key]) === undefined,
+  )
+  addFields(record.state as Container, neverHad)
+  // This forgets the fields that `perKey` no longer has, so that a later version can use their names again.
+  record.removed = removedFields({ version, state: record.state }, initial)
+  return record
+}
+
+/** Identifies the migrations of a release, and their time limits. */
+export function migrationCodeOf({ migrations, limits }: Program): string {
+  return keyOf([...Object.values(limits), ...Object.values(migrations)].map(String).join())
+}
+
+/** Whether this release's migrations were stopped on the record. Another run would block the whole shard again. */
+export function isStopped({ failure }: StoredRecord, program: Program): boolean {
+  return failure?.stoppedCode !== undefined && failure.stoppedCode === migrationCodeOf(program)
+}
+
+/** What a call of a record fails with. The cause may quote the state, so only callers on a host get it. */
+export function notMigratedError(call: Invocation, version: number, cause: unknown): QuorateError {
+  const reason = call.isFromHost === true ? errorText(errorResponse(cause)) : "see the hosts' logs"
+  const message = `the record of this key cannot be migrated to version ${version} (${reason}); deploy a corrected migration, or delete the key by a command that does not read its state`
+  return new QuorateError('NOT_SUPPORTED', message, { cause })
+}
+
+function asStored(record: StoredRecord): StoredRecord {
+  const copy = JSON.parse(exactJson(record, 'the record')) as StoredRecord
+  return withoutPrototypes(copy, STATE_DEPTH_MAX - 1, TOO_DEEP)
+}

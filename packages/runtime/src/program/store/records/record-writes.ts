@@ -1,0 +1,64 @@
+// The writes of a batch that concern a record as a whole: creating, completing, replacing and deleting it.
+import { defined } from '@quorate/core'
+import type { Container } from '../../../json/values.ts'
+import type { Scope } from '../command-context.ts'
+import type { CommandRunner } from '../../batches/command-runner.ts'
+import { failedTimers } from '../timers/failed-timers.ts'
+import { FAILURES_ID } from '../timers/stored-timers.ts'
+import { addFields, fieldsToAdd, removedFields } from './default-fields.ts'
+import { outlivesRecord } from './record.ts'
+import type { MigrationFailure, StoredRecord } from './record.ts'
+
+type Writer = Pick<CommandRunner, 'machine' | 'writes'>
+
+/** Gives an absent key a copy of `perKey`. */
+export function createRecord({ machine, writes }: Writer, key: string): void {
+  const { version, initial: state } = machine.program
+  writes.putRecord(key, { version, state, timers: machine.records.get(key)?.timers })
+}
+
+/** Adds the new fields of `perKey`. */
+export function completeRecord(writer: Writer, key: string): void {
+  const fields = fieldsToAdd(existing(writer, key), writer.machine.program.initial)
+  if (fields.length > 0)
+    writer.writes.change(key, ({ state }) => addFields(state as Container, fields))
+}
+
+/** Call it after a command has changed a record. */
+export function noteRemovedFields(writer: Writer, key: string): void {
+  const record = existing(writer, key)
+  const removed = removedFields(record, writer.machine.program.initial)
+  if (removed !== record.removed)
+    writer.writes.change(key, (draft) => Object.assign(draft, { removed }))
+}
+
+/** Returns whether the failure is new. */
+export function noteFailure(writer: Writer, key: string, failure: MigrationFailure): boolean {
+  if (JSON.stringify(existing(writer, key).failure) === JSON.stringify(failure)) return false
+  writer.writes.change(key, (draft) => Object.assign(draft, { failure }))
+  return true
+}
+
+/** Deletes a key and its timers, but not its tasks. */
+export function deleteRecord(writer: Writer, key: string): void {
+  const { version, timers = {} } = existing(writer, key)
+  const tasks = Object.entries(timers).filter(([, timer]) => outlivesRecord(timer))
+  const rest = tasks.length === 0 ? undefined : { version, timers: Object.fromEntries(tasks) }
+  writer.writes.putRecord(key, rest)
+}
+
+/** Changes a record without a command. A deleted key keeps a record while it has a task or a failure to show. */
+export function changeRecord(writer: Writer, key: string, write: (scope: Scope) => void): void {
+  const { machine, writes } = writer
+  // The last task of a deleted key takes the record with it, but may then fail or be postponed.
+  if (machine.records.get(key) === undefined) writes.putRecord(key, { version: machine.version })
+  writes.change(key, write)
+  const { state, timers = {} } = existing(writer, key)
+  if (state !== undefined) return
+  for (const id in timers) if (id !== FAILURES_ID && timers[id] !== undefined) return
+  if (failedTimers(timers).length === 0) writes.putRecord(key, undefined)
+}
+
+function existing({ machine }: Writer, key: string): StoredRecord {
+  return defined(machine.records.get(key), 'a record that is written exists')
+}

@@ -1,0 +1,126 @@
+// Decides which due tasks of a local replica this host starts.
+//
+// The leader starts the tasks that it implements. During a deployment it may lack a function, or run code that is older than the
+// state. Replicas that see overdue tasks therefore ask all members, and the first capable one stands in. Two hosts that
+// disagree only waste a request, because an attempt needs the lease.
+import type { Replica, ShardId } from '@quorate/core'
+import { BackgroundJob } from '../../replica/background.ts'
+import type { ProgramReplica } from '../../replica/program-replica.ts'
+import type { TaskIndex } from './task-index.ts'
+import type { Host } from '../../../api/host.ts'
+
+const OVERDUE_MS = 1_000
+const SURVEY_EVERY_MS = 1_000
+/** The pause after a start that was refused or got no response. */
+const PAUSE_MS = 250
+
+/** What the shards of a store share on one host. */
+export interface ShardTasksContext {
+  readonly host: Host
+  /** The cluster's time; `undefined` while it is unknown. */
+  timeMs(): number | undefined
+  /** The tasks that this host implements. */
+  readonly names: readonly string[]
+  /** More tasks may be startable. */
+  wake(): void
+  /** No member that has responded implements a task that is due. */
+  onMissing(name: string): void
+}
+
+/** A replica on this host. */
+export interface LocalShard {
+  readonly shard: ShardId
+  readonly replica: Replica
+  readonly program: ProgramReplica
+}
+
+export class ShardTasks {
+  readonly shard: ShardId
+  readonly survey: BackgroundJob
+  readonly #context: ShardTasksContext
+  readonly #local: LocalShard
+  /** The tasks for which this host stands in, until a time. */
+  #standIn: { readonly names: readonly string[]; readonly untilMs: number } | undefined
+  #pausedUntilMs = 0
+  #turn = 0
+
+  constructor(context: ShardTasksContext, local: LocalShard) {
+    this.shard = local.shard
+    this.#context = context
+    this.#local = local
+    this.survey = new BackgroundJob(context.host.clock, {
+      dueInMs: () => {
+        const foreign = this.index.names().filter((name) => !this.#startsAsLeader(name))
+        return this.#firstDueInMs(foreign) + OVERDUE_MS
+      },
+      run: async () => {
+        await this.#survey().catch(() => (this.#standIn = undefined))
+        return SURVEY_EVERY_MS
+      },
+    })
+  }
+
+  get index(): TaskIndex {
+    return this.#local.program.machine.tasks
+  }
+
+  /** The time until this host has a task to start; `Infinity` without one. */
+  dueInMs(): number {
+    const pauseMs = this.#pausedUntilMs - this.#context.host.clock.now()
+    return Math.max(pauseMs, this.#firstDueInMs(this.#ownNames()))
+  }
+
+  /** The idempotency keys of up to `countMax` due tasks per name. Names take turns, so a backlog of one delays no other. */
+  due(countMax: number): readonly string[] {
+    const nowMs = this.#context.timeMs()
+    if (nowMs === undefined || this.dueInMs() > 0) return []
+    const names = this.#ownNames()
+    names.push(...names.splice(0, this.#turn++ % names.length))
+    return names.flatMap((name) => this.index.due(name, nowMs, countMax))
+  }
+
+  pause(): void {
+    this.#pausedUntilMs = this.#context.host.clock.now() + PAUSE_MS
+  }
+
+  #ownNames(): string[] {
+    const { names = [], untilMs = 0 } = this.#standIn ?? {}
+    const standsIn = this.#context.host.clock.now() < untilMs
+    return this.index
+      .names()
+      .filter((name) => this.#startsAsLeader(name) || (standsIn && names.includes(name)))
+  }
+
+  #startsAsLeader(name: string): boolean {
+    const { machine, isLeader } = this.#local.program
+    return (
+      isLeader && machine.program.version >= machine.version && this.#context.names.includes(name)
+    )
+  }
+
+  #firstDueInMs(names: readonly string[]): number {
+    if (names.length === 0 || this.#local.replica.status !== 'open') return Infinity
+    const nowMs = this.#context.timeMs()
+    if (nowMs === undefined || this.#local.program.machine.applying !== undefined) return PAUSE_MS
+    return names.reduce((at, name) => Math.min(at, this.index.nextAt(name)), Infinity) - nowMs
+  }
+
+  async #survey(): Promise<void> {
+    const { host, wake, onMissing } = this.#context
+    const { replica, program } = this.#local
+    // This also makes a hibernating group notice the loss of its leader.
+    await replica.readBarrier('quorum', { timeoutMs: SURVEY_EVERY_MS })
+    const reports = await program.survey()
+    const members = [replica.consensus().leader ?? '', ...reports.keys()]
+    const names = this.index.names().filter((name) => {
+      const capable = members.find((id) => {
+        const { version = 0, tasks = [] } = reports.get(id) ?? {}
+        return version >= program.machine.version && tasks.includes(name)
+      })
+      if (capable === undefined && !this.#context.names.includes(name)) onMissing(name)
+      return capable === host.id
+    })
+    this.#standIn = { names, untilMs: host.clock.now() + 3 * SURVEY_EVERY_MS }
+    wake()
+  }
+}

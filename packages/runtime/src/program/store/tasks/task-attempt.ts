@@ -1,0 +1,156 @@
+// One attempt of a task: takes the lease, runs the function, and delivers its outcome.
+//
+// Requests go to whichever host leads the shard, so an attempt continues through elections and moves.
+import { QuorateError, sleep } from '@quorate/core'
+import type { Clock, Timer } from '@quorate/core'
+import { TASK_LEASE_MS } from './task-steps.ts'
+import { outcomeOfError, outcomeOfResult } from './task-outcome.ts'
+import { within } from '../../../time/waiting.ts'
+import type { StoredTask } from './stored-task.ts'
+import type { TaskOutcome } from './task-outcome.ts'
+import type { TaskStep } from './task-steps.ts'
+
+const RETRY_MS = 250
+/** An aborted function keeps its slot this long, so that one that never returns cannot stop all other tasks. */
+const ABORT_GRACE_MS = 10_000
+
+/** The functions that a host has for the tasks of a store, and how many may run at once. */
+export interface TaskSettings {
+  readonly functions: Readonly<Record<string, (this: never, ...args: never[]) => unknown>>
+  readonly concurrency: number
+}
+
+/** What a task gets as `this.use`: returns this host's client of a store. */
+export type UseStore = (definition: never) => unknown
+
+/** What an attempt needs of its host. */
+export interface AttemptContext {
+  readonly clock: Clock
+  readonly requestBytesMax: number
+  /** Aborts once the host has stopped waiting for its attempts. */
+  readonly closed: AbortSignal
+  /** Resolves with whether the step was accepted, or with `undefined` if that is unknown. */
+  send(step: TaskStep): Promise<boolean | undefined>
+  call(signal: AbortSignal): unknown
+  onOutcome(outcome: TaskOutcome, thrown: unknown): void
+}
+
+export class TaskAttempt {
+  readonly #context: AttemptContext
+  readonly #stored: StoredTask
+  readonly #abort = new AbortController()
+  /** Resolves with the first reason to end: an outcome, a release, or nothing to report. */
+  readonly #ending: Promise<TaskStep | undefined>
+  #end: ((step: TaskStep | undefined) => void) | undefined
+  /** Set while the lease is renewed. */
+  #expiry: Timer | undefined
+  #leaseUntilMs = 0
+
+  /** @param stored - a copy of the task before this attempt */
+  constructor(context: AttemptContext, stored: StoredTask) {
+    this.#context = context
+    this.#stored = stored
+    this.#ending = new Promise((resolve) => (this.#end = resolve))
+  }
+
+  /** Resolves with whether this attempt has got the lease, and must `run`. */
+  async start(): Promise<boolean> {
+    const { at, started } = this.#stored.task
+    const step = { step: 'start', at, started } as const
+    // If only the response was lost, giving up would delay the task by a whole lease.
+    return (await this.#lease(step)) ?? (await this.#lease(step)) ?? false
+  }
+
+  /** Resolves once the attempt's slot is free. */
+  async run(): Promise<void> {
+    const { clock, closed, send } = this.#context
+    const timeout = clock.setTimer(this.#stored.task.timeoutMs, () => this.#timeOut())
+    this.#watchLease()
+    const running = this.#end === undefined ? Promise.resolve() : this.#call()
+    const last = await this.#ending
+    timeout.cancel()
+    if (last !== undefined)
+      while (!closed.aborted && (await send(last)) === undefined)
+        await sleep(clock, RETRY_MS, closed)
+    this.#expiry?.cancel()
+    this.#expiry = undefined
+    await within(clock, running, ABORT_GRACE_MS, { signal: closed })
+  }
+
+  async renew(): Promise<void> {
+    if (this.#expiry !== undefined && (await this.#lease({ step: 'renew' })) === false)
+      this.#finish(undefined, new QuorateError('ABORTED', 'the task was cancelled or taken over'))
+  }
+
+  /** The task is no longer stored. */
+  cancel(): void {
+    if (this.#end !== undefined)
+      this.#finish(undefined, new QuorateError('ABORTED', 'the task was cancelled or has ended'))
+  }
+
+  /** Lets another host start the task at once. */
+  release(): void {
+    this.#finish({ step: 'release' }, new QuorateError('CLOSED', "the task's host is closing"))
+  }
+
+  /** The lease counts from before the request, so that it ends here before another host can take it. */
+  async #lease(step: TaskStep): Promise<boolean | undefined> {
+    const untilMs = this.#context.clock.now() + TASK_LEASE_MS
+    const isHeld = await this.#context.send(step)
+    if (isHeld === true) this.#leaseUntilMs = Math.max(this.#leaseUntilMs, untilMs)
+    return isHeld
+  }
+
+  #watchLease(): void {
+    const { clock } = this.#context
+    const leftMs = this.#leaseUntilMs - clock.now()
+    if (leftMs > 0) this.#expiry = clock.setTimer(Math.ceil(leftMs), () => this.#watchLease())
+    else this.#finish(undefined, new QuorateError('UNAVAILABLE', "the task's lease has expired"))
+  }
+
+  async #call(): Promise<void> {
+    const { call, requestBytesMax } = this.#context
+    try {
+      const result: unknown = await call(this.#abort.signal)
+      this.#report(outcomeOfResult(this.#stored, result, requestBytesMax))
+    } catch (thrown) {
+      this.#report(outcomeOfError(thrown, requestBytesMax), thrown)
+    }
+  }
+
+  #timeOut(): void {
+    const error = taskTimeoutError(this.#stored)
+    this.#report(outcomeOfError(error, this.#context.requestBytesMax))
+    this.#abort.abort(error)
+  }
+
+  #report(outcome: TaskOutcome, thrown?: unknown): void {
+    if (this.#end === undefined) return
+    this.#finish(outcome)
+    this.#context.onOutcome(outcome, thrown)
+  }
+
+  #finish(last: TaskStep | undefined, abortReason?: QuorateError): void {
+    if (this.#end === undefined) return
+    this.#end(last)
+    this.#end = undefined
+    if (abortReason !== undefined) this.#abort.abort(abortReason)
+  }
+}
+
+/** Calls the function of a task. Its `this` is the `TaskContext` of `@quorate/cluster`. */
+export function callTask(
+  settings: TaskSettings | undefined,
+  { name, args, key, user, task }: StoredTask,
+  signal: AbortSignal,
+  use: UseStore,
+): unknown {
+  const { idempotencyKey, started } = task
+  const self = { idempotencyKey, signal, attempt: started + 1, key, user, use }
+  return settings?.functions[name]?.apply(self as never, Array.from(args) as never[])
+}
+
+export function taskTimeoutError({ name, task }: StoredTask): QuorateError {
+  const message = `the task "${name}" did not finish within ${task.timeoutMs} ms; if it needs longer, raise its timeoutMs`
+  return new QuorateError('TIMEOUT', message)
+}

@@ -1,0 +1,55 @@
+// Turns what the function of a task has returned or thrown into an outcome that fits a request.
+import { encodeUtf8 } from '@quorate/core'
+import { copyOf } from '../../../json/values.ts'
+import { ApplicationError } from '../../calls/application-error.ts'
+import { errorResponse } from '../../calls/messages.ts'
+import type { Response } from '../../calls/messages.ts'
+import type { StoredTask } from './stored-task.ts'
+
+/** The part of a request that is not its result or error. */
+const ENVELOPE_BYTES = 512
+
+/** What the `failed` command gets. */
+export type TaskError = NonNullable<Response['error']>
+
+/** How an attempt has ended. */
+export type TaskOutcome =
+  | { readonly step: 'succeed'; readonly result?: unknown }
+  | { readonly step: 'fail'; readonly error: TaskError; readonly isFinal: boolean }
+
+/** A result that cannot be stored fails the task at once: a retry would repeat the side effect, and return the same. */
+export function outcomeOfResult(
+  { name, task }: StoredTask,
+  result: unknown,
+  requestBytesMax: number,
+): TaskOutcome {
+  if (task.done === undefined || result === undefined) return { step: 'succeed' }
+  try {
+    const copy = copyOf(result, 'the result')
+    const [bytes, limit] = [jsonBytes(copy), requestBytesMax - ENVELOPE_BYTES]
+    if (bytes <= limit) return { step: 'succeed', result: copy }
+    throw new RangeError(`it has ${bytes} bytes, and the limit is ${limit}`)
+  } catch (cause) {
+    const message = `the task "${name}" has run, but must return a small JSON value: ${errorOf(cause).message}`
+    const error = { name: 'TypeError', message, code: 'INVALID_RESULT' }
+    return { step: 'fail', error: shortened(error, requestBytesMax), isFinal: true }
+  }
+}
+
+export function outcomeOfError(thrown: unknown, requestBytesMax: number): TaskOutcome {
+  const error = shortened(errorOf(thrown), requestBytesMax)
+  return { step: 'fail', error, isFinal: thrown instanceof ApplicationError }
+}
+
+function errorOf(thrown: unknown): TaskError {
+  return (JSON.parse(errorResponse(thrown)) as Required<Response>).error
+}
+
+function shortened(error: TaskError, requestBytesMax: number): TaskError {
+  if (jsonBytes(error) <= requestBytesMax - ENVELOPE_BYTES) return error
+  return { name: error.name.slice(0, 32), message: error.message.slice(0, 128) }
+}
+
+function jsonBytes(value: unknown): number {
+  return encodeUtf8(JSON.stringify(value)).length
+}
