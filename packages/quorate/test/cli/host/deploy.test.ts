@@ -30,7 +30,9 @@ interface Service {
 
 const DEPLOY = new URL('../../../../../deploy/', import.meta.url)
 const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
-const hasCompose = spawnSync('docker-compose', ['version']).status === 0
+const compose = spawnSync('docker-compose', ['version', '--short'], { encoding: 'utf8' })
+// Debian 12 has version 1, which cannot print its configuration as JSON.
+const hasCompose = compose.status === 0 && !compose.stdout.startsWith('1.')
 const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0
 let directory: string
 
@@ -72,7 +74,7 @@ it('the image has the package that `npm run pack` writes', async () => {
 })
 
 // These tests are skipped without Compose, except in CI. They need no Docker engine.
-describe.skipIf(!hasCompose && !required)('Compose (needs docker-compose)', () => {
+describe.skipIf(!hasCompose && !required)('Compose (needs docker-compose 2 or later)', () => {
   let services: readonly Service[]
 
   beforeAll(async () => {
