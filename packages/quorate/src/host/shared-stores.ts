@@ -2,15 +2,21 @@
 // directory and options share a store, which closes with its last handle and runs the code of the latest call.
 import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
+import type { StoreDefinition } from '@quorate/cluster'
 import { QuorateError, sharedState } from '@quorate/core'
-import type { AbortOptions } from '@quorate/core'
+import type { AbortOptions, Closeable, Logger } from '@quorate/core'
 import { ReloadableCode, withoutCode } from './hot-reload.ts'
 import type { StoreOptions } from './options.ts'
-import type { ServingStore } from './store-handle.ts'
+
+/** What this file needs of an open store. */
+interface Shareable extends Closeable {
+  readonly host: { readonly logger: Logger }
+  use(definition: StoreDefinition): unknown
+}
 
 interface SharedStore {
   readonly options: StoreOptions
-  readonly opening: Promise<ServingStore>
+  readonly opening: Promise<Shareable>
   /** Absent if a copy of release 0.4.0 or earlier has opened the store. */
   readonly code?: ReloadableCode
   handles: number
@@ -30,10 +36,10 @@ export function isOpenInProcess(data: string, id: string): boolean {
  *
  * @throws QuorateError `STORAGE_LOCKED` if this process has the store open with other options
  */
-export async function openShared(
+export async function openShared<S extends Shareable>(
   given: StoreOptions,
-  open: (options: StoreOptions) => Promise<ServingStore>,
-): Promise<ServingStore> {
+  open: (options: StoreOptions) => Promise<S>,
+): Promise<S> {
   if (given.data === undefined) return open(given)
   // Each caller has its own signal.
   const options = { ...given, signal: undefined, data: resolve(given.data), id: given.id ?? 'a' }
@@ -51,7 +57,7 @@ export async function openShared(
     const forget = (): void => {
       if (stores.get(directory) === shared) stores.delete(directory)
     }
-    const store = await shared.opening.catch((error: unknown) => {
+    const store = await (shared.opening as Promise<S>).catch((error: unknown) => {
       forget()
       if (existing === undefined) throw error
     })
@@ -89,7 +95,7 @@ function reopen(
   return (options.storage ?? options.transport) === undefined ? 'restart' : 'refuse'
 }
 
-function handleOf(store: ServingStore, shared: SharedStore, forget: () => void): ServingStore {
+function handleOf<S extends Shareable>(store: S, shared: SharedStore, forget: () => void): S {
   shared.handles++
   let closing: Promise<void> | undefined
   const release = async (how?: AbortOptions): Promise<void> => {
@@ -100,7 +106,7 @@ function handleOf(store: ServingStore, shared: SharedStore, forget: () => void):
   const close = (how?: AbortOptions): Promise<void> => (closing ??= release(how))
   return {
     ...store,
-    use(definition) {
+    use(definition: StoreDefinition) {
       shared.code?.noteUse(definition)
       return store.use(definition)
     },
