@@ -24,7 +24,7 @@ jobs:
           package-manager-cache: false
       - run: npm run setup
       - run: npm run pack -- --for-registry
-      - run: npm run pack-check
+      - run: QUORATE_PACKED="$PWD/packed" npm run pack-check
       - name: Publish
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}

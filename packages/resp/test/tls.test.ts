@@ -4,12 +4,19 @@ import { once } from 'node:events'
 import { connect, createSecureContext } from 'node:tls'
 import { expect, it } from 'vitest'
 import { serveRedis } from '../src/index.ts'
-import { cert, key, otherList, ownList, pfx } from './support/certificate.ts'
+import { cert, clientCert, key, otherList, ownList, pfx } from './support/certificate.ts'
 import { openServer } from './support/store.ts'
 
 /** The answer to a PING on a new connection; rejects if there is none. */
 async function ping(port: number): Promise<string> {
-  const socket = connect({ host: '127.0.0.1', port, servername: 'a', ca: cert, cert, key })
+  const socket = connect({
+    host: '127.0.0.1',
+    port,
+    servername: 'a',
+    ca: cert,
+    cert: clientCert,
+    key,
+  })
   socket.once('end', () => socket.destroy(new Error('closed without an answer')))
   socket.write('PING\r\n')
   const [answer] = await once(socket, 'data')

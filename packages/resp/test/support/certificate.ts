@@ -54,3 +54,14 @@ LAA283iA1lXvJ+a7lpl8Fe/2JxSlPAIhAIJW748pRFw0pAAuf0OEdooIlVrZwYt+
 cSm6JE1DF0uV
 -----END X509 CRL-----
 `
+
+/** Issued by `cert`, for the same key. Newer versions of Node check no revocation list for the CA itself. */
+export const clientCert = `-----BEGIN CERTIFICATE-----
+MIIBBzCBrwIBAjAKBggqhkjOPQQDAjAOMQwwCgYDVQQDDANvd24wIBcNMDAwMTAx
+MDAwMDAwWhgPOTk5OTEyMzEwMDAwMDBaMBExDzANBgNVBAMMBmNsaWVudDBZMBMG
+ByqGSM49AgEGCCqGSM49AwEHA0IABDQbqOEnatTgG0yu6a6nRPq6bebrA7woBV3d
+DJW6AGUwVpjqgbtju2J5CxEZ+RnZQ02ZsbccnuQeXimDwGsgbiswCgYIKoZIzj0E
+AwIDRwAwRAIgJ66rk5lLju5cWgb5AW1I5K62z77w7EkW96mpPdxnjhgCID9yFeL/
+ncNQRNLRz+H8Cq3eomjWsbQoTpOnB8WnRS1b
+-----END CERTIFICATE-----
+`
