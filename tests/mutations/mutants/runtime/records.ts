@@ -66,8 +66,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'records-full-host-fails',
-    file: `${source}/store/records/record-commands.ts`,
-    find: 'if (runner.refusals > refusals) return false',
+    file: `${source}/batches/command-runner.ts`,
+    find: 'if (this.refusals > refusals) return false',
     replace: '',
     breaks: 'A migration waits for space.',
     killedBy: [{ file: unit, name: 'a full host' }],

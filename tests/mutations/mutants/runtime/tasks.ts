@@ -23,9 +23,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'tasks-due-as-timer',
-    file: `${source}/store/tasks/stored-task.ts`,
-    find: 'neverDue({ name',
-    replace: '({ at: nowMs, name',
+    file: `${source}/store/command-context.ts`,
+    find: 'neverDue(task)',
+    replace: '{ at: now(), ...task }',
     breaks: 'A task is never due as a timer.',
     killedBy: [{ file, name: 'never due' }],
   },

@@ -10,12 +10,10 @@ import type { Scope } from '../store/command-context.ts'
 import { lineOf } from '../state/entries.ts'
 import type { ProgramMachine } from '../state/machine.ts'
 import type { StoredRecord } from '../store/records/record.ts'
+import type { Savepoint } from '../state/state-form.ts'
 
 const STEPS_PER_LINE = 2_048
 const RECORDS_PATH = '["state"]'
-
-/** A moment of a batch that it can return to. */
-export type Savepoint = Readonly<Record<'writes' | 'steps' | 'length' | 'growth', number>>
 
 export class BatchWrites {
   /** The length of the steps, in characters. */

@@ -10,7 +10,6 @@ import { withStack } from '../calls/stacks.ts'
 import { runTaskRequest } from '../store/tasks/task-request.ts'
 import type { TaskRequest } from '../store/tasks/task-steps.ts'
 import { cancelByOperator, fireTimer } from '../store/timers/timer-firing.ts'
-import { migrateRecord } from '../store/records/record-commands.ts'
 import type { Outcome } from '../calls/stacks.ts'
 
 export class Batch {
@@ -47,7 +46,7 @@ export class Batch {
     if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
     if (request.type === 'migrate')
-      return migrateRecord(this.#runner, request.key) ? MIGRATED : NOT_MIGRATED
+      return this.#runner.migrate(request.key) ? MIGRATED : NOT_MIGRATED
     return request.type === 'open' ? this.#open(request) : this.#call(request)
   }
 

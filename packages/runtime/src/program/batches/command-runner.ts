@@ -6,7 +6,7 @@ import type { Field } from '../../json/new-fields.ts'
 import { copyOf } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
 import { BatchWrites } from './batch-writes.ts'
-import type { Savepoint } from './batch-writes.ts'
+import type { CommandKind, RunResult, Savepoint } from '../state/state-form.ts'
 import { commandContext, timersOf, unknownTimeError } from '../store/command-context.ts'
 import type { Run, Scope, Target } from '../store/command-context.ts'
 import type { ProgramContext } from '../replica/context.ts'
@@ -20,21 +20,20 @@ import type { Identities } from '../store/tasks/identities.ts'
 import type { StoredTimer, StoredTimers } from '../store/timers/stored-timers.ts'
 import type { TimerId } from '../store/timers/timers.ts'
 import type { Outcome } from '../calls/stacks.ts'
-
-export type CommandKind = 'command' | 'timer'
+import { isStopped, migratedCopy, migrationCodeOf } from '../store/records/record-migration.ts'
+import { completeRecord, deleteRecord, noteFailure } from '../store/records/record-writes.ts'
+import { needsMigration } from '../store/records/record.ts'
+import type { StoredRecord } from '../store/records/record.ts'
+import { errorText } from '../store/timers/failed-timers.ts'
+import { isTimer } from '../store/timers/stored-timers.ts'
 
 /** What a batch needs of its replica. */
 export type BatchContext = Pick<ProgramContext, 'machine' | 'checkGrowth' | 'store'>
 
-interface Result {
-  response: string
-  hasChanged: boolean
-}
-
 export class CommandRunner {
   readonly machine: ProgramMachine
   readonly writes: BatchWrites
-  readonly randomIdentities: Identities
+  readonly #randomIdentities: Identities
   readonly outcomes: Outcome[] = []
   /** The keys whose timers wait for the next batch; see `timer-firing.ts`. */
   readonly deferredKeys: Set<string | undefined> = new Set()
@@ -53,7 +52,7 @@ export class CommandRunner {
     this.writes = new BatchWrites(this.machine)
     this.#context = context
     this.#nowMs = nowMs
-    this.randomIdentities = randomIdentities(this.now, this.machine.random)
+    this.#randomIdentities = randomIdentities(this.now, this.machine.random)
   }
 
   readonly now = (): number => {
@@ -81,15 +80,52 @@ export class CommandRunner {
       const { state, unknownFields } = machine
       const erased = unknownFields.length > 0 ? watchErasure(state, unknownFields) : undefined
       response = machine.form.runCommand(this, kind, call)
-      if (writes.growth - before.growth > freed) this.reserve()
+      if (writes.growth - before.growth > freed) this.#reserve()
       if (erased !== undefined) this.#undeclare(erased())
     } catch (error) {
       thrown = error
-      response = this.abort(error, before)
+      response = this.#abort(error, before)
     }
     const failure = isErrorResponse(response) ? response : undefined
     this.outcomes.push({ kind, name: call.name, failure, thrown })
     return response
+  }
+
+  /** Brings a record up to date, or stores why that fails. Returns `false` if there is no space for it. */
+  migrate(key: string): boolean {
+    const { machine, writes, refusals } = this
+    const { program } = machine
+    const record = machine.form.recordOf(machine, key)
+    if (record === undefined || isStopped(record, program)) return true
+    const before = writes.savepoint()
+    try {
+      if (!needsMigration(record, program.version)) completeRecord(this, key)
+      else if (this.failure === undefined) this.storeMigrated(key, record)
+      else throw this.failure
+      if (writes.growth > before.growth) this.#reserve()
+    } catch (thrown) {
+      const failure = this.#abort(thrown, before)
+      if (this.refusals > refusals) return false
+      const stoppedCode = this.failure && migrationCodeOf(program)
+      if (noteFailure(this, key, { error: errorText(failure), stoppedCode }))
+        this.outcomes.push({ kind: 'migration', name: key, failure, thrown })
+    }
+    return true
+  }
+
+  storeMigrated(key: string, record: StoredRecord): void {
+    const { program, shard } = this.machine
+    // A migration that schedules a stored timer again only converts it. The timer may have fired before a restore.
+    const ofTimer = (id: string): string => {
+      const stored = record.timers?.[id]
+      return isTimer(stored)
+        ? this.identityOf({ id, key }, stored)
+        : this.#randomIdentities.ofTimer(id)
+    }
+    const where = { key, shard, now: this.now, identities: { ofTimer } }
+    const migrated = this.#guarded(() => migratedCopy(program, record, where))
+    this.writes.putRecord(key, migrated)
+    if (migrated.state === undefined) deleteRecord(this, key)
   }
 
   /** Changes the timers of the shard, or of a key in a store with `perKey`. Returns the growth of the state. */
@@ -104,9 +140,9 @@ export class CommandRunner {
     const before = this.writes.savepoint()
     try {
       change()
-      if (needsQuota && this.writes.growth > before.growth) this.reserve()
+      if (needsQuota && this.writes.growth > before.growth) this.#reserve()
     } catch (error) {
-      this.abort(error, before)
+      this.#abort(error, before)
       throw error
     }
   }
@@ -122,31 +158,31 @@ export class CommandRunner {
    *
    * @param standIn - what the command gets instead of its state
    */
-  run(kind: CommandKind, call: Invocation, target: Target, standIn?: object): Result {
+  run(kind: CommandKind, call: Invocation, target: Target, standIn?: object): RunResult {
     const { program, shard } = this.machine
     // A client must not choose an identity by adding it to its request.
     const parent = kind === 'timer' ? (call as StoredTimer).identity : undefined
-    const identities = parent === undefined ? this.randomIdentities : derivedIdentities(parent)
+    const identities = parent === undefined ? this.#randomIdentities : derivedIdentities(parent)
     const { user, key } = call
     let response = ''
     const write = (scope: Scope): void => {
       const run: Run = { scope, user, key, shard, target, now: this.now, identities }
       const self = program.hasContext ? commandContext(program, run) : program.commands
-      response = this.guarded(() => invoke(program, kind, call, standIn ?? scope.state, self))
+      response = this.#guarded(() => invoke(program, kind, call, standIn ?? scope.state, self))
     }
     const hasChanged = this.writes.change(key, write, program.hasContext)
     return { response, hasChanged }
   }
 
   /** Runs code of the application. If it has caught the error of `this.now()`, it must still run again later. */
-  guarded<T>(code: () => T): T {
+  #guarded<T>(code: () => T): T {
     const result = code()
     if (this.#timeError !== undefined) throw this.#timeError
     return result
   }
 
   /** Undoes a function that has thrown, and returns its response. */
-  abort(thrown: unknown, before: Savepoint): string {
+  #abort(thrown: unknown, before: Savepoint): string {
     // The error's code may be a part of the draft.
     const response = errorResponse(thrown)
     this.writes.rollBack(before)
@@ -157,7 +193,7 @@ export class CommandRunner {
   }
 
   /** Throws unless the growth of the batch fits the quota. */
-  reserve(): void {
+  #reserve(): void {
     try {
       this.#context.checkGrowth?.(this.writes.growth)
     } catch (error) {

@@ -3,11 +3,18 @@
 // A stack reveals paths and code, so a response has one only if its request has `isFromHost`. Every gateway since
 // release 0.3.0 rebuilds a remote request from the fields that it knows, so a remote caller cannot set it. Sessions record
 // the response without the stack, which keeps stacks out of retries, the replicated log and backups.
+import type { LogFields } from '@quorate/core'
+import type { Host } from '../../api/host.ts'
 import type { Invocation, Response } from './messages.ts'
 import type { Program } from '../program.ts'
-import type { ProgramContext } from '../replica/context.ts'
 
-type Reporter = Pick<ProgramContext, 'host' | 'logFields' | 'machine' | 'onRun'>
+/** The replica on which a function has run. */
+interface Reporter {
+  readonly host: Host
+  readonly logFields: LogFields
+  readonly machine: { readonly program: Program }
+  onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void
+}
 
 const STACK_LENGTH_MAX = 4_096
 const NAME_FIELDS = { command: 'command', timer: 'command', query: 'query', migration: 'key' }

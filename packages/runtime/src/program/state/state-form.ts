@@ -5,14 +5,15 @@ import type { Change } from '../../json/changes.ts'
 import type { Position } from '../../json/effects.ts'
 import type { Field } from '../../json/new-fields.ts'
 import type { Container } from '../../json/values.ts'
-import type { Scope } from '../store/command-context.ts'
-import type { CommandKind, CommandRunner } from '../batches/command-runner.ts'
+import type { Scope, Target } from '../store/command-context.ts'
 import type { Declaration } from './entries.ts'
 import type { FailureCounts } from '../store/timers/failed-timers.ts'
-import type { ProgramMachine } from './machine.ts'
 import type { Invocation } from '../calls/messages.ts'
 import type { RecordIndex } from '../store/records/record-index.ts'
 import type { StoredRecord } from '../store/records/record.ts'
+import type { Tree } from '../../json/tree.ts'
+import type { Program } from '../program.ts'
+import type { Placement } from './placement.ts'
 
 export interface StateForm {
   readonly declarationType: Declaration['type']
@@ -26,23 +27,57 @@ export interface StateForm {
   /** Fills the index of a restored snapshot. */
   load(records: RecordIndex, clock: Pick<Clock, 'defer'>): MaybePromise<void>
   /** Applies a committed change of the state. */
-  apply(machine: ProgramMachine, change: Change): void
+  apply(machine: ShardState, change: Change): void
 
   /** Throws unless a caller's key is valid for this shard. */
-  checkKey(machine: ProgramMachine, key: unknown): void
-  recordOf(machine: ProgramMachine, key: string | undefined): StoredRecord | undefined
+  checkKey(machine: ShardState, key: unknown): void
+  recordOf(machine: ShardState, key: string | undefined): StoredRecord | undefined
   /** The state and timers that a call with this key can change. */
-  scopeOf(machine: ProgramMachine, key: string | undefined): Scope | undefined
+  scopeOf(machine: ShardState, key: string | undefined): Scope | undefined
   /** Where that scope is in the tree. */
   positionOf(key: string | undefined): Position
   /** Returns the response, or throws what the query throws. */
-  runQuery(machine: ProgramMachine, query: Invocation): string
+  runQuery(machine: ShardState, query: Invocation): string
   /** Returns the response. If it throws, the runner rolls its writes back. */
-  runCommand(runner: CommandRunner, kind: CommandKind, call: Invocation): string
+  runCommand(runner: Runner, kind: CommandKind, call: Invocation): string
   /** Changes a scope without a command. */
-  change(runner: CommandRunner, key: string | undefined, write: (scope: Scope) => void): void
+  change(runner: Runner, key: string | undefined, write: (scope: Scope) => void): void
 
   /** The keys of the scopes that may have timers, or timers of `onlyKey`. */
-  timerScopes(machine: ProgramMachine, onlyKey: string | undefined): Iterable<string | undefined>
-  failureCounts(machine: ProgramMachine): FailureCounts
+  timerScopes(machine: ShardState, onlyKey: string | undefined): Iterable<string | undefined>
+  failureCounts(machine: ShardState): FailureCounts
+}
+
+/** What a form uses of `ProgramMachine`. */
+export interface ShardState {
+  readonly program: Program
+  readonly placement: Placement
+  readonly shard: number
+  readonly version: number
+  readonly tree: Tree
+  readonly records: RecordIndex
+  readonly timeMs: () => number
+  timersOf(): NonNullable<Scope['timers']>
+  view(state?: Container): Container
+  reportRecord(key: string): void
+}
+
+export type CommandKind = 'command' | 'timer'
+
+/** A moment of a batch that it can return to. */
+export type Savepoint = Readonly<Record<'writes' | 'steps' | 'length' | 'growth', number>>
+
+export type RunResult = { readonly response: string; readonly hasChanged: boolean }
+
+/** What a form uses of `CommandRunner`. */
+export interface Runner {
+  readonly machine: ShardState
+  readonly writes: {
+    change(key: string | undefined, write: (scope: Scope) => unknown): boolean
+    putRecord(key: string, record: StoredRecord | undefined): void
+    savepoint(): Savepoint
+    rollBack(to: Savepoint): void
+  }
+  run(kind: CommandKind, call: Invocation, target: Target, standIn?: object): RunResult
+  storeMigrated(key: string, record: StoredRecord): void
 }

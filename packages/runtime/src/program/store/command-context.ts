@@ -6,7 +6,7 @@ import { cancelTimer, forgetFailure } from './timers/failed-timers.ts'
 import type { Program } from '../program.ts'
 import type { Identities } from './tasks/identities.ts'
 import { newTask } from './tasks/stored-task.ts'
-import { FAILURES_ID } from './timers/stored-timers.ts'
+import { FAILURES_ID, neverDue } from './timers/stored-timers.ts'
 import type { StoredTimer, StoredTimers } from './timers/stored-timers.ts'
 import type { StoredTask } from './tasks/stored-task.ts'
 
@@ -65,7 +65,7 @@ export function commandContext({ commands }: Program, run: Run): object {
       if (keyOf === undefined)
         throw new TypeError('a migration cannot start a task; schedule a command that starts it')
       const [id, task] = newTask({ commands, nowMs: now(), keyOf }, name, args, options)
-      store(id, task)
+      store(id, neverDue(task))
       return id
     },
     cancel: (id: string): boolean => scope.timers !== undefined && cancelTimer(scope.timers, id),

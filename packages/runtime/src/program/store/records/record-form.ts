@@ -4,11 +4,10 @@ import { ROOT } from '../../../json/effects.ts'
 import type { Position } from '../../../json/effects.ts'
 import { emptyLike } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
-import type { ProgramMachine } from '../../state/machine.ts'
 import type { Invocation } from '../../calls/messages.ts'
 import { checkPlacement } from '../../state/placement.ts'
 import { invoke } from '../../program.ts'
-import type { StateForm } from '../../state/state-form.ts'
+import type { ShardState, StateForm } from '../../state/state-form.ts'
 import { fieldsToAdd } from './default-fields.ts'
 import { runOnRecord } from './record-commands.ts'
 import { migratedCopy, notMigratedError } from './record-migration.ts'
@@ -62,12 +61,12 @@ function checkLength(key: string): void {
   throw new QuorateError('LIMIT_EXCEEDED', message)
 }
 
-function recordOf({ records }: ProgramMachine, key: string | undefined): StoredRecord | undefined {
+function recordOf({ records }: ShardState, key: string | undefined): StoredRecord | undefined {
   return key === undefined ? undefined : records.get(key)
 }
 
 /** The state of a query's key, or an updated copy if it is outdated. */
-function currentState(machine: ProgramMachine, query: Invocation): Container | undefined {
+function currentState(machine: ShardState, query: Invocation): Container | undefined {
   const { program, shard, version } = machine
   const record = recordOf(machine, query.key)
   if (record?.state === undefined) return undefined

@@ -2,14 +2,14 @@
 import { defined } from '@quorate/core'
 import type { Container } from '../../../json/values.ts'
 import type { Scope } from '../command-context.ts'
-import type { CommandRunner } from '../../batches/command-runner.ts'
+import type { Runner } from '../../state/state-form.ts'
 import { failedTimers } from '../timers/failed-timers.ts'
 import { FAILURES_ID } from '../timers/stored-timers.ts'
 import { addFields, fieldsToAdd, removedFields } from './default-fields.ts'
 import { outlivesRecord } from './record.ts'
 import type { MigrationFailure, StoredRecord } from './record.ts'
 
-type Writer = Pick<CommandRunner, 'machine' | 'writes'>
+type Writer = Pick<Runner, 'machine' | 'writes'>
 
 /** Gives an absent key a copy of `perKey`. */
 export function createRecord({ machine, writes }: Writer, key: string): void {

@@ -2,7 +2,6 @@
 import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
 import { copyOf } from '../../../json/values.ts'
 import type { Invocation } from '../../calls/messages.ts'
-import { neverDue } from '../timers/stored-timers.ts'
 
 const DEFAULTS = { attempts: 10, timeoutMs: 60_000 }
 const NAME_LENGTH_MAX = 256
@@ -82,7 +81,7 @@ export function newTask(
     at: Math.floor(nowMs),
     started: 0,
   }
-  return [id, neverDue({ name, args, task })]
+  return [id, { name, args, task }]
 }
 
 /** JSON has no `Infinity`, so the largest value stands for it. */

@@ -6,7 +6,6 @@ import { isErrorResponse } from '../../calls/messages.ts'
 import { isTimer } from './stored-timers.ts'
 import type { StoredTimer } from './stored-timers.ts'
 import type { TimerId } from './timers.ts'
-import { migrateRecord } from '../records/record-commands.ts'
 
 /** A timer has no caller who could retry. It waits this long for free space, or for a host that has its command. */
 const POSTPONE_MS = 5_000
@@ -24,7 +23,7 @@ export function fireTimer(runner: CommandRunner, due: TimerId): void {
   if (runner.deferredKeys.has(due.key)) return
   if (!machine.isOld(due.key)) return runCommand(runner, due, timer)
   runner.deferredKeys.add(due.key)
-  if (!migrateRecord(runner, due.key as string)) postpone(runner, due, timer)
+  if (!runner.migrate(due.key as string)) postpone(runner, due, timer)
 }
 
 /** Deletes a timer or its failure, and returns whether there was one. */
