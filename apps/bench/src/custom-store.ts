@@ -39,7 +39,7 @@ async function measure({ start, order }: Hosts<Orders>): Promise<void> {
   record(`custom-store-${rowBytes}`, { rates, rows, rowBytes, snapshot, migration })
 }
 
-/** Alternates slices between the clusters of two builds. The first four pairs are a warm-up. */
+/** Alternates slices between the clusters of two builds. The first 20 pairs are a warm-up. */
 async function compare(own: Hosts<Orders>, baseline: Hosts<Orders>): Promise<void> {
   for (const { order } of [own, baseline]) for (const id of HOSTS) await order(id, 'follow', 0)
   const rates: object[] = []
@@ -50,8 +50,8 @@ async function compare(own: Hosts<Orders>, baseline: Hosts<Orders>): Promise<voi
   ] as const) {
     const rateOf = ({ order }: Hosts<Orders>) => order('a', calls, callers) as Promise<number>
     const pairs: (readonly [number, number])[] = []
-    while (pairs.length < 15) pairs.push([await rateOf(own), await rateOf(baseline)])
-    const warm = pairs.slice(4)
+    while (pairs.length < 65) pairs.push([await rateOf(own), await rateOf(baseline)])
+    const warm = pairs.slice(20)
     const ratio = round(median(warm.map(([ours, theirs]) => ours / theirs)))
     rates.push({ calls, callers, perSecond: round(median(warm.map(([ours]) => ours))), ratio })
   }

@@ -63,11 +63,11 @@ export class Orders {
   }
 
   commands(callers: number): Promise<number> {
-    return this.#rate(callers, (key) => this.#shard.add(key))
+    return this.#rate(callers, (key) => this.#shard.add(key), 200)
   }
 
   queries(callers: number): Promise<number> {
-    return this.#rate(callers, (key) => this.#shard.score(key))
+    return this.#rate(callers, (key) => this.#shard.score(key), 200)
   }
 
   async follow(leader: number): Promise<void> {
@@ -112,10 +112,10 @@ export class Orders {
     return `player/${this.#keys++ % 10_000}`
   }
 
-  async #rate(callers: number, call: (key: string) => Promise<unknown>): Promise<number> {
+  async #rate(callers: number, call: (key: string) => Promise<unknown>, ms = 700): Promise<number> {
     const [began, keys] = [performance.now(), this.#keys]
     const caller = async (): Promise<void> => {
-      while (performance.now() < began + 700) await call(this.#nextKey())
+      while (performance.now() < began + ms) await call(this.#nextKey())
     }
     await Promise.all(Array.from({ length: callers }, caller))
     return (1_000 * (this.#keys - keys)) / (performance.now() - began)

@@ -315,13 +315,10 @@ export class Executor {
     }
   }
 
-  /** The ids are those that release 0.4.0 stores for interruptions. Each run of a repeating timer has its own. */
+  /** Each run of a repeating timer has its own id, which is the one that release 0.4.0 stores for an interruption. */
   #runOf(work: Exclude<Work, MigrateRequest>): Run {
     const { machine, runOf } = this.#context
-    if (work.type === 'call') {
-      const { type, name, session, seq, user } = work
-      return runOf('command', name, keyOf(JSON.stringify({ type, name, session, seq, user })))
-    }
+    if (work.type === 'call') return runOf('command', work.name, `${work.session}/${work.seq}`)
     const { type, id, key } = work
     const timer = machine.timersOf(key)[id]
     const { name, at } = isTimer(timer) ? timer : { name: '', at: 0 }

@@ -11,7 +11,7 @@ export type StoredClaim =
       readonly kind: 'command'
       readonly host: NodeId
       readonly limitMs: number
-      readonly subject: { readonly name: string }
+      readonly subject: { readonly name: string; readonly session?: string; readonly seq?: number }
     }
 
 export function claimOf({ ledger }: ProgramMachine): StoredClaim | undefined {

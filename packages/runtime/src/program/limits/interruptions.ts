@@ -52,8 +52,9 @@ export function abandonedClaims(
   const end = async (): Promise<void> => {
     const claim = claimOf(machine)
     if (claim?.kind !== 'command') return
-    const id = keyOf(JSON.stringify({ ...claim.subject, floor: undefined }))
-    await recordInterruption(context, claim.subject.name, id)
+    const { name, session, seq } = claim.subject
+    const id = session === undefined ? keyOf(JSON.stringify(claim.subject)) : `${session}/${seq}`
+    await recordInterruption(context, name, id)
   }
   return [dueInMs, end]
 }

@@ -78,7 +78,7 @@ export class SlowFunctions {
       const run = (begin: (label: string, limitMs?: number) => void): void => {
         beganMs = clock.now()
         try {
-          work((next, lowerMs) => begin(JSON.stringify((last = next)), lowerMs))
+          work((next, lowerMs) => begin(labelOf((last = next)), lowerMs))
         } catch (error) {
           settle = () => reject(error as Error)
         }
@@ -149,13 +149,9 @@ export class SlowFunctions {
 
   #receive(host: NodeId, notice: string): void {
     const { label, ms, state } = JSON.parse(notice) as WorkNotice
-    const run = {
-      ...(JSON.parse(label) as Run),
-      host,
-      ms,
-      state,
-      heardAtMs: this.#host.clock.now(),
-    }
+    const [kind, revision, group, store, id, name] = label.split('\0')
+    const heard = { host, ms, state, heardAtMs: this.#host.clock.now() }
+    const run = { kind, revision: Number(revision), group, store, id, name, ...heard } as RemoteRun
     this.#remote.set(`${host}/${run.group}/${run.kind}`, run)
     if (state === 'stopped') this.#noteStop(run)
   }
@@ -170,4 +166,9 @@ export class SlowFunctions {
 /** A query or migration that is endless in one shard must not block a host for each of the others. */
 function stopKeyOf({ kind, store, group, id }: Run): string {
   return `${kind}/${kind === 'command' ? group : store}/${id}`
+}
+
+/** Every call needs a label, and JSON would take several times as long. */
+function labelOf({ kind, revision, group, store, id, name }: Run): string {
+  return `${kind}\0${revision}\0${group}\0${store}\0${id}\0${name}`
 }

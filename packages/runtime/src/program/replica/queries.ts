@@ -135,7 +135,7 @@ export class Queries {
     const { limits } = machine.program
     const invocation = JSON.parse(query) as Invocation
     // A release with a higher limit gets a new chance.
-    const id = keyOf(limits.functionTimeoutMs + query.replace(/,"isFromHost":true\}$/, '}'))
+    const id = `${limits.functionTimeoutMs}/${keyOf(query.replace(',"isFromHost":true}', '}'))}`
     const run = runOf('query', invocation.name, id)
     const what = `the query "${run.name}"`
     if (slow.wasStopped(run)) return errorResponse(stoppedError(what, limits))
