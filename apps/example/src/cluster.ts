@@ -2,16 +2,17 @@
 import { fork, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { QuorateError } from '@quorate/core'
-import { members, type Choice, type Setup } from './compose.ts'
+import type { Choice, Setup } from './compose.ts'
 import type { Api } from './host.ts'
 
 type Reply = { callId: string; result?: unknown; error?: string }
+export type HostStatus = { id: string; state: 'up' | 'joining' | 'down'; leads: number[] }
 
 const hosts = new Map<string, ChildProcess>()
 const addresses = new Map<string, string>() // of the hosts that have opened
 
-/** Any host can take a request. This returns the longest-running host. */
-export const anyHost = (): string => [...addresses.keys()][0] ?? members[0]!
+/** Lists the hosts that have opened, with the longest-running host first. */
+export const running = (): string[] => [...addresses.keys()]
 
 export async function call<K extends keyof Api>(id: string, name: K, ...args: Parameters<Api[K]>) {
   const host = hosts.get(id)
@@ -52,9 +53,9 @@ export async function kill(id: string): Promise<void> {
   if (host?.kill('SIGKILL')) await once(host, 'exit')
 }
 
-export async function status(id: string) {
-  const shards = addresses.has(id) ? await call(id, 'status').catch(() => []) : []
-  const leads = shards.flatMap(({ role }, shard) => (role === 'leader' ? [shard] : []))
-  const state = shards.some(({ isJoining }) => isJoining) ? 'joining' : 'up'
-  return { id, leads, state: shards.length > 0 ? state : 'down' } as const
+export async function status(id: string): Promise<HostStatus> {
+  const shards = addresses.has(id) && (await call(id, 'status').catch(() => undefined))
+  if (!shards) return { id, state: 'down', leads: [] }
+  const leads = shards.filter(({ role }) => role === 'leader').map(({ shard }) => shard)
+  return { id, state: shards.some(({ isJoining }) => isJoining) ? 'joining' : 'up', leads }
 }

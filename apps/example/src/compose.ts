@@ -23,18 +23,22 @@ export const parts = {
   },
 }
 
-export const members = ['a', 'b', 'c']
-export const ring = hashRing({ members, shards: 6, replicas: 3 })
+export const ring = hashRing({
+  members: ['a', 'b', 'c'],
+  shards: 6,
+  replicas: 3,
+})
+export const members = ring.members.map(({ id }) => id)
 
-/** Starts a host, with one replicated group per shard. */
+/** Starts a host, with a replica of each shard that it owns. */
 export async function compose(choice: Choice, setup: Setup) {
   const { id, path, secret, rejoin } = setup
   const consensus = parts.consensus[choice.consensus]
   const storage = parts.storage[choice.storage](path)
   const transport = webSockets({ listen: 0, secret })
   const host = await createHost({ id, storage, transport, rejoin })
-  const shards = Array.from({ length: ring.shards }, (_, shard) =>
-    replicate(host, {
+  const shards = ring.shardsOf(id).holds.map(async (shard) => {
+    const links = await replicate(host, {
       group: `links-${shard}`,
       // The shard's first owner is its preferred leader.
       consensus: consensus(ring.owners(shard)[0] === id ? 2 : 1),
@@ -42,9 +46,10 @@ export async function compose(choice: Choice, setup: Setup) {
       voters: rejoin ? undefined : ring.owners(shard),
       initial,
       commands,
-    }),
-  )
-  return { host, transport, shards: await Promise.all(shards) }
+    })
+    return [shard, links] as const
+  })
+  return { host, transport, shards: new Map(await Promise.all(shards)) }
 }
 
 export type Choice = { [P in keyof typeof parts]: keyof (typeof parts)[P] }

@@ -3,10 +3,14 @@
 // them on disk, and a start that finds links in the file rebuilds again: a crash loses nothing.
 import { existsSync, promises as fs } from 'node:fs'
 import { noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
-import { anyHost, call, kill, start, status } from './cluster.ts'
+import { kill, start, status } from './cluster.ts'
 import { members, parts, type Choice } from './compose.ts'
 import { samples, type Link } from './links.ts'
 import { data, fail, wanted } from './options.ts'
+import { checkRing, layout } from './ring-check.ts'
+import { add, hasQuorum, list } from './router.ts'
+
+type Checkpoint = { choice: Choice; ring?: string; links?: Link[] }
 
 const file = `${data}/checkpoint.json`
 const secret = crypto.randomUUID()
@@ -18,17 +22,20 @@ export async function open(): Promise<void> {
   const context = { clock: systemClock(), logger: silentLogger, metrics: noMetrics }
   await parts.storage.fs(`${data}/lock`).open({ cluster: 'example', host: 'web', ...context })
   if (!existsSync(file)) return rebuild(choice, samples)
-  const saved: { choice: Choice; links?: Link[] } = JSON.parse(await fs.readFile(file, 'utf8'))
+  const saved: Checkpoint = JSON.parse(await fs.readFile(file, 'utf8'))
   previous = choice = saved.choice
   if (saved.links) await rebuild(choice, saved.links)
-  else await Promise.all(members.map((id) => startHost(id)))
+  else {
+    checkRing(data, saved.ring)
+    await Promise.all(members.map((id) => startHost(id)))
+  }
   await swap(wanted)
 }
 
 export async function swap(change: Partial<Choice>): Promise<void> {
   const [old, next] = [choice, { ...choice, ...change }]
   if (next.consensus === old.consensus && next.storage === old.storage) return
-  const links = await call(anyHost(), 'list', 'quorum')
+  const links = await list('quorum')
   await save(links)
   await rebuild(next, links).catch(async (error) => {
     await rebuild(old, links).catch(fail)
@@ -38,7 +45,7 @@ export async function swap(change: Partial<Choice>): Promise<void> {
 }
 
 export async function exit(): Promise<never> {
-  if (choice.storage === 'memory') await save(await call(anyHost(), 'list', 'quorum'))
+  if (choice.storage === 'memory') await save(await list('quorum'))
   process.exit()
 }
 
@@ -49,8 +56,11 @@ export function startHost(id: string, { isNew = false } = {}): Promise<void> {
 
 export async function killHost(id: string): Promise<void> {
   const others = await Promise.all(members.filter((other) => other !== id).map(status))
-  if (choice.storage === 'memory' && others.some(({ state }) => state !== 'up'))
-    throw new QuorateError('CONFLICT', 'in memory, this loses data unless the other hosts are up')
+  if (choice.storage === 'memory' && !hasQuorum(others))
+    throw new QuorateError(
+      'CONFLICT',
+      'in memory, this loses data unless each shard keeps a quorum',
+    )
   await kill(id)
 }
 
@@ -60,14 +70,16 @@ async function rebuild(next: Choice, links: Link[]): Promise<void> {
   choice = next
   await Promise.all(members.map((id) => startHost(id, { isNew: true })))
   for (let at = 0; at < links.length; at += 100)
-    await Promise.all(links.slice(at, at + 100).map((link) => call(anyHost(), 'add', link)))
+    await Promise.all(links.slice(at, at + 100).map(add))
   await save(choice.storage === 'memory' ? links : undefined)
 }
 
 /** Replaces the checkpoint atomically. If this rejects, the file is unchanged. */
 async function save(links?: Link[]): Promise<void> {
   await using directory = await fs.open(data)
-  await fs.writeFile(`${file}.new`, JSON.stringify({ choice, links }), { flush: true })
+  await fs.writeFile(`${file}.new`, JSON.stringify({ choice, ring: layout, links }), {
+    flush: true,
+  })
   await fs.rename(`${file}.new`, file)
   if (process.platform !== 'win32') await directory.sync().catch(fail)
 }

@@ -1,10 +1,10 @@
-// One host process. The ring picks a link's shard, and the shard forwards commands to its leader.
+// One host process. It serves the shards that it owns, and each forwards commands to its leader.
 import type { ReadMode } from '@quorate/core'
-import { compose, ring, type Choice, type Setup } from './compose.ts'
+import { compose, type Choice, type Setup } from './compose.ts'
 import type { Link } from './links.ts'
 
 let self: Awaited<ReturnType<typeof compose>>
-const shardOf = (name: string) => self.shards[ring.shardOf(name)]!
+const owned = (shard: number) => self.shards.get(shard)!
 
 const api = {
   async open(choice: Choice, setup: Setup): Promise<string> {
@@ -16,13 +16,12 @@ const api = {
     return `ws://127.0.0.1:${self.transport.port}`
   },
   setPeer: async (id: string, address?: string) => self.host.setPeer(id, address),
-  status: async () => self.shards.map(({ replica }) => replica.consensus()),
-  add: (link: Link) => shardOf(link.name).add(link),
-  click: (name: string) => shardOf(name).click(name),
-  async list(mode: ReadMode): Promise<Link[]> {
-    const lists = self.shards.map((shard) => shard.read((links) => Object.values(links), { mode }))
-    return (await Promise.all(lists)).flat()
-  },
+  status: async () =>
+    [...self.shards].map(([shard, { replica }]) => ({ shard, ...replica.consensus() })),
+  add: (shard: number, link: Link) => owned(shard).add(link),
+  click: (shard: number, name: string) => owned(shard).click(name),
+  list: (shard: number, mode: ReadMode): Promise<Link[]> =>
+    owned(shard).read((links) => Object.values(links), { mode }),
 }
 export type Api = typeof api
 

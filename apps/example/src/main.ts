@@ -3,12 +3,12 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { anyHost, call } from './cluster.ts'
 import { members } from './compose.ts'
 import { exit, killHost, open, startHost, swap } from './deployment.ts'
 import { newLink } from './links.ts'
 import { choiceOf, fail, oneOf, port } from './options.ts'
 import { render } from './page/render.ts'
+import { add, click } from './router.ts'
 
 type Reply = [status: number, body?: string, headers?: Record<string, string>]
 
@@ -49,12 +49,12 @@ async function route(request: IncomingMessage): Promise<Reply> {
 
   switch (`${request.method} /${action}`) {
     case 'GET /go': {
-      const location = await shared(() => call(anyHost(), 'click', name))
+      const location = await shared(() => click(name))
       return location ? [302, '', { location }] : [404, 'no such link']
     }
     case 'POST /links': {
       const link = newLink(query.name || crypto.randomUUID().slice(0, 8), query.url ?? '')
-      const isAdded = await shared(() => call(anyHost(), 'add', link))
+      const isAdded = await shared(() => add(link))
       return isAdded ? [201, `${origin}/go/${link.name}`] : [409, `the name ${link.name} is taken`]
     }
     case 'POST /swap':

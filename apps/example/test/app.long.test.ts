@@ -2,10 +2,18 @@
 // ends by comparing the stored links with everything that has been acknowledged.
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { get } from 'node:http'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { chromium } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
@@ -33,12 +41,33 @@ const HIDE_DRIVERS = `
 
 async function start(program: string, ...flags: string[]): Promise<void> {
   const preload = `--import=data:text/javascript,${encodeURIComponent(HIDE_DRIVERS)}`
-  const args = [preload, join(import.meta.dirname, program), '--port=0', '--data', data, ...flags]
+  const args = [
+    preload,
+    resolve(import.meta.dirname, program),
+    '--port=0',
+    '--data',
+    data,
+    ...flags,
+  ]
   const child = spawn(process.execPath, args)
   const output = String(await Promise.race([once(child.stdout, 'data'), text(child.stderr)]))
   if (!output.startsWith('Short links: ')) throw new Error(output)
   app = child
   origin = /http:\S+/.exec(output)![0]
+}
+
+/** Copies the app, sets options of the ring in its `compose.ts`, and returns the program. */
+function withRing(options: Record<string, unknown>): string {
+  const root = join(import.meta.dirname, '../../..')
+  const copy = mkdtempSync(join(data, 'copy-'))
+  for (const path of ['apps/example/src', 'apps/example/run.mjs', 'apps/example/package.json'])
+    cpSync(join(root, path), join(copy, path), { recursive: true })
+  for (const path of ['packages', 'apps/example/node_modules'])
+    symlinkSync(join(root, path), join(copy, path))
+  const file = join(copy, 'apps/example/src/compose.ts')
+  const source = readFileSync(file, 'utf8')
+  writeFileSync(file, source.replace('replicas: 3,', `$& ...${JSON.stringify(options)}`))
+  return join(copy, 'apps/example/run.mjs')
 }
 
 /** The hosts share the app's output, so `close` also means that no host is left. */
@@ -184,4 +213,33 @@ it('restarts with other flags keep the links of memory and of a disk', async () 
     await start(BUILT, '--consensus', consensus, '--storage', storage)
     expect(await choice()).toEqual([consensus, storage])
   }
+})
+
+it('refuses a changed ring with the remedy, also on the data of 0.4.0', async () => {
+  await stop('SIGINT')
+  const weighted = withRing({ members: ['a', 'b', { id: 'c', weight: 2 }] })
+  await expect(start(weighted)).rejects.toThrow('The ring has changed')
+  writeFileSync(join(data, 'checkpoint.json'), '{"choice":{"consensus":"paxos","storage":"fs"}}')
+  await expect(start(withRing({ shards: 7 }))).rejects.toThrow(/shards 6.*shards 7.*To keep/s)
+  await start(BUILT, '--storage=memory')
+})
+
+it('a shard with one replica in memory cannot be killed, but a host without shards can', async () => {
+  await stop('SIGINT')
+  await start(withRing({ members: ['a', 'b'], shards: 1, replicas: 1 }))
+  expect(await states()).toEqual(['up', 'up'])
+  const replies = [await post('/kill/a'), await post('/kill/b')]
+  expect(replies.toSorted()).toEqual(['204', expect.stringMatching(/^409/)])
+})
+
+it('moves the links to four hosts and seven shards, and routes around a killed host', async () => {
+  await stop('SIGINT')
+  const edited = withRing({ members: ['a', 'b', 'c', 'd'], shards: 7 })
+  await start(edited, '--storage=fs')
+  await stop('SIGINT')
+  await expect(start(BUILT)).rejects.toThrow('stored:     members a,b,c,d; shards 7')
+  await start(edited)
+  await expect.poll(states, PATIENT).toEqual(['up', 'up', 'up', 'up'])
+  expect(await post('/kill/a')).toBe('204')
+  await Promise.all(Array.from({ length: 30 }, () => write()))
 })

@@ -1,10 +1,9 @@
 // Renders the page on the server: the switches, the hosts, the links and the composing code.
-import { anyHost, call, status } from '../cluster.ts'
+import { status, type HostStatus } from '../cluster.ts'
 import { members, parts, ring, type Choice } from '../compose.ts'
 import { choice, previous } from '../deployment.ts'
 import type { Link } from '../links.ts'
-
-type Host = Awaited<ReturnType<typeof status>>
+import { hasQuorum, list } from '../router.ts'
 
 const PARTS = ['consensus', 'storage'] as const
 const TONES = { up: 'good', joining: 'warn', down: 'bad' }
@@ -12,8 +11,7 @@ const escape = (text: string): string => text.replace(/[&<>"]/g, (c) => `&#${c.c
 
 export async function render(source: string): Promise<string> {
   const hosts = await Promise.all(members.map(status))
-  const hasQuorum = hosts.filter(({ state }) => state === 'up').length > members.length / 2
-  const links = await call(anyHost(), 'list', 'local').catch(() => []) // works without a quorum
+  const links = await list('local')
   return `<!doctype html><html lang="en"><title>Short links · Quorate</title>
     <meta name="viewport" content="width=device-width"><link rel="icon" href="data:,">
     <link rel="stylesheet" href="/page.css"><script type="module" src="/page.js"></script>
@@ -23,7 +21,7 @@ export async function render(source: string): Promise<string> {
         <div class="stack">
           <form class="toolbar bar" data-live>${PARTS.map(partSwitch).join('')}</form>
           <form class="hosts" data-live>${hosts.map(hostCard).join('')}</form>
-          <p class="callout warn" data-live ${hasQuorum ? 'hidden' : ''}>No quorum: restart a host.</p>
+          <p class="callout warn" data-live ${hasQuorum(hosts) ? 'hidden' : ''}>No quorum: restart a host.</p>
           <section class="card">
             <form class="buttons">
               <input name="url" type="url" aria-label="URL" placeholder="https://…" required>
@@ -54,18 +52,18 @@ function partSwitch(part: keyof Choice): string {
   </div>`
 }
 
-function hostCard({ id, state, leads }: Host): string {
+function hostCard({ id, state, leads }: HostStatus): string {
   const kill = `<button id="${id}" formaction="/kill/${id}" class="danger">Kill</button>`
   const restart = `<button id="${id}" formaction="/restart/${id}">Restart</button>`
   return `<section class="card" aria-label="Host ${id}">
     <h2 class="bar"><span class="dotted host-${id}">Host ${id}</span>
       <span class="badge ${TONES[state]}">${state}</span></h2>
-    <p class="soft">Leads ${leads.length} of ${ring.shards} shards</p>
+    <p class="soft">Leads ${leads.length} of ${ring.shardsOf(id).holds.length} shards</p>
     ${state === 'down' ? restart : kill}
   </section>`
 }
 
-function linkRow({ name, url, clicks }: Link, hosts: Host[]): string {
+function linkRow({ name, url, clicks }: Link, hosts: HostStatus[]): string {
   const path = escape(`/go/${name}`)
   const shard = ring.shardOf(name)
   const leader = hosts.find(({ leads }) => leads.includes(shard))?.id ?? 'none'
