@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { serveRedis } from '../src/index.ts'
 import { LuaThreads } from '../src/scripts/lua-threads.ts'
 import { ScriptCache } from '../src/scripts/script-cache.ts'
-import { ListedKeys } from '../src/store/listed-keys.ts'
+import { StoreKeysPage } from '../src/store/listed-keys.ts'
 import { View } from '../src/store/view.ts'
 import { manualTimers } from './support/manual-timers.ts'
 import { pipeline, rawClient } from './support/raw-client.ts'
@@ -122,7 +122,7 @@ it.each([
 })
 
 it('keeps at most 8 MiB of listed values, and reads at most 1 MiB ahead', () => {
-  const listed = new ListedKeys()
+  const listed = new StoreKeysPage()
   const value = new Uint8Array(400_000)
   for (let at = 0; at <= 20; at++) listed.add(String(at), value)
   expect([listed.get('19')?.length, listed.get('20')]).toEqual([400_000, undefined])

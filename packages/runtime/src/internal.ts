@@ -3,6 +3,7 @@ export { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from './host/default-timeouts.ts'
 export { proposerOf } from './lanes/envelope.ts'
 export type { ProgramEnvironment } from './program/replica/context.ts'
 export { LocalProgram } from './program/store/local-program.ts'
+export type { LocalContext } from './program/store/local-program.ts'
 export { ProgramMachine } from './program/state/machine.ts'
 export { EXPIRED, POSTPONED, errorResponse, isErrorResponse } from './program/calls/messages.ts'
 export { ProgramReplica } from './program/replica/program-replica.ts'
@@ -15,7 +16,7 @@ export {
   SessionClient,
   invocationOf,
   unlessPostponed,
-  valueOf,
+  parsedValueOf,
 } from './program/calls/session-client.ts'
 export { inTurns } from './snapshot/in-turns.ts'
 export { timerRows } from './program/store/timers/timer-rows.ts'
@@ -25,5 +26,7 @@ export type { Attempt } from './program/store/tasks/local-tasks.ts'
 export type { TaskSettings } from './program/store/tasks/task-attempt.ts'
 export { TaskRunner } from './program/store/tasks/task-runner.ts'
 export { Exclusive } from './time/exclusive.ts'
-export { within } from './time/waiting.ts'
+export { withEarlyReturn, within } from './time/waiting.ts'
 export type { CancelRequest } from './program/calls/messages.ts'
+export { textBytes } from './json/values.ts'
+export { KEY_BYTES_MAX, isCallKey } from './program/state/placement.ts'

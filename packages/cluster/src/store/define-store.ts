@@ -134,14 +134,14 @@ function versionedProgram(options: AnyOptions): Program {
   const { perKey, version = 1, migrations = {}, schemas = {}, internal = [] } = options
   if (perKey !== undefined && options.initial !== undefined)
     throw invalid('pass perKey for a state per key, or initial for a state per shard, not both')
-  const { initial, form, commands, queries, limits } =
+  const base =
     perKey === undefined ? programOf(options) : programOf({ ...options, initial: perKey }, 'perKey')
-  checkInternal(internal, commands)
+  checkInternal(internal, base.commands)
   if (Object.keys(options.tasks ?? {}).length > 0)
     throw invalid('tasks must be the result of taskTypes(); pass the functions to withTasks')
   checkInteger('version of defineStore', version, 1)
   checkMigrations(version, migrations)
-  const functions = { ...commands, ...queries }
+  const functions = { ...base.commands, ...base.queries }
   for (const [name, one] of Object.entries(functions)) {
     if (Object.prototype.toString.call(one) !== '[object Function]')
       throw invalid(`"${name}" must be a synchronous function`)
@@ -150,14 +150,10 @@ function versionedProgram(options: AnyOptions): Program {
   }
   checkSchemas(schemas, functions)
   return {
+    ...base,
     version,
-    initial,
-    form,
     internal: [...internal],
     migrations,
-    commands,
-    queries,
-    limits,
     validate: (name, args) => validated(schemas, name, args),
     hasContext: true,
   }

@@ -1,10 +1,9 @@
 // How the form of a store, `initial` or `perKey`, shows in calls, in the shard map and in backups.
 // The engine has the behaviour of each form, which clients must not load; see `StateForm`.
-import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Program } from '@quorate/runtime/internal'
 import { TAGS, tagged } from './tags.ts'
-
-const KEY_BYTES_MAX = 1_024
+import { KEY_BYTES_MAX, isCallKey } from '@quorate/runtime/internal'
 
 interface FormProtocol {
   /** What the shard map and a store's description say of the form. */
@@ -65,10 +64,4 @@ export function protocolOf(spec: { readonly program: Pick<Program, 'form'> }): F
 /** The form that a {@link FormProtocol.mark} names. */
 export function markedForm(mark: { readonly perKey?: boolean | undefined }): Program['form'] {
   return mark.perKey === true ? 'perKey' : 'initial'
-}
-
-/** Whether a call can carry this key. */
-export function isCallKey(key: unknown): key is string {
-  if (typeof key !== 'string' || key.length > KEY_BYTES_MAX) return false
-  return key.length <= KEY_BYTES_MAX / 3 || encodeUtf8(key).length <= KEY_BYTES_MAX
 }

@@ -17,7 +17,7 @@ import type { ShardChannel, StoreClient } from './store-client.ts'
 import { StoreMonitor } from './store-monitor.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
-import type { StoreShard } from './store-shard.ts'
+import type { StoreAccess, StoreShard } from './store-shard.ts'
 import { TAGS, tagged } from './tags.ts'
 import { addClient, clientOf } from './tasks/host-clients.ts'
 import { StoreTimers } from './timers/store-timers.ts'
@@ -130,12 +130,15 @@ export class CustomStore extends ShardCalls {
       commandBytesMax: limits.commandBytesMax,
       send: (shard, request, within) => this.send(shard, request, within),
       subscribe: (...given) => this.gateway.subscribeEmbedded(...given),
-      listKeys: (...given) =>
-        listStoreKeys({ cluster, shards: this.shards, exists, send: channel.send }, ...given),
+      listKeys: (...given) => listStoreKeys(access, ...given),
     }
     super(spec, { ...channel, isFromHost: true })
-    const exists = (): boolean => this.handle.sets().length > 0
-    const timers = new StoreTimers({ cluster, channel, shards: this.shards, exists })
+    const exists = async (within: CallOptions): Promise<boolean> => {
+      if (this.handle.sets().length === 0) await cluster.refresh(within)
+      return this.handle.sets().length > 0
+    }
+    const access: StoreAccess = { cluster, spec, shards: this.shards, exists, send: channel.send }
+    const timers = new StoreTimers(access)
     this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), timers)
     this.spec = spec
     this.#hashing = protocolOf(spec).storedHashing(this.gateway.hashing)
@@ -148,7 +151,7 @@ export class CustomStore extends ShardCalls {
       use: (definition) => clientOf(cluster.host, definition),
       submit: (shard, requests, within) =>
         this.send(shard, tagged(TAGS.commands, requests), within),
-      onRun: (hasFailed) => this.#monitor.countTask(hasFailed),
+      onRun: (hasFailed) => this.#monitor.countRun('task', hasFailed),
     })
     this.#check = new DefinitionCheck({
       cluster,
@@ -159,16 +162,11 @@ export class CustomStore extends ShardCalls {
     })
     const kind = `store-${spec.name}`
     const section = new StoreSection({
-      cluster,
+      ...access,
       kind,
-      shards: this.shards,
       hashing: this.#hashing,
-      spec,
-      storeVersion: spec.program.version,
       checkSizes: async (sizes, within) =>
         this.#monitor.checkRestore((await this.#set(within)).id, sizes),
-      exists,
-      send: (shard, request, within) => this.send(shard, request, within),
     })
     this.#unregister = registerBackupSection(cluster.host, section)
     try {

@@ -1,5 +1,6 @@
 // Lets a restore replace the state of a running shard. A snapshot travels through the log in pages, and every replica
 // switches to it at the same entry.
+import { QuorateError } from '@quorate/core'
 import type { Command, LogIndex, MaybePromise, StateMachine } from '@quorate/core'
 import { PAGE_BYTES, pagesOf, recordsOf } from '../backup/records.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
@@ -25,20 +26,26 @@ interface Header {
   readonly pages: number
 }
 
+interface Hooks {
+  /** Gets the index of the entry that has replaced the state. */
+  onRestored(index: LogIndex): void
+  /** Returns the result of a mark. */
+  onMark(index: LogIndex): Uint8Array
+}
+
 /** Wraps a state machine whose `restore` is atomic, and leaves the state unchanged if it throws. */
 export class RestorableMachine implements StateMachine {
   readonly restoresAtomically: boolean = true
   /** Whether a command or restore was ever applied. */
   hasData = false
   readonly #inner: StateMachine
-  readonly #onRestored: ((index: LogIndex) => void) | undefined
+  readonly #hooks: Hooks
   #upload = ''
   #committed = ''
   #pages: Uint8Array[] = []
 
-  /** @param onRestored - gets the index of the entry that has replaced the state */
-  constructor(inner: StateMachine, onRestored?: (index: LogIndex) => void) {
-    this.#onRestored = onRestored
+  constructor(inner: StateMachine, hooks: Hooks) {
+    this.#hooks = hooks
     this.#inner = inner
   }
 
@@ -46,21 +53,23 @@ export class RestorableMachine implements StateMachine {
     if (!commands.every(({ payload }) => payload[0] === TAGS.command))
       return this.#applyEach(commands)
     this.hasData ||= commands.length > 0
-    return this.#inner.apply(commands)
+    return this.#inner.apply(
+      commands.map(({ index, payload }) => ({ index, payload: payload.subarray(1) })),
+    )
   }
 
   async #applyEach(commands: readonly Command[]): Promise<readonly Uint8Array[]> {
     const results: Uint8Array[] = []
-    for (const command of commands) {
-      const { payload } = command
-      this.hasData ||= payload[0] === TAGS.command
-      if (payload[0] !== TAGS.backup) results.push(...(await this.#inner.apply([command])))
-      else
-        results.push(
-          toJson(
-            await this.#step(decodeWithData(payload.subarray(1)) as RestoreStep, command.index),
-          ),
-        )
+    for (const { index, payload } of commands) {
+      if (payload[0] === TAGS.command) results.push(...(await this.apply([{ index, payload }])))
+      else if (payload[0] === TAGS.mark) results.push(this.#hooks.onMark(index))
+      else if (payload[0] === TAGS.backup) {
+        const step = decodeWithData(payload.subarray(1)) as RestoreStep
+        results.push(toJson(await this.#step(step, index)))
+      } else {
+        const message = 'a newer release wrote this log entry: upgrade this host'
+        throw new QuorateError('STATE_MACHINE_FAILED', message)
+      }
     }
     return results
   }
@@ -90,7 +99,7 @@ export class RestorableMachine implements StateMachine {
       // Throwing would stop every replica, also at each replay of this entry.
       return 'the snapshot is damaged or comes from a newer release'
     }
-    this.#onRestored?.(index)
+    this.#hooks.onRestored(index)
     this.#committed = upload
     this.hasData = true
     return null

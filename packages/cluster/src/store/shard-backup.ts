@@ -28,47 +28,38 @@ export interface ShardDescription {
 }
 
 /** Answers the backup requests of one replica. */
-export class ShardBackup {
-  readonly #replica: Replica
-  readonly #machine: RestorableMachine
-  readonly #program: ProgramReplica
-  readonly #server: SectionServer
-
-  constructor(host: Host, replica: Replica, machine: RestorableMachine, program: ProgramReplica) {
-    this.#program = program
-    this.#replica = replica
-    this.#machine = machine
-    const refuse = (): Promise<never> =>
-      Promise.reject(new QuorateError('NOT_SUPPORTED', 'a shard is restored through its log'))
-    this.#server = new SectionServer(host, (name) => ({
-      name,
-      async *export(options) {
-        // The replica may have restarted since `describe`.
-        await replica.readBarrier('quorum', options)
-        while (program.machine.applying !== undefined) await program.machine.applying
-        yield* sliced(inTurns(host.clock, program.machine.snapshot()), PAGE_BYTES)
-        return { counts: {} }
-      },
-      check: refuse,
-      import: refuse,
-    }))
-  }
-
-  async answer(tagged: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+export function shardBackup(
+  host: Host,
+  replica: Replica,
+  machine: RestorableMachine,
+  program: ProgramReplica,
+): { answer(tagged: Uint8Array, timeoutMs: number): Promise<Uint8Array>; close(): void } {
+  const refuse = (): Promise<never> =>
+    Promise.reject(new QuorateError('NOT_SUPPORTED', 'a shard is restored through its log'))
+  const server = new SectionServer(host, (name) => ({
+    name,
+    async *export(options) {
+      // The replica may have restarted since `describe`.
+      await replica.readBarrier('quorum', options)
+      while (program.machine.applying !== undefined) await program.machine.applying
+      yield* sliced(inTurns(host.clock, program.machine.snapshot()), PAGE_BYTES)
+      return { counts: {} }
+    },
+    check: refuse,
+    import: refuse,
+  }))
+  async function answer(tagged: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const request = decodeWithData(tagged.subarray(1)) as ShardBackupRequest
-    if (isSectionRequest(request)) return this.#server.answer(request)
-    if (request.op !== 'describe') return this.#replica.propose(tagged, { timeoutMs })
-    await this.#replica.readBarrier('quorum', { timeoutMs })
+    if (isSectionRequest(request)) return server.answer(request)
+    if (request.op !== 'describe') return replica.propose(tagged, { timeoutMs })
+    await replica.readBarrier('quorum', { timeoutMs })
     return toJson({
-      host: this.#replica.id,
-      hasData: this.#machine.hasData,
-      bytes: this.#program.machine.tree.bytes,
-      version: this.#program.machine.ledger?.version,
-      readsFormat2: (await this.#program.blockingHost()) === undefined,
+      host: replica.id,
+      hasData: machine.hasData,
+      bytes: program.machine.tree.bytes,
+      version: program.machine.ledger?.version,
+      readsFormat2: (await program.blockingHost()) === undefined,
     } satisfies ShardDescription)
   }
-
-  close(): void {
-    this.#server.close()
-  }
+  return { answer, close: () => server.close() }
 }

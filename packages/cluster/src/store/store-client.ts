@@ -11,11 +11,16 @@ import type {
   Unsubscribe,
 } from '@quorate/core'
 import type { Calls } from '@quorate/runtime'
-import { SessionClient, invocationOf, requestBatcher } from '@quorate/runtime/internal'
+import {
+  SessionClient,
+  invocationOf,
+  parsedValueOf,
+  requestBatcher,
+} from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
 import { checkedRange, noKeysError } from './keys/key-range.ts'
-import type { KeyRange, ListedKeys } from './keys/key-range.ts'
-import { parsedValueOf, watchResults } from './queries/watch-results.ts'
+import type { KeyRange, StoreKeysOptions, StoreKeysPage } from './keys/key-range.ts'
+import { watchResults } from './queries/watch-results.ts'
 import type { Subscriber } from './queries/watch-results.ts'
 import type { StoreSpec } from './spec.ts'
 import { TAGS, tagged } from './tags.ts'
@@ -145,13 +150,7 @@ export interface ShardChannel {
   /** Sends a tagged request to the leader of a shard. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
-  listKeys?(range: KeyRange, options: CallOptions): Promise<ListedKeys>
-}
-
-interface KeysRequest extends CallOptions {
-  readonly prefix?: Key | readonly KeyPart[] | undefined
-  readonly after?: Key | readonly KeyPart[] | undefined
-  readonly limit?: number | undefined
+  listKeys?(range: KeyRange, options: CallOptions): Promise<StoreKeysPage>
 }
 
 type UntypedCalls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
@@ -233,7 +232,7 @@ export class ShardCalls {
     return Object.fromEntries(names.map((name) => [name, query.bind(undefined, name)]))
   }
 
-  async keys(options: KeysRequest = {}): Promise<ListedKeys> {
+  async keys(options: StoreKeysOptions = {}): Promise<StoreKeysPage> {
     rejectUnknownOptions(options, ['prefix', 'after', 'limit', 'timeoutMs', 'signal'], 'keys')
     const { prefix, after, limit, ...within } = options
     const { listKeys } = this.#channel

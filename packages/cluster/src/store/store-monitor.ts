@@ -4,26 +4,27 @@ import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
 import type { ProgramEnvironment, ProgramMachine, ProgramReplica } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { SetShard } from '../api/sets.ts'
-import { indexInSet, shardNumber } from '../map/shards.ts'
+import { shardNumber } from '../map/shards.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import type { RecordReport, StoreReport } from '../sets/store-report.ts'
 import type { StoreSpec } from './spec.ts'
 import { storeMeters } from './store-meters.ts'
-import type { StoreMeters } from './store-meters.ts'
+import type { RunKind, StoreMeters } from './store-meters.ts'
 import { protocolOf } from './form-protocol.ts'
 
 interface Watched {
+  readonly shard: ShardId
   /** Its number in the shard map. */
   readonly number: ShardId
   readonly replica: Replica
   readonly program: ProgramReplica
 }
 
-function reportRecords({ number, program }: Watched): RecordReport {
+function reportRecords({ shard, program }: Watched): RecordReport {
   const { records, version } = program.machine
   const [key] = records.failed
   return {
-    shard: indexInSet(number),
+    shard,
     total: records.size,
     migrating: records.countBehind(version) - records.failed.size,
     failed: records.failed.size,
@@ -59,36 +60,33 @@ export class StoreMonitor {
 
   /** The hooks for the program of a shard. */
   hooks({ set, shard }: SetShard): Pick<ProgramEnvironment, 'onRun' | 'checkGrowth'> {
-    const { runs, refusals } = this.#meters
     return {
       onRun: (kind, hasFailed) => {
         this.#counts[kind === 'query' ? 'queries' : 'commands']++
-        runs[kind].calls.add(1)
-        if (!hasFailed) return
-        this.#counts.errors++
-        runs[kind].errors.add(1)
+        if (hasFailed) this.#counts.errors++
+        this.countRun(kind, hasFailed)
       },
       checkGrowth: (bytes) => {
         try {
           this.#sets.quota.admit(shardNumber(set.id, shard), bytes)
         } catch (error) {
-          refusals.add(1)
+          this.#meters.refusals.add(1)
           throw error
         }
       },
     }
   }
 
-  /** Counts an attempt of a task. */
-  countTask(hasFailed: boolean): void {
-    const { calls, errors } = this.#meters.runs.task
+  /** Counts a run of a function in the metrics. */
+  countRun(kind: RunKind, hasFailed: boolean): void {
+    const { calls, errors } = this.#meters.runs[kind]
     calls.add(1)
     if (hasFailed) errors.add(1)
   }
 
   /** Follows a replica until the returned function is called. */
   watch({ set, shard }: SetShard, replica: Replica, program: ProgramReplica): Unsubscribe {
-    const watched = { number: shardNumber(set.id, shard), replica, program }
+    const watched = { shard, number: shardNumber(set.id, shard), replica, program }
     const stop = program.onChange(() => this.#resized(watched))
     this.#watched.add(watched)
     this.#resized(watched)
@@ -122,13 +120,13 @@ export class StoreMonitor {
     const running = this.#running()
     const failed = running.filter(({ program }) => program.report.failure !== undefined)
     const cause = failed[0]?.program.report.failure
-    const shards = failed.map(({ number }) => indexInSet(number))
+    const shards = failed.map(({ shard }) => shard)
     return {
       name: this.#spec.name,
       version: this.#spec.program.version,
       ...this.#counts,
-      replicas: running.map(({ number, program: { machine } }) => [
-        indexInSet(number),
+      replicas: running.map(({ shard, program: { machine } }) => [
+        shard,
         machine.version,
         machine.tree.bytes,
       ]),
@@ -169,18 +167,14 @@ export class StoreMonitor {
   }
 }
 
-function countFailedTimers({ number, program }: Watched): NonNullable<StoreReport['failedTimers']> {
-  return [...program.machine.failureCounts.timer].map(([command, count]) => [
-    indexInSet(number),
-    command,
-    count,
-  ])
+function countFailedTimers({ shard, program }: Watched): NonNullable<StoreReport['failedTimers']> {
+  return [...program.machine.failureCounts.timer].map(([command, count]) => [shard, command, count])
 }
 
-function countTasks({ number, program: { machine } }: Watched): NonNullable<StoreReport['tasks']> {
+function countTasks({ shard, program: { machine } }: Watched): NonNullable<StoreReport['tasks']> {
   const failed = machine.failureCounts.task
   return [...new Set([...machine.tasks.names(), ...failed.keys()])].map((name) => [
-    indexInSet(number),
+    shard,
     name,
     machine.tasks.countOf(name),
     failed.get(name) ?? 0,

@@ -2,7 +2,6 @@
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { inTurns } from '@quorate/runtime/internal'
-import type { Cluster } from '../api/cluster.ts'
 import type { ShardCallOptions } from '../api/sets.ts'
 import type { Discarded } from '../backup/api.ts'
 import { Discards } from '../backup/discards.ts'
@@ -19,9 +18,9 @@ import {
 } from './section-import.ts'
 import type { ShardBackupRequest, ShardDescription } from './shard-backup.ts'
 import { ShardUpload } from './shard-upload.ts'
-import type { StoreSpec } from './spec.ts'
 import { TAGS, tagged } from './tags.ts'
 import { protocolOf } from './form-protocol.ts'
+import type { StoreAccess } from './store-shard.ts'
 
 const PER_KEY_FORMAT = 3
 const ATTEMPTS_MAX = 5
@@ -48,16 +47,10 @@ interface Manifest {
 }
 
 /** What the section needs of its store. */
-export interface BackedUpStore extends Omit<Manifest, 'version' | 'sizes'> {
-  readonly cluster: Cluster
+export interface BackedUpStore extends StoreAccess, Pick<Manifest, 'hashing'> {
   readonly kind: string
-  readonly spec: StoreSpec
-  /** Whether this host's shard map has the store's set. */
-  exists(): boolean
   /** Rejects with `NO_SPACE` unless shards of these sizes fit. */
   checkSizes(sizes: readonly number[], options: CallOptions): Promise<void>
-  /** Sends a request to a shard, and creates the set if necessary. */
-  send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
 }
 
 /** Exports and imports all shards of a custom store. */
@@ -144,8 +137,8 @@ export class StoreSection implements BackupSection {
       const message = `${this.name} was backed up with another partitioner, of ${shards} shards: open the store with that partitioner`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
-    if (storeVersion > this.#store.storeVersion) {
-      const message = `${this.name} was backed up at version ${storeVersion}, and this host runs version ${this.#store.storeVersion}: deploy version ${storeVersion} first`
+    if (storeVersion > this.#store.spec.program.version) {
+      const message = `${this.name} was backed up at version ${storeVersion}, and this host runs version ${this.#store.spec.program.version}: deploy version ${storeVersion} first`
       throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
     }
     if (version > 1 && (await this.#describe(0, options)).readsFormat2 !== true) {
@@ -228,7 +221,7 @@ export class StoreSection implements BackupSection {
 
   async #existingShards(options: CallOptions): Promise<number> {
     await this.#store.cluster.refresh(options)
-    return this.#store.exists() ? this.#store.shards : 0
+    return (await this.#store.exists(options)) ? this.#store.shards : 0
   }
 
   async #describe(shard: ShardId, options: CallOptions): Promise<ShardDescription> {

@@ -3,20 +3,27 @@ import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8, memoryLimits } fro
 import { ProgramMachine, ProgramReplica, snapshotPolicyOf } from '@quorate/runtime/internal'
 import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
-import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
+import type {
+  KindHandle,
+  OpenShard,
+  OpeningShard,
+  ShardCallOptions,
+  SetShard,
+} from '../api/sets.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { logWindowBytes } from '../hosts/memory-limits.ts'
 import type { KeyRange } from './keys/key-range.ts'
 import { ShardKeys } from './keys/shard-keys.ts'
-import { MarkedMachine } from './marked-machine.ts'
+import { StateDigests } from './state-digests.ts'
 import { RevisionWaits } from './queries/revision-waits.ts'
 import { RestorableMachine } from './restorable-machine.ts'
-import { ShardBackup } from './shard-backup.ts'
+import { shardBackup } from './shard-backup.ts'
 import type { StoreSpec } from './spec.ts'
 import type { StoreMonitor } from './store-monitor.ts'
 import { TAGS, tagged } from './tags.ts'
 import { cancelShardTimer, listShardTimers } from './timers/shard-timers.ts'
 import { protocolOf } from './form-protocol.ts'
+import type { CallOptions, ShardId } from '@quorate/core'
 
 /** What the shards of a store share on one host. */
 export interface StoreContext {
@@ -24,6 +31,14 @@ export interface StoreContext {
   readonly spec: StoreSpec
   readonly monitor: StoreMonitor
   handle(): KindHandle
+}
+
+/** How a host reaches all shards of a store. */
+export interface StoreAccess extends Pick<StoreContext, 'cluster' | 'spec'> {
+  readonly shards: number
+  /** Ask this first, because `send` creates an unused store, and fixes its number of shards. */
+  exists(options: CallOptions): Promise<boolean>
+  send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
 }
 
 /** This host's replica of a shard. */
@@ -41,8 +56,11 @@ export async function openStoreShard(
     shard: opening.shard,
     shardOf: (key) => spec.partitioner.shardOf(key),
   })
-  const marked = new MarkedMachine(machine, host.clock)
-  const stateMachine = new RestorableMachine(marked, (index) => machine.revise(index))
+  const digests = new StateDigests(machine, host.clock)
+  const stateMachine = new RestorableMachine(machine, {
+    onRestored: (index) => machine.revise(index),
+    onMark: (index) => digests.mark(index),
+  })
   const snapshots = snapshotPolicyOf(machine, spec.snapshots)
   const environment = { ...environmentOf(context, opening), ...monitor.hooks(opening) }
   const hasDefaultWindow = host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax
@@ -58,12 +76,12 @@ export async function openStoreShard(
   const unwatch = monitor.watch(opening, replica, program)
   const waits = new RevisionWaits(host, replica, program)
   const keys = new ShardKeys(machine, host.clock)
-  const backup = new ShardBackup(host, replica, stateMachine, program)
+  const backup = shardBackup(host, replica, stateMachine, program)
   return {
     replica,
     program,
     async close() {
-      for (const part of [program, backup, marked, waits, keys]) part.close()
+      for (const part of [program, backup, digests, waits, keys]) part.close()
       unwatch()
     },
     bytes: () => machine.tree.bytes,
@@ -94,7 +112,7 @@ export async function openStoreShard(
           return replica.propose(request, within)
         case TAGS.digest:
           await replica.readBarrier('quorum', within)
-          return encodeUtf8(await marked.digestAt(Number(decodeUtf8(body))))
+          return encodeUtf8(await digests.digestAt(Number(decodeUtf8(body))))
         case TAGS.refetch:
           await handle().refetch(opening.set.id, opening.shard, within)
           return new Uint8Array(0)

@@ -77,8 +77,14 @@ test('a custom store moves from Raft to Paxos, although a host fails and the res
 test('staged pages survive a snapshot and duplicates, and an unreadable snapshot stops no replica', async () => {
   const definition = { initial: {}, commands: {} }
   const [leader, follower] = [
-    new RestorableMachine(commandMachine(definition)),
-    new RestorableMachine(commandMachine(definition)),
+    new RestorableMachine(commandMachine(definition), {
+      onRestored() {},
+      onMark: () => new Uint8Array(0),
+    }),
+    new RestorableMachine(commandMachine(definition), {
+      onRestored() {},
+      onMark: () => new Uint8Array(0),
+    }),
   ]
   const run = async (machine: RestorableMachine, step: RestoreStep): Promise<unknown> =>
     (await machine.apply([{ index: 1, payload: tagged(TAGS.backup, encodeWithData(step)) }])).map(

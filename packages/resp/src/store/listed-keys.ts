@@ -7,7 +7,7 @@ const AHEAD_KEYS_MAX = 512
 const AHEAD_BYTES_MAX = 1_048_576
 
 /** Scanned keys that have not been read yet. A scan has no TTLs, so some commands must still read them. */
-export class ListedKeys {
+export class StoreKeysPage {
   readonly #entries = new Map<string, { size: number; value: Uint8Array | undefined }>()
   #keptBytes = 0
 

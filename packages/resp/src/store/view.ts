@@ -4,7 +4,7 @@ import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
 import type { KvEntry, WriteStep } from '@quorate/kv'
-import { ListedKeys } from './listed-keys.ts'
+import { StoreKeysPage } from './listed-keys.ts'
 
 /** A value and when it expires. */
 export interface Held {
@@ -72,7 +72,7 @@ export class View {
   /** How often it has read from the source. */
   reads = 0
   readonly #loaded = new Map<string, Loaded | undefined>()
-  #listed: ListedKeys | undefined
+  #listed: StoreKeysPage | undefined
   #changes = new Map<string, Change>()
   #readBytes = 0
   #writtenBytes = 0
@@ -130,7 +130,7 @@ export class View {
 
   /** The keys with a prefix that match, in order. */
   async keys(prefix: Buffer, matches: (key: Buffer) => Promise<boolean>): Promise<Buffer[]> {
-    const listed = (this.#listed ??= new ListedKeys())
+    const listed = (this.#listed ??= new StoreKeysPage())
     const names = new Set<string>()
     for await (const entry of this.source.scan(prefix)) {
       const key = Buffer.from(entry.key)

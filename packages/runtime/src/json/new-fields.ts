@@ -1,7 +1,7 @@
 // Finds the fields that a release has added to `initial`. Comparing with the state alone would bring back the fields that
 // commands have deleted, so a group records the initial states that it has seen.
 import type { Path } from './changes.ts'
-import { isContainer } from './values.ts'
+import { copyOf, isContainer } from './values.ts'
 import type { Container } from './values.ts'
 
 /** A field of `initial`. */
@@ -20,6 +20,11 @@ export function newFields(known: unknown, initial: unknown, path: Path = []): Fi
 /** The fields that `state` lacks, although it has the object that they belong to. */
 export function missingFields(state: Container, fields: readonly Field[]): Field[] {
   return fields.filter(([path, key]) => newFields(valueAt(state, path), { [key]: null }).length > 0)
+}
+
+export function addFields(state: Container, fields: readonly Field[]): void {
+  for (const [path, key, value] of fields)
+    (valueAt(state, path) as Container)[key] = copyOf(value, key)
 }
 
 /**

@@ -68,11 +68,7 @@ function cloned(value: unknown): unknown {
 
 /** Reads the lines of {@link encodeTree}, however storage has split them. */
 export class ItemReader {
-  readonly #line: ByteWriter
-
-  constructor() {
-    this.#line = new ByteWriter()
-  }
+  readonly #line = new ByteWriter();
 
   /** The items of the lines that end in this chunk. */
   *read(chunk: Uint8Array): Generator<Item> {

@@ -67,7 +67,7 @@ function shallowFootprint(parent: Container, key: string | number, value: unknow
 }
 
 /** A string takes two bytes per character unless all are Latin-1. */
-function textBytes(text: string): number {
+export function textBytes(text: string): number {
   return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length
 }
 

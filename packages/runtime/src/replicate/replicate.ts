@@ -25,6 +25,7 @@ import type { StateDefinition, StateFunctions } from './command-machine.ts'
 import { serveProgram } from './serve-program.ts'
 import { leadershipSource, subscribe } from './subscriptions.ts'
 import type { Leadership, Source } from './subscriptions.ts'
+import { runWithin, stoppedError } from '../program/limits/time-limits.ts'
 
 /** Options of {@link replicate}; the same on every host. */
 export interface ReplicateOptions<State, Commands> extends Omit<
@@ -295,18 +296,9 @@ export async function replicate<State extends object, Commands extends StateFunc
     await (draining ??= active.drain(clock, DRAIN_MS, how))
     await replica.close(how)
   }
-  const read = <T>(
-    select: (state: State) => T,
-    how: StateReadOptions,
-    isLimited = true,
-  ): Promise<T> =>
+  const read = <T>(select: (state: State) => T, how: StateReadOptions): Promise<T> =>
     retry(clock, 'the read', how, (left) =>
-      program.whenReadable(
-        how.mode ?? 'quorum',
-        left,
-        () => stateMachine.read(select),
-        isLimited ? `the selector ${select.name || 'of a read or watch'}` : undefined,
-      ),
+      program.whenReadable(how.mode ?? 'quorum', left, () => stateMachine.read(select)),
     ) as Promise<T>
   const handle: ReplicatedState<State, Commands> = {
     replica,
@@ -316,7 +308,10 @@ export async function replicate<State extends object, Commands extends StateFunc
     async read(select, how = {}) {
       rejectUnknownOptions(how, READ_OPTIONS, 'read')
       // Setting a limit would take many times as long as a read that needs no quorum.
-      return read(select, how, (how.mode ?? 'quorum') === 'quorum')
+      return read(
+        (how.mode ?? 'quorum') === 'quorum' ? limited(select, program, clock) : select,
+        how,
+      )
     },
     with(how) {
       rejectUnknownOptions(how, CALL_OPTIONS, 'with')
@@ -331,6 +326,20 @@ export async function replicate<State extends object, Commands extends StateFunc
   }
   const methods = groupMethods(replica as HostedReplica, program, clock, closed.signal, read)
   return Object.assign(handle, methods, handle.with({}))
+}
+
+/** A selector may read its caller's `AsyncLocalStorage`, which a task of the watchdog would not have. */
+function limited<State, T>(
+  select: (state: State) => T,
+  { machine }: ProgramReplica,
+  clock: Clock,
+): (state: State) => T {
+  const { limits } = machine.program
+  return (state) => {
+    let value: T | undefined
+    if (runWithin(clock, limits.functionTimeoutMs, () => (value = select(state)))) return value as T
+    throw stoppedError(`the selector ${select.name || 'of a read or watch'}`, limits)
+  }
 }
 
 function groupMethods<State>(
@@ -351,7 +360,7 @@ function groupMethods<State>(
       const source: Source<T> = {
         listen: (changed) => program.onChange(changed),
         async read(signal) {
-          const value = await read(select, { ...next, signal })
+          const value = await read(limited(select, program, clock), { ...next, signal })
           next = { mode: 'local', timeoutMs: Infinity }
           return { value, identity: JSON.stringify(value) }
         },

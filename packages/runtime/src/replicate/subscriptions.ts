@@ -4,7 +4,7 @@ import { checkSignal, offAbort, onAbort } from '@quorate/core'
 import type { AbortOptions, Epoch, NodeId, QuorateError, Unsubscribe } from '@quorate/core'
 import type { RemovalWatch } from './removal-watch.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
-import { ignore } from '../time/waiting.ts'
+import { ignore, withEarlyReturn } from '../time/waiting.ts'
 
 /** Who leads a group, as far as this host knows. */
 export interface Leadership {
@@ -79,18 +79,7 @@ export function subscribe<T>(
     if (removed !== undefined) throw removed
   }
 
-  const generator = values()
-  return {
-    next: () => generator.next(),
-    return() {
-      // A generator would first wait for its pending `next`.
-      end()
-      return generator.return()
-    },
-    [Symbol.asyncIterator]() {
-      return this
-    },
-  }
+  return withEarlyReturn(values(), end)
 }
 
 /** The leadership of a replica. Each value is aborted at once, also while its reader is busy. */

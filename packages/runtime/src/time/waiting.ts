@@ -104,3 +104,20 @@ export function answered<T>(
     begin({ resolve: (value) => void (settle() && resolve(value)), reject: fail })
   })
 }
+
+/** An iterator whose `return` calls `end` at once. A generator would first wait for its pending `next`. */
+export function withEarlyReturn<T>(
+  generator: AsyncGenerator<T, void>,
+  end: () => void,
+): AsyncIterableIterator<T> {
+  return {
+    next: () => generator.next(),
+    return() {
+      end()
+      return generator.return()
+    },
+    [Symbol.asyncIterator]() {
+      return this
+    },
+  }
+}

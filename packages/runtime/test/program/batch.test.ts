@@ -1,6 +1,7 @@
 // Batches on a program's state machine without consensus: revisions, pages, sessions, timers and messages.
 import { Readable } from 'node:stream'
-import { QuorateError, createRandom, defaultLimits, systemClock } from '@quorate/core'
+import { QuorateError, createRandom, defaultLimits, silentLogger, systemClock } from '@quorate/core'
+import type { WatchedWork } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { Batch } from '../../src/program/batches/batch.ts'
 import { APPLIED, STALE, encodeEntry } from '../../src/program/state/entries.ts'
@@ -68,10 +69,9 @@ async function opened(): Promise<ProgramMachine> {
 
 function executorOf(context: { host: object; [part: string]: unknown }): Executor {
   const slow = new SlowFunctions(context.host as never)
-  return new Executor(
-    { ...context, slow, runOf: () => ({}), isLeader: () => true } as never,
-    () => {},
-  )
+  return new Executor({ ...context, slow, runOf: () => ({}), isLeader: () => true } as never, {
+    isClaimed: false,
+  })
 }
 
 test('of two batches that have read one revision, only the first is applied', async () => {
@@ -269,4 +269,34 @@ test('a command does not wait behind the background migration of records', async
   const sweep = executor.run(requests, 0, 60_000)
   expect(await executor.run([JSON.stringify(call(1))], 0, 50)).toEqual(['{"value":1}'])
   expect(new Set(await sweep)).toEqual(new Set([MIGRATED, NOT_MIGRATED]))
+})
+
+test('slow timers and commands take turns, each under a limit of its own', async () => {
+  const machine = await opened()
+  const timers = ['a', 'b'].map((id) => ['set', ['timers'], id, { at: 0, name: 'add', args: [] }])
+  const header = { type: 'page', base: machine.requireLedger().revision } as const
+  await apply(machine, header, `${JSON.stringify(timers)}\n`)
+  const counts: unknown[] = []
+  const propose = async (payload: Uint8Array) => {
+    const [result] = await machine.apply([{ index: ++index, payload }])
+    counts.push(machine.state['count'])
+    return result
+  }
+  const host = { clock: { now: () => 100 * Number(machine.state['count']) }, limits: defaultLimits }
+  const executor = executorOf({ machine, replica: { propose }, host, timeMs: () => 1 })
+  expect(await executor.run([JSON.stringify(call(1))], 0, 60_000)).toEqual(['{"value":2}'])
+  expect(counts).toEqual([1, 2])
+})
+
+test('a stop that lands between two functions counts only for the first', async () => {
+  const watch = (work: WatchedWork): void => {
+    work.run((label) => {
+      if (label.includes('second')) throw new Error('stopped')
+    })
+    work.end(false)
+  }
+  const slow = new SlowFunctions({ clock: { now: () => 0, watch }, logger: silentLogger } as never)
+  const runs = [{ id: 'first' }, { id: 'second' }] as never[]
+  await slow.run(250, (begin) => runs.forEach((each) => begin(each)))
+  expect(runs.map((each) => slow.wasStopped(each))).toEqual([true, false])
 })

@@ -9,10 +9,10 @@ import { failedTimers } from '../../src/program/store/timers/failed-timers.ts'
 import { interruptionChange, wasInterruptedTwice } from '../../src/program/limits/interruptions.ts'
 import { ProgramMachine } from '../../src/program/state/machine.ts'
 import { MIGRATED, NOT_MIGRATED } from '../../src/program/calls/messages.ts'
-import type { CallRequest, Response } from '../../src/program/calls/messages.ts'
+import type { CallRequest } from '../../src/program/calls/messages.ts'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
-import { valueOf } from '../../src/program/calls/session-client.ts'
+import { parsedValueOf as parsed } from '../../src/program/calls/session-client.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 
@@ -67,7 +67,6 @@ const queries = {
     return 'key' in this
   },
 }
-const parsed = (response: string): unknown => valueOf(JSON.parse(response) as Response)
 const textOf = (machine: ProgramMachine): string =>
   [...machine.snapshot()].map((chunk) => decodeUtf8(chunk)).join('')
 

@@ -43,8 +43,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'program-claims-ignores-migration',
     file: `${source}/batches/executor.ts`,
-    find: 'this.#checkNoMigration()',
-    replace: '',
+    find: 'this.#migrator.isClaimed',
+    replace: 'false',
     breaks: 'Commands wait for a migration.',
     killedBy: [{ file: versions, name: 'the claim of a silent' }],
   },

@@ -18,9 +18,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'records-long-key',
-    file: `${source}/store/records/record-form.ts`,
-    find: 'key.length * 3',
-    replace: 'key.length',
+    file: `${source}/state/placement.ts`,
+    find: 'KEY_BYTES_MAX / 3',
+    replace: 'KEY_BYTES_MAX',
     breaks: 'The limit of a key counts bytes.',
     killedBy: [{ file: unit, name: 'refuse a key' }],
   },

@@ -1,6 +1,7 @@
 // A request for one page of a store's keys, and its response, as clients and hosts exchange them.
 import { QuorateError, checkInteger } from '@quorate/core'
-import { isCallKey } from '../form-protocol.ts'
+import { isCallKey } from '@quorate/runtime/internal'
+import type { CallOptions, KeyPart } from '@quorate/core'
 
 /** Most keys in a page. */
 export const PAGE_KEYS_MAX = 1_000
@@ -11,10 +12,26 @@ export interface KeyRange {
   readonly limit: number
 }
 
-export interface ListedKeys {
+/** Options of {@link PerKeyClient.keys}. */
+export interface StoreKeysOptions extends CallOptions {
+  /** Lists only the keys that begin with this string, or the tuples that begin with these parts. */
+  readonly prefix?: string | readonly KeyPart[] | undefined
+  /** Lists only later keys. Pass `next` of the previous page. */
+  readonly after?: string | undefined
+  /**
+   * The page size, at most 1,000.
+   *
+   * @defaultValue `100`
+   */
+  readonly limit?: number | undefined
+}
+
+/** A result of {@link PerKeyClient.keys}. */
+export interface StoreKeysPage {
+  /** The keys, in the order of `<` on strings. A tuple is listed as the string that it is stored as. */
   readonly keys: string[]
-  /** The last key, if more follow. */
-  readonly next?: string
+  /** The `after` of the next page; absent on the last page. */
+  readonly next?: string | undefined
 }
 
 /** @throws QuorateError `INVALID_ARGUMENT` */

@@ -3,7 +3,7 @@
 import { QuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { ProgramMachine } from '@quorate/runtime/internal'
-import type { KeyRange, ListedKeys } from './key-range.ts'
+import type { KeyRange, StoreKeysPage } from './key-range.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 const STEP_KEYS = 1_024
@@ -33,7 +33,7 @@ export class ShardKeys {
   }
 
   /** A page of the local state. The caller passes a read barrier first. */
-  async list(range: KeyRange): Promise<ListedKeys> {
+  async list(range: KeyRange): Promise<StoreKeysPage> {
     const machine = this.#machine
     while (!this.#isClosed) {
       if (this.#index === undefined) {
@@ -70,7 +70,7 @@ export class ShardKeys {
   }
 }
 
-function pageOf(sorted: SortedKeys, { prefix, after, limit }: KeyRange): ListedKeys {
+function pageOf(sorted: SortedKeys, { prefix, after, limit }: KeyRange): StoreKeysPage {
   const keys: string[] = []
   let length = 0
   for (const key of sorted.from(after !== undefined && after > prefix ? after : prefix)) {

@@ -3,14 +3,14 @@
 // never go back in time.
 import { decodeUtf8, encodeUtf8, isQuorateError, sleep } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
-import { POSTPONED } from '@quorate/runtime/internal'
+import { POSTPONED, textBytes } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { TAGS, tagged } from '../tags.ts'
 import { keyHash } from './key-changes.ts'
 import type { QueryQueue } from './query-queue.ts'
 import { HOLD_MS } from './revision-waits.ts'
 import type { RevisionReport } from './revision-waits.ts'
-import { SubscriptionShare, memoryError, stringBytes } from './subscription-memory.ts'
+import { SubscriptionShare, memoryError } from './subscription-memory.ts'
 import type { SubscriptionMemory } from './subscription-memory.ts'
 import type { Subscriber } from './watch-results.ts'
 
@@ -57,7 +57,7 @@ export class ShardSubscriptions {
     const shared = this.#byQuery.get(query) ?? this.#create(query, user)
     const { share, subscribers, joining } = shared
     const added = subscribers.size === 0 ? query : ''
-    if (!share.add(SUBSCRIBER_BYTES + added.length, SUBSCRIBER_BYTES + stringBytes(added)))
+    if (!share.add(SUBSCRIBER_BYTES + added.length, SUBSCRIBER_BYTES + textBytes(added)))
       throw memoryError(this.#context.memory)
     this.#byQuery.set(query, shared)
     const ofKey = this.#byKeyHash.get(shared.keyHash) ?? new Set()
@@ -159,7 +159,7 @@ export class ShardSubscriptions {
     const { share, subscribers, joining } = shared
     if (response !== shared.response) {
       const growth = response.length - shared.response.length
-      if (!share.add(growth, stringBytes(response) - stringBytes(shared.response)))
+      if (!share.add(growth, textBytes(response) - textBytes(shared.response)))
         return this.#fail(shared, memoryError(this.#context.memory))
       // A substring would keep its whole page in memory.
       shared.response = decodeUtf8(encodeUtf8(response))

@@ -21,11 +21,6 @@ export function subscriptionMemory(host: { readonly clock: Clock }): Subscriptio
   return { store: fairPool(STORE_LENGTH_MAX, host.clock), heap }
 }
 
-/** A string takes two bytes per character unless all are Latin-1. */
-export function stringBytes(text: string): number {
-  return text.length * (/[\u0100-\uffff]/.test(text) ? 2 : 1)
-}
-
 /** The error of a subscription that was refused or evicted. */
 export function memoryError({ store, heap }: SubscriptionMemory): QuorateError {
   const message = `the subscriptions on this host exceed ${store.capacity} bytes for this store, or ${heap.capacity} for all stores: use fewer subscriptions or smaller results`

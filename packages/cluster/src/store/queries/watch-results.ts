@@ -1,7 +1,7 @@
 // Turns subscriptions to one or more shards into an async iterator. It keeps only the latest response of each shard.
 import { QuorateError, checkSignal, checkTimeout, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, ShardId, Unsubscribe } from '@quorate/core'
-import { isErrorResponse, valueOf } from '@quorate/runtime/internal'
+import { isErrorResponse, parsedValueOf, withEarlyReturn } from '@quorate/runtime/internal'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
 /** Gets the results of a query on one shard. No method may throw. */
@@ -27,11 +27,6 @@ export interface Watched<Result> {
   subscribe(shard: ShardId, subscriber: Subscriber): Unsubscribe
 }
 
-/** The value of a response. Throws its error. */
-export function parsedValueOf(response: string): unknown {
-  return valueOf(JSON.parse(response) as object)
-}
-
 /** The JSON of a response's value, without a copy; `undefined` if it has no value. Throws its error. */
 export function valueJsonOf(response: string): string | undefined {
   if (isErrorResponse(response)) parsedValueOf(response)
@@ -46,18 +41,7 @@ export function watchResults<Result>(
   checkTimeout(options.timeoutMs)
   checkSignal(options.signal)
   const watch = new Watch(watched)
-  const results = watch.results(options)
-  return {
-    next: () => results.next(),
-    return() {
-      // A generator would first wait for its pending `next`.
-      watch.end()
-      return results.return()
-    },
-    [Symbol.asyncIterator]() {
-      return this
-    },
-  }
+  return withEarlyReturn(watch.results(options), watch.end)
 }
 
 class Watch<Result> {

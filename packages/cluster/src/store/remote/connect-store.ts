@@ -30,7 +30,6 @@ import type {
 import { hashRing } from '@quorate/ring'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import type { StoreDefinition } from '../definition.ts'
-import type { ListedKeys } from '../keys/key-range.ts'
 import { specOf } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ClientSpec, StoreClient } from '../store-client.ts'
@@ -47,7 +46,6 @@ import type {
 import { checkSize } from './protocol.ts'
 import type { StoreDescription, StoreWelcome } from './protocol.ts'
 import { RemoteHosts } from './remote-hosts.ts'
-import type { RemoteContext } from './remote-hosts.ts'
 import { RemoteSubscriptions } from './remote-subscriptions.ts'
 import { withToken } from './token-dialer.ts'
 import { markedForm } from '../form-protocol.ts'
@@ -174,8 +172,8 @@ export async function connectStore<Commands, Queries>(
     return (await connectByName(definition, addresses, options, { routesKeys: true }))
       .client as never
   const spec = specOf(definition)
-  const expected = { shards: spec.partitioner.shards, hashing: fingerprint(spec.partitioner) }
-  const hosts = remoteHosts(addresses, options, spec.name, expected)
+  const hosts = remoteHosts(addresses, options, spec.name)
+  hosts.expected = { shards: spec.partitioner.shards, hashing: fingerprint(spec.partitioner) }
   return new RemoteCalls(spec, hosts, await hosts.connect(options)) as never
 }
 
@@ -254,14 +252,7 @@ class RemoteCalls extends ShardCalls {
           options,
         )
       },
-      async listKeys(range, options) {
-        const request = {
-          kind: 'keys',
-          shard: 0,
-          payload: encodeUtf8(JSON.stringify(range)),
-        } as const
-        return JSON.parse(decodeUtf8(await hosts.call(request, options))) as ListedKeys
-      },
+      listKeys: (range, options) => hosts.callJson('keys', range, options),
       subscribe(shard, query, subscriber) {
         checkSize(encodeUtf8(query).length, commandBytesMax)
         return subscriptions.subscribe(shard, query, subscriber)
@@ -290,7 +281,6 @@ function remoteHosts(
   given: string | readonly string[],
   options: RemoteStoreOptions,
   store?: string,
-  expected?: RemoteContext['expected'],
 ): RemoteHosts {
   checkOptionNames('connectStore', options, OPTIONS)
   checkTimeout(options.timeoutMs)
@@ -315,7 +305,6 @@ function remoteHosts(
     logger,
     onConnectionChange,
     store,
-    expected,
   })
 }
 

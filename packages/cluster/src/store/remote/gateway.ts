@@ -158,15 +158,7 @@ export class StoreGateway {
   watchJson(
     user: User,
     shards: readonly ShardId[],
-    {
-      name,
-      key,
-      args,
-    }: {
-      readonly name: string
-      readonly key?: string | undefined
-      readonly args: readonly unknown[]
-    },
+    { name, key, args }: Target & { readonly name: string; readonly args: readonly unknown[] },
     { onOutdated, ...options }: CallOptions & Pick<Watched<unknown>, 'onOutdated'>,
   ): AsyncIterable<readonly (string | undefined)[]> {
     const query = `{${invocationOf(name, args, protocolOf(this.spec).queryKey(key))}}`

@@ -1,5 +1,5 @@
 // The hosts that a remote client knows. Every host reaches all shards, so the client uses one until a request fails there.
-import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type {
   CallOptions,
   ClientDialer,
@@ -46,14 +46,12 @@ export interface RemoteContext extends ConnectionObserver {
   readonly logger: Logger
   /** The store that hosts must run; `undefined` to list the stores. */
   readonly store: string | undefined
-  /** The partitioning that hosts must use; `undefined` without a definition. */
-  readonly expected: { readonly shards: number; readonly hashing: number } | undefined
 }
 
 export class RemoteHosts {
   readonly context: RemoteContext
-  /** A client that connects by name sets this after its first welcome, since a restore can change the shards. */
-  expected: RemoteContext['expected']
+  /** The partitioning that hosts must use. A client that connects by name sets it after its first welcome, since a restore can change the shards. */
+  expected: { readonly shards: number; readonly hashing: number } | undefined
   readonly #pool: Pool<StoreRequest, StoreWelcome>
   readonly #calls: RoutedCalls<StoreRequest>
   readonly #overdue: OverdueCalls
@@ -65,7 +63,6 @@ export class RemoteHosts {
 
   constructor(context: RemoteContext) {
     this.context = context
-    this.expected = context.expected
     this.#overdue = new OverdueCalls(context.clock)
     this.#pool = new Pool({
       ...context,
@@ -118,6 +115,12 @@ export class RemoteHosts {
       },
       options,
     )
+  }
+
+  /** Sends a request about the whole store, in JSON like its response. */
+  async callJson<T>(kind: StoreRequest['kind'], request: object, options: CallOptions): Promise<T> {
+    const payload = encodeUtf8(JSON.stringify(request))
+    return JSON.parse(decodeUtf8(await this.call({ kind, shard: 0, payload }, options))) as T
   }
 
   /** Chooses the connection whose last failure is longest ago. */

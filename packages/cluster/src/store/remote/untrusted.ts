@@ -1,7 +1,7 @@
 // Validates the requests of remote callers and encodes them again with the caller's user. Replicas trust what they get,
 // so no byte of a remote request may reach them in another way.
 import { QuorateError, decodeUtf8, isInteger } from '@quorate/core'
-import { isCallKey } from '../form-protocol.ts'
+import { isCallKey } from '@quorate/runtime/internal'
 import { checkedRange } from '../keys/key-range.ts'
 import type { KeyRange } from '../keys/key-range.ts'
 

@@ -1,22 +1,18 @@
 // The shards of one store in a test, and the clients that reach them without a network.
 import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
-import type { Clock, Random, ShardId, Unsubscribe } from '@quorate/core'
+import type { ShardId, Unsubscribe } from '@quorate/core'
 import { AGAIN, LocalProgram, linesOf } from '@quorate/runtime/internal'
-import type { KeyRange, ListedKeys } from '../keys/key-range.ts'
+import type { KeyRange, StoreKeysPage } from '../keys/key-range.ts'
 import type { Subscriber } from '../queries/watch-results.ts'
 import { checkSize } from '../remote/protocol.ts'
 import { checkedCommands, checkedQuery } from '../remote/untrusted.ts'
 import type { StoreSpec } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import { TAGS } from '../tags.ts'
+import type { LocalContext } from '@quorate/runtime/internal'
 
 /** What the stores of one test share. */
-export interface TestContext {
-  readonly clock: Clock
-  readonly random: Random
-  /** Reports an error that no caller or `failed` command receives. */
-  readonly onFailure: (thrown: unknown) => void
-}
+export type TestContext = Pick<LocalContext, 'clock' | 'random' | 'onFailure'>
 
 export class LocalStore {
   spec: StoreSpec
@@ -116,7 +112,7 @@ export class LocalStore {
     return this.onChange(update)
   }
 
-  #listKeys({ prefix, after, limit }: KeyRange): ListedKeys {
+  #listKeys({ prefix, after, limit }: KeyRange): StoreKeysPage {
     const all = [...this.shards.values()]
       .flatMap(({ machine: { records } }) => [...records.keys()].filter((key) => records.has(key)))
       .filter((key) => key.startsWith(prefix) && (after === undefined || key > after))

@@ -1,11 +1,10 @@
 // The stores of one test on a common clock, which jumps from one due timer or task to the next.
 import { QuorateError, createRandom, systemClock } from '@quorate/core'
-import { within } from '@quorate/runtime/internal'
+import { Exclusive, LocalTasks, within } from '@quorate/runtime/internal'
 import type { StoreDefinition } from '../definition.ts'
 import { specOf } from '../spec.ts'
 import { LocalStore } from './local-store.ts'
 import type { TestContext } from './local-store.ts'
-import { LocalTasks } from '@quorate/runtime/internal'
 import type { Attempt } from '@quorate/runtime/internal'
 import { ManualClock } from './manual-clock.ts'
 
@@ -20,7 +19,7 @@ export class TestHost {
   readonly #tasks: LocalTasks[] = []
   readonly #failures: unknown[] = []
   readonly #taskWaitMs: number
-  #queue: Promise<unknown> = Promise.resolve()
+  readonly #queue = new Exclusive()
 
   constructor(
     definitions: readonly StoreDefinition[],
@@ -57,11 +56,11 @@ export class TestHost {
   }
 
   advance(durationMs: number): Promise<void> {
-    return this.#inTurn(() => this.#runUntil(this.clock.now() + durationMs))
+    return this.#queue.run(() => this.#runUntil(this.clock.now() + durationMs))
   }
 
   upgrade(definition: StoreDefinition): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       await this.storeOf(definition).upgrade(specOf(definition))
       this.#throwFailure()
     })
@@ -75,12 +74,6 @@ export class TestHost {
       this.#failures.push(error)
       throw error
     }
-  }
-
-  #inTurn(work: () => Promise<void>): Promise<void> {
-    const done = this.#queue.then(work)
-    this.#queue = done.catch(() => {})
-    return done
   }
 
   async #runUntil(untilMs: number): Promise<void> {

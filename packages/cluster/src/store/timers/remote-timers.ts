@@ -1,26 +1,17 @@
 // The timers of a store for a process that is not one of its hosts, such as the CLI.
-import { decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
 import type { RemoteHosts } from '../remote/remote-hosts.ts'
 import { timersNotSupported } from './protocol.ts'
-import type { TimerAdmin } from './protocol.ts'
+import type { TimerAdmin, TimerPage } from './protocol.ts'
 
 export function remoteTimers(hosts: RemoteHosts): TimerAdmin {
-  async function ask<Result>(
-    kind: 'list-timers' | 'cancel-timer',
-    request: object,
-    timeoutMs: number,
-  ): Promise<Result> {
-    const payload = encodeUtf8(JSON.stringify(request))
-    try {
-      return JSON.parse(
-        decodeUtf8(await hosts.call({ kind, shard: 0, payload }, { timeoutMs })),
-      ) as Result
-    } catch (error) {
-      throw isQuorateError(error, 'MALFORMED') ? timersNotSupported() : error
-    }
+  const explain = (error: unknown): never => {
+    throw isQuorateError(error, 'MALFORMED') ? timersNotSupported() : error
   }
   return {
-    list: (filter, timeoutMs) => ask('list-timers', filter, timeoutMs),
-    cancel: (timer, timeoutMs) => ask('cancel-timer', timer, timeoutMs),
+    list: (filter, timeoutMs) =>
+      hosts.callJson<TimerPage>('list-timers', filter, { timeoutMs }).catch(explain),
+    cancel: (timer, timeoutMs) =>
+      hosts.callJson<boolean>('cancel-timer', timer, { timeoutMs }).catch(explain),
   }
 }

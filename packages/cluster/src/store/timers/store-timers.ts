@@ -1,29 +1,20 @@
 // Lists and cancels the timers of a whole store, from any host. It validates requests, and leaves permissions to its callers.
 import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
-import type { Cluster } from '../../api/cluster.ts'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { checkSize } from '../remote/protocol.ts'
-import type { ShardChannel } from '../store-client.ts'
 import { TAGS, tagged } from '../tags.ts'
 import { checkFilter, checkRef, parseCursor, parseTimerMessage } from './protocol.ts'
 import type { TimerAdmin, TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 import { pageOf } from './shard-timers.ts'
+import type { StoreAccess } from '../store-shard.ts'
 
 const PARALLEL_SHARDS_MAX = 32
 
-interface TimersContext {
-  readonly cluster: Cluster
-  readonly channel: ShardChannel
-  readonly shards: number
-  /** Whether this host knows the store's shards. */
-  exists(): boolean
-}
-
 export class StoreTimers implements TimerAdmin {
-  readonly #context: TimersContext
+  readonly #context: StoreAccess
 
-  constructor(context: TimersContext) {
+  constructor(context: StoreAccess) {
     this.#context = context
   }
 
@@ -36,7 +27,7 @@ export class StoreTimers implements TimerAdmin {
       (shard) => shard >= first && shard === (filter.shard ?? shard),
     )
     const rows: TimerRow[] = []
-    if (!(await this.#exists(timeoutMs))) return { rows }
+    if (!(await this.#context.exists({ timeoutMs }))) return { rows }
     // Each shard scans all its timers, so more shards are read at once only while the page is not full.
     for (let width = 1; unread.length > 0; width = Math.min(2 * width, PARALLEL_SHARDS_MAX)) {
       const pages = unread
@@ -55,21 +46,14 @@ export class StoreTimers implements TimerAdmin {
   async cancel(timer: TimerRef, timeoutMs: number): Promise<boolean> {
     checkRef(timer, this.#context.shards)
     const left = this.#countdown(timeoutMs)
-    if (!(await this.#exists(timeoutMs))) return false
+    if (!(await this.#context.exists({ timeoutMs }))) return false
     // A retry could cancel a timer that a command has scheduled in the meantime.
     const options = { ...left(), once: true }
     return (await this.#ask<{ value: boolean }>(TAGS.cancelTimer, timer, options)).value
   }
 
-  /** A request to a shard would create an unused store, and fix its number of shards. */
-  async #exists(timeoutMs: number): Promise<boolean> {
-    const { cluster, exists } = this.#context
-    if (!exists()) await cluster.refresh({ timeoutMs })
-    return exists()
-  }
-
   #countdown(timeoutMs: number): () => ShardCallOptions {
-    const { clock } = this.#context.channel
+    const { clock } = this.#context.cluster.host
     const untilMs = clock.now() + timeoutMs
     return () => ({ timeoutMs: Math.max(1, Math.ceil(untilMs - clock.now())) })
   }
@@ -79,9 +63,9 @@ export class StoreTimers implements TimerAdmin {
     request: { readonly shard: ShardId },
     options: ShardCallOptions,
   ): Promise<Result> {
-    const { send, commandBytesMax } = this.#context.channel
+    const { send, cluster } = this.#context
     const body = encodeUtf8(JSON.stringify(request))
-    checkSize(body.length, commandBytesMax)
+    checkSize(body.length, cluster.host.limits.commandBytesMax)
     return parseTimerMessage(await send(request.shard, tagged(tag, body), options))
   }
 }

@@ -5,6 +5,9 @@ import type { StoreDefinition } from '../definition.ts'
 import type { StoreClient, WatchedQueries } from '../store-client.ts'
 import type { Declared, TaskArguments, TaskResult } from './functions.ts'
 import type { Unchecked } from './values.ts'
+import type { StoreKeysOptions, StoreKeysPage } from '../keys/key-range.ts'
+
+export type { StoreKeysOptions, StoreKeysPage }
 
 /**
  * A custom store with one record per key.
@@ -22,28 +25,6 @@ export interface PerKeyDefinition<
 > extends StoreDefinition<Commands, Queries, Internal, Tasks> {
   /** Tells this form from a store with `initial`. */
   readonly isPerKey: true
-}
-
-/** Options of {@link PerKeyClient.keys}. */
-export interface StoreKeysOptions extends CallOptions {
-  /** Lists only the keys that begin with this string, or the tuples that begin with these parts. */
-  readonly prefix?: string | readonly KeyPart[] | undefined
-  /** Lists only later keys. Pass `next` of the previous page. */
-  readonly after?: string | undefined
-  /**
-   * The page size, at most 1,000.
-   *
-   * @defaultValue `100`
-   */
-  readonly limit?: number | undefined
-}
-
-/** A result of {@link PerKeyClient.keys}. */
-export interface StoreKeysPage {
-  /** The keys, in the order of `<` on strings. A tuple is listed as the string that it is stored as. */
-  readonly keys: string[]
-  /** The `after` of the next page; absent on the last page. */
-  readonly next?: string | undefined
 }
 
 /**

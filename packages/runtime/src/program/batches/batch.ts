@@ -13,7 +13,6 @@ import { cancelByOperator, fireTimer } from '../store/timers/timer-firing.ts'
 import type { Outcome } from '../calls/stacks.ts'
 
 export class Batch {
-  readonly #context: BatchContext
   readonly #runner: CommandRunner
   /** By session and number, for a retry that arrives in the same batch. */
   readonly #responses = new Map<string, Map<number, string>>()
@@ -23,7 +22,6 @@ export class Batch {
   #opened = 0
 
   constructor(context: BatchContext, nowMs: number | undefined) {
-    this.#context = context
     this.#runner = new CommandRunner(context, nowMs)
   }
 
@@ -41,8 +39,13 @@ export class Batch {
     return this.#runner.writes.lines()
   }
 
-  /** Runs a request, unless it has run before, and returns its response. Throws if it cannot run now. */
-  run(request: BatchRequest | TaskRequest): string {
+  /**
+   * Runs a request, unless it has run before, and returns its response. Throws if it cannot run now.
+   *
+   * @param failure - what its function throws instead of running
+   */
+  run(request: BatchRequest | TaskRequest, failure?: Error): string {
+    this.#runner.failure = failure
     if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
     if (request.type === 'migrate')
@@ -50,29 +53,25 @@ export class Batch {
     return request.type === 'open' ? this.#open(request) : this.#call(request)
   }
 
-  /** Makes the following functions throw `failure` instead of running, or lets them run again. */
-  failWith(failure: Error | undefined): void {
-    this.#runner.failure = failure
-  }
-
   /** Runs a timer of the shard, or of a key in a store with `perKey`, if it is still due. */
-  fire(id: string, key?: string): void {
+  fire(id: string, key?: string, failure?: Error): void {
+    this.#runner.failure = failure
     fireTimer(this.#runner, { id, key })
   }
 
   /** Restores the state, even if a time limit has stopped the batch. */
   undo(): void {
-    this.#runner.undo()
+    this.#runner.writes.undo()
   }
 
   /** Predicts the id that `Sessions.open` will assign. The revision check ensures that no other batch opens a session first. */
   #open({ nonce, user }: OpenRequest): string {
-    this.#add(JSON.stringify(['open', ownedBy(user, `${nonce}`)] satisfies Step))
-    return valueResponse(`${this.#context.machine.sessions.opened + ++this.#opened}-${nonce}`)
+    this.#add(['open', ownedBy(user, `${nonce}`)])
+    return valueResponse(`${this.#runner.machine.sessions.opened + ++this.#opened}-${nonce}`)
   }
 
   #call(call: CallRequest): string {
-    const { sessions } = this.#context.machine
+    const { sessions } = this.#runner.machine
     const { seq, floor } = call
     const session = ownedBy(call.user, call.session)
     if (!sessions.accepts(session, seq)) return EXPIRED
@@ -83,7 +82,7 @@ export class Batch {
     if (call.isEndUser && this.#endExcess(call.user ?? '').includes(session)) return EXPIRED
     const response = this.#runner.invoke('command', call)
     this.#responses.set(session, responses.set(seq, response))
-    this.#add(JSON.stringify(['respond', session, seq, floor, response] satisfies Step))
+    this.#add(['respond', session, seq, floor, response])
     return withStack(response, call, this.outcomes.at(-1)?.thrown)
   }
 
@@ -91,15 +90,14 @@ export class Batch {
   #endExcess(user: string): readonly string[] {
     const known = this.#ended.get(user)
     if (known !== undefined) return known
-    const ids = this.#context.machine.sessions.excessOf(user)
-    for (const id of ids)
-      this.#add(JSON.stringify(['respond', id, ENDED_FLOOR, ENDED_FLOOR, EXPIRED] satisfies Step))
+    const ids = this.#runner.machine.sessions.excessOf(user)
+    for (const id of ids) this.#add(['respond', id, ENDED_FLOOR, ENDED_FLOOR, EXPIRED])
     this.#ended.set(user, ids)
     return ids
   }
 
-  #add(step: string): void {
-    this.#runner.writes.add(step)
+  #add(step: Step): void {
+    this.#runner.writes.add(JSON.stringify(step))
   }
 }
 

@@ -1,6 +1,5 @@
 // Runs the application's functions within a batch. Each either succeeds and fits the quota, or changes nothing.
 import type { QuorateError } from '@quorate/core'
-import { repairBuiltIns } from '../../json/built-ins.ts'
 import { valueAt, watchErasure } from '../../json/new-fields.ts'
 import type { Field } from '../../json/new-fields.ts'
 import { copyOf } from '../../json/values.ts'
@@ -145,12 +144,6 @@ export class CommandRunner {
       this.#abort(error, before)
       throw error
     }
-  }
-
-  /** Restores the state, and first the built-in objects, which a stopped function may have changed. */
-  undo(): void {
-    repairBuiltIns()
-    this.writes.undo()
   }
 
   /**

@@ -73,17 +73,19 @@ interface Round {
 
 export class Executor {
   readonly #context: ProgramContext
-  readonly #checkNoMigration: () => void
+  readonly #migrator: { readonly isClaimed: boolean }
   #jobs: Job[] = []
   #requests = 0
   #bytes = 0
   #isRunning = false
+  /** Set after a slow timer has had a batch to itself. */
+  #isTurnOfRequests = false
   /** The last block of this host after which the state has been current. */
   #caughtUpAfterMs = -Infinity
 
-  constructor(context: ProgramContext, checkNoMigration: () => void) {
+  constructor(context: ProgramContext, migrator: { readonly isClaimed: boolean }) {
     this.#context = context
-    this.#checkNoMigration = checkNoMigration
+    this.#migrator = migrator
   }
 
   /** Resolves with a result for each request. No request starts after `timeoutMs`. */
@@ -214,7 +216,7 @@ export class Executor {
    * changes. Resolves with `undefined` if the batch could not start.
    */
   async #execute(): Promise<Round | undefined> {
-    const { machine, host, slow, timeMs } = this.#context
+    const { machine, host, name, slow, timeMs } = this.#context
     // While this host was blocked, another may have run these requests and timers.
     const wasBlocked = this.#caughtUpAfterMs < slow.blockedAtMs
     if (wasBlocked) {
@@ -227,7 +229,8 @@ export class Executor {
       if (this.#caughtUpAfterMs < slow.blockedAtMs && (!wasBlocked || slow.committing)) return
       if (machine.applying !== undefined || !machine.fitsProgram) return
       checkNotHeld(this.#context)
-      this.#checkNoMigration()
+      if (this.#migrator.isClaimed)
+        throw new QuorateError('UNAVAILABLE', `${name} is being migrated`)
       const [base, beganMs] = [machine.requireLedger().revision, host.clock.now()]
       this.#finishWhere(({ untilMs }) => untilMs <= beganMs)
       const nowMs = machine.program.hasContext ? timeMs?.() : undefined
@@ -254,8 +257,12 @@ export class Executor {
     const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
     const isFull = (share: number): boolean =>
       host.clock.now() - beganMs > share * BATCH_MS_MAX || batch.length > share * lengthMax
-    for (const timer of nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX))
+    const skipsTimers = nowMs === undefined || (this.#isTurnOfRequests && this.#requests > 0)
+    for (const timer of skipsTimers ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX))
       if (this.#perform(round, { type: 'timer', ...timer }) === undefined || isFull(0.5)) break
+    // Some clocks limit only a whole batch, so no function may start after a slow one.
+    this.#isTurnOfRequests = !!round.running && host.clock.now() - beganMs > BATCH_MS_MAX
+    if (this.#isTurnOfRequests) return
     for (const job of this.#jobs) {
       const results: Result[] = []
       pending.set(job, results)
@@ -265,7 +272,7 @@ export class Executor {
           // Commands must not queue behind background work. The sweep submits the rest again.
           while (job.results.length + results.length < job.requests.length)
             results.push(NOT_MIGRATED)
-          break
+          if (!isFull(1)) break
         }
         if (isFull(1)) return
       }
@@ -305,14 +312,9 @@ export class Executor {
     else if (slow.mustWait(run)) return undefined
     else round.begin(run, limits[option])
     round.running = [work, run]
-    round.batch.failWith(failure)
-    try {
-      if (work.type !== 'timer') return round.batch.run(work)
-      round.batch.fire(work.id, work.key)
-      return ''
-    } finally {
-      round.batch.failWith(undefined)
-    }
+    if (work.type !== 'timer') return round.batch.run(work, failure)
+    round.batch.fire(work.id, work.key, failure)
+    return ''
   }
 
   /** Each run of a repeating timer has its own id, which is the one that release 0.4.0 stores for an interruption. */

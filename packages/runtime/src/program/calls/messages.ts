@@ -69,7 +69,7 @@ export const MIGRATED = '{"value":true}'
 /** The response to a {@link MigrateRequest} for which there was no time or space. */
 export const NOT_MIGRATED = '{"value":false}'
 
-/** The result of a function, what it threw, or that it was not run because its session has ended. */
+/** The result of a function, or what it threw. */
 export interface Response {
   readonly value?: unknown
   readonly error?: {
@@ -77,10 +77,9 @@ export interface Response {
     readonly message: string
     readonly code?: unknown
     /** Present if the error is an `ApplicationError`. */
-    readonly details?: object
+    readonly details?: object | undefined
   }
   readonly stack?: string
-  readonly expired?: true
 }
 
 /** The response to a call whose session has ended. */
@@ -118,33 +117,32 @@ export function resultResponse(name: string, value: unknown): string {
   throw new QuorateError('LIMIT_EXCEEDED', message)
 }
 
-/** The response for what a function has thrown. It never throws itself, which would fail the other calls of a batch. */
+/** The response for what a function has thrown. */
 export function errorResponse(thrown: unknown): string {
-  try {
-    return encodeError(thrown)
-  } catch {
-    return encodeError('the function threw a value that cannot be read; throw an Error')
-  }
+  return JSON.stringify({ error: errorOf(thrown) })
 }
 
 /** Like {@link errorResponse}, for a command that every replica runs. All releases must record the same response. */
 export function replayedErrorResponse(thrown: unknown): string {
-  const { name, message, code } = (JSON.parse(errorResponse(thrown)) as Required<Response>).error
+  const { name, message, code } = errorOf(thrown)
   return JSON.stringify({ error: { name, message, code: textOf(code) } })
 }
 
-function encodeError(thrown: unknown): string {
-  const { name, message, code } = isContainer(thrown)
-    ? thrown
-    : ({ message: String(thrown) } as Container)
-  return JSON.stringify({
-    error: {
+/** What callers learn of a thrown value. It never throws itself, which would fail the other calls of a batch. */
+export function errorOf(thrown: unknown): Required<Response>['error'] {
+  try {
+    const { name, message, code } = isContainer(thrown)
+      ? thrown
+      : ({ message: String(thrown) } as Container)
+    return {
       name: textOf(name) ?? 'Error',
       message: textOf(message) ?? '',
       code: textOf(code) ?? (name === 'QuorateError' ? undefined : dataOf(code)),
       details: thrown instanceof ApplicationError ? (dataOf(thrown.details) ?? {}) : undefined,
-    },
-  })
+    }
+  } catch {
+    return errorOf('the function threw a value that cannot be read; throw an Error')
+  }
 }
 
 function textOf(value: unknown): string | undefined {

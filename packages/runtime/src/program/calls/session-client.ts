@@ -4,7 +4,7 @@ import { QuorateError, decodeUtf8, encodeUtf8, exactJson, isQuorateError } from 
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { timeoutOf, within } from '../../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
-import { POSTPONED } from './messages.ts'
+import { EXPIRED, POSTPONED } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry } from '../../time/retry.ts'
 
@@ -62,7 +62,7 @@ export class SessionClient {
     const seq = ++this.#seq
     // Set by the first attempt with an unknown outcome.
     let pinnedSession: string | undefined
-    const attempt = async (left: CallOptions): Promise<Response> => {
+    const attempt = async (left: CallOptions): Promise<string> => {
       const { clock } = this.#channel
       const deadline = clock.now() + timeoutOf(left)
       const known = pinnedSession ?? this.#session
@@ -75,21 +75,21 @@ export class SessionClient {
           ? left
           : { ...left, timeoutMs: Math.max(1, Math.ceil(deadline - clock.now())) }
       const request = `{"type":"call","session":${JSON.stringify(session)},"seq":${seq},"floor":${floor},${invocation}}`
-      let response: Response
+      let response: string
       try {
-        response = JSON.parse(await this.#channel.send(request, rest)) as Response
+        response = await this.#channel.send(request, rest)
       } catch (error) {
         if (isQuorateError(error, 'OUTCOME_UNKNOWN')) pinnedSession = session
         throw error
       }
-      if (response.expired !== true) return response
+      if (response !== EXPIRED) return response
       if (this.#session === session) this.#session = undefined
       throw new QuorateError('SESSION_EXPIRED', 'the session was evicted', {
         retryable: pinnedSession === undefined,
       })
     }
     this.#pending.add(seq)
-    let response: Response
+    let response: string
     try {
       response = await retry(this.#channel.clock, name, options, attempt)
     } catch (cause) {
@@ -100,7 +100,7 @@ export class SessionClient {
     } finally {
       this.#pending.delete(seq)
     }
-    return valueOf(response)
+    return parsedValueOf(response)
   }
 
   async query(
@@ -115,7 +115,7 @@ export class SessionClient {
     const response = await retry(this.#channel.clock, name, options, async (left) =>
       unlessPostponed(decodeUtf8(await query(bytes, left))),
     )
-    return valueOf(JSON.parse(response) as Response)
+    return parsedValueOf(response)
   }
 
   #invocationOf(name: string, args: readonly unknown[], key?: string): string {
@@ -132,19 +132,16 @@ export class SessionClient {
   async #open(options: CallOptions): Promise<string> {
     const { clock, random, initial } = this.#channel
     const timeoutMs = timeoutOf(options)
-    this.#opening ??= this.#send(
-      JSON.stringify({ type: 'open', nonce: random.below(2 ** 30), initial } satisfies Request),
-      { timeoutMs },
-    )
-      .then((response) => void (this.#session = valueOf(response) as string))
+    this.#opening ??= this.#channel
+      .send(
+        JSON.stringify({ type: 'open', nonce: random.below(2 ** 30), initial } satisfies Request),
+        { timeoutMs },
+      )
+      .then((response) => void (this.#session = parsedValueOf(response) as string))
       .finally(() => (this.#opening = undefined))
     await within(clock, this.#opening, timeoutMs, options)
     if (this.#session !== undefined) return this.#session
     throw new QuorateError('TIMEOUT', 'the session was not opened in time')
-  }
-
-  async #send(request: string, options: CallOptions): Promise<Response> {
-    return JSON.parse(await this.#channel.send(request, options)) as Response
   }
 }
 
@@ -159,12 +156,13 @@ export function invocationOf(name: string, args: readonly unknown[], key?: strin
 
 /** Returns the response to a query. Throws a retryable error if the query has not run. */
 export function unlessPostponed(response: string): string {
-  if (response === POSTPONED) valueOf(JSON.parse(response) as Response)
+  if (response === POSTPONED) parsedValueOf(response)
   return response
 }
 
 /** The value of a response. Throws its error. */
-export function valueOf({ value, error, stack }: Response): unknown {
+export function parsedValueOf(response: string): unknown {
+  const { value, error, stack } = JSON.parse(response) as Response
   if (error === undefined) return value
   if (error.name === 'QuorateError') throw new QuorateError(error.code as ErrorCode, error.message)
   const { name, message, details } = error

@@ -7,7 +7,7 @@ import type { Host } from '../../api/host.ts'
 import { repairBuiltIns } from '../../json/built-ins.ts'
 import { noticesOf } from '../../rpc/notices.ts'
 import { ignore } from '../../time/waiting.ts'
-import { GRACE_MS, watch } from './time-limits.ts'
+import { GRACE_MS, runWithin } from './time-limits.ts'
 
 /** A host whose notices have ceased for this long has failed. */
 const SILENCE_MS = 3_000
@@ -78,7 +78,11 @@ export class SlowFunctions {
       const run = (begin: (label: string, limitMs?: number) => void): void => {
         beganMs = clock.now()
         try {
-          work((next, lowerMs) => begin(labelOf((last = next)), lowerMs))
+          work((next, lowerMs) => {
+            // The stop of the previous function can still land in `begin`.
+            begin(labelOf(next), lowerMs)
+            last = next
+          })
         } catch (error) {
           settle = () => reject(error as Error)
         }
@@ -101,7 +105,17 @@ export class SlowFunctions {
         if (hasFinished) return logger.warn(fields, `a slow ${last.kind} has blocked this host`)
         logger.error(fields, `a ${last.kind} was stopped at its time limit`)
       }
-      watch(clock, { limitMs, beacon: noticesOf(clock).beacon?.(), run, end })
+      if (clock.watch === undefined) end(runWithin(clock, limitMs, () => run(ignore)))
+      else clock.watch({ limitMs, beacon: noticesOf(clock).beacon?.(), run, end })
+    })
+  }
+
+  /** Runs one function, unless it was stopped before. Resolves with whether it has finished. */
+  async runOne(run: Run, limitMs: number, work: () => unknown): Promise<boolean> {
+    if (this.wasStopped(run)) return false
+    return this.run(limitMs, (begin) => {
+      begin(run)
+      work()
     })
   }
 

@@ -1,7 +1,6 @@
 // The time limits of the application's functions (ADR 100), and the errors of a function that has not finished.
 import { QuorateError, checkInteger, crc32c, isQuorateError } from '@quorate/core'
-import type { Clock, WatchedWork } from '@quorate/core'
-import { ignore } from '../../time/waiting.ts'
+import type { Clock } from '@quorate/core'
 import { bytesOf } from '../calls/messages.ts'
 
 const LIMIT_MS_MIN = 250
@@ -34,13 +33,11 @@ export function recordLimitOf({
   return migrationTimeoutMs < functionTimeoutMs ? 'migrationTimeoutMs' : 'functionTimeoutMs'
 }
 
-/** `Clock.watch`, or as much of it as the clock can do. */
-export function watch(clock: Clock, work: WatchedWork): void {
-  if (clock.watch !== undefined) return clock.watch(work)
-  if (clock.runWithin !== undefined && work.limitMs !== Infinity)
-    return work.end(clock.runWithin(work.limitMs, () => work.run(ignore)))
-  work.run(ignore)
-  work.end(true)
+/** `Clock.runWithin`, if the clock has it and there is a limit. */
+export function runWithin(clock: Clock, limitMs: number, work: () => void): boolean {
+  if (clock.runWithin !== undefined && limitMs !== Infinity) return clock.runWithin(limitMs, work)
+  work()
+  return true
 }
 
 /** A short key for a string of any length. Keys are stored, so the format must stay. */

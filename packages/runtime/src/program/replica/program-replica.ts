@@ -74,10 +74,7 @@ export class ProgramReplica {
     this.#context = context
     this.#queries = new Queries(context)
     this.#migrator = new Migrator(context)
-    this.#executor = new Executor(context, () => {
-      if (this.#migrator.isClaimed)
-        throw new QuorateError('UNAVAILABLE', `${name} is being migrated`)
-    })
+    this.#executor = new Executor(context, this.#migrator)
     const sweep = new RecordSweep(context, (requests, options) => this.submit(requests, options))
     this.#jobs = [
       new BackgroundJob(host.clock, sweep),
@@ -208,19 +205,13 @@ export class ProgramReplica {
     return encodeUtf8(page.slice(1))
   }
 
-  /**
-   * Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version.
-   *
-   * @param limited - the name of `read`, if it runs under the time limit
-   */
+  /** Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version. */
   async whenReadable<T>(
     mode: ReadMode,
     options: CallOptions,
     read: () => T,
-    limited?: string,
   ): Promise<T | undefined> {
     await this.#context.replica.readBarrier(mode, options)
-    if (limited !== undefined) return this.#queries.select(limited, options, read)
     return this.#queries.whenReadable(options, read)
   }
 

@@ -54,26 +54,19 @@ export class Queries {
 
   /** Resolves with the responses to the first queries: at least one, unless there are no queries. */
   async runPage(queries: readonly string[], options: CallOptions): Promise<string[] | undefined> {
+    const { machine, slow } = this.#context
     const responses: string[] = []
     // After a stop, the next round finds the query among those that must fail.
     do {
-      const ran = await this.#runLimited(options, (begin) => this.#fill(responses, queries, begin))
-      if (ran === undefined) return undefined
+      if (!this.#isReadable && !(await this.whenReadable(options, () => true))) return undefined
+      await slow.run(machine.program.limits.functionTimeoutMs, (begin) => {
+        // The state may become unreadable before the watchdog starts the page.
+        if (this.#isReadable) this.#fill(responses, queries, begin)
+      })
     } while (responses.length === 0 && queries.length > 0)
     for (const response of responses)
       if (response !== POSTPONED) this.#context.onRun?.('query', isErrorResponse(response))
     return responses
-  }
-
-  /** Like `whenReadable`, under the time limit. */
-  async select<T>(name: string, options: CallOptions, read: () => T): Promise<T | undefined> {
-    let value: T | undefined
-    const hasFinished = await this.#runLimited(options, (begin) => {
-      begin(this.#context.runOf('query', name, ''))
-      value = read()
-    })
-    if (hasFinished === false) throw stoppedError(name, this.#context.machine.program.limits)
-    return value
   }
 
   async #runWaiting(options: CallOptions): Promise<void> {
@@ -92,23 +85,6 @@ export class Queries {
       while ((waiting[0]?.untilMs ?? Infinity) < this.#context.host.clock.now())
         waiting.shift()?.resolve(POSTPONED)
     }
-  }
-
-  /** Resolves with whether `work` has finished. The state may become unreadable before the watchdog starts it. */
-  async #runLimited(
-    options: CallOptions,
-    work: (begin: Begin) => void,
-  ): Promise<boolean | undefined> {
-    const { machine, slow } = this.#context
-    while (this.#isReadable || (await this.whenReadable(options, () => true))) {
-      let hasStarted = false
-      const hasFinished = await slow.run(machine.program.limits.functionTimeoutMs, (begin) => {
-        hasStarted = this.#isReadable
-        if (hasStarted) work(begin)
-      })
-      if (hasStarted) return hasFinished
-    }
-    return undefined
   }
 
   get #isReadable(): boolean {

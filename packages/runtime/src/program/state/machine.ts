@@ -47,7 +47,7 @@ import type {
 import { ReplayDraft } from '../../compat/replay-draft.ts'
 import type { Change } from '../../json/changes.ts'
 import { Draft } from '../../json/draft.ts'
-import { missingFields, valueAt } from '../../json/new-fields.ts'
+import { addFields, missingFields } from '../../json/new-fields.ts'
 import type { Field } from '../../json/new-fields.ts'
 import { decodeTree, encodeTree } from '../../json/snapshot.ts'
 import { Tree } from '../../json/tree.ts'
@@ -283,7 +283,7 @@ export class ProgramMachine implements StateMachine {
    * Replaces the state, timers, sessions and ledger in one step, after all have been decoded. Until
    * then queries see the old state, and a snapshot that is refused changes nothing.
    */
-  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  async restore(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<void> {
     const tree = await decodeTree(inTurns(this.#clock, chunks))
     const { root } = tree
     const { format, sessions, ledger } = root as unknown as Saved
@@ -453,8 +453,7 @@ export class ProgramMachine implements StateMachine {
     const fields = this.form.newFields(this.ledger.initial, declaration.initial)
     if (version !== this.ledger.version || fields.length === 0) return STALE
     const initial = copyOf(this.ledger.initial, 'initial')
-    for (const [path, key, value] of fields)
-      (valueAt(initial, path) as Container)[key] = copyOf(value, key)
+    addFields(initial, fields)
     for (const [path, key, value] of missingFields(this.state, fields))
       this.tree.apply(['set', ['state', ...path], key, value])
     this.ledger = { version, revision, initial }

@@ -1,5 +1,7 @@
 // Checks that a request's key belongs to the shard that has received it.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, encodeUtf8 } from '@quorate/core'
+
+export const KEY_BYTES_MAX = 1_024
 
 /** The place of a group among the shards of its store. */
 export interface Placement {
@@ -17,4 +19,10 @@ export function checkPlacement(key: unknown, placement: Placement): void {
   if (shard === placement.shard) return
   const message = `the key belongs to shard ${shard}, but was sent to shard ${placement.shard}; give the client the partitioner of the hosts`
   throw new QuorateError('INVALID_ARGUMENT', message)
+}
+
+/** Whether a call can carry this key. */
+export function isCallKey(key: unknown): key is string {
+  if (typeof key !== 'string' || key.length > KEY_BYTES_MAX) return false
+  return key.length <= KEY_BYTES_MAX / 3 || encodeUtf8(key).length <= KEY_BYTES_MAX
 }

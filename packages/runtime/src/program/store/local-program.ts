@@ -45,7 +45,7 @@ export class LocalProgram {
   async upgraded(program: Program): Promise<LocalProgram> {
     const next = new LocalProgram(program, this.#context)
     const { machine } = next
-    await machine.restore(streamOf([...this.machine.snapshot()]))
+    await machine.restore([...this.machine.snapshot()])
     if (machine.version < program.version) next.#raiseVersion()
     else if (!machine.fitsProgram) next.#apply(machine.declaration)
     for (const key of Array.from(machine.records.keys()))
@@ -86,8 +86,4 @@ export class LocalProgram {
     // oxlint-disable-next-line typescript/no-floating-promises -- only a batch of several pages is applied asynchronously
     this.machine.apply([{ index, payload: encodeEntry(header, text) }])
   }
-}
-
-async function* streamOf(chunks: readonly Uint8Array[]): AsyncIterable<Uint8Array> {
-  yield* chunks
 }

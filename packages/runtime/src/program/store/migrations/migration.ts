@@ -2,11 +2,10 @@
 // each of a million records would block the host for many times as long.
 import type { Change } from '../../../json/changes.ts'
 import { diff } from '../../../json/diff.ts'
-import { missingFields, newFields, valueAt } from '../../../json/new-fields.ts'
+import { addFields, missingFields, newFields } from '../../../json/new-fields.ts'
 import type { Field } from '../../../json/new-fields.ts'
 import { copyTree } from '../../../json/snapshot.ts'
 import { Tree } from '../../../json/tree.ts'
-import { copyOf } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
 import type { ProgramContext } from '../../replica/context.ts'
 import type { Ledger } from '../../state/machine.ts'
@@ -46,8 +45,7 @@ export function* migrationSteps(
     )
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
-      const work = runMigration.bind(undefined, migration, copy['state'], undefined)
-      limit(work)
+      limit(runMigration.bind(undefined, migration, copy['state'], undefined))
       yield []
     }
     addMissing(copy, fields)
@@ -61,8 +59,7 @@ export function* migrationSteps(
 
 function addMissing(root: Container, fields: readonly Field[]): void {
   const state = root['state'] as Container
-  for (const [path, key, value] of missingFields(state, fields))
-    (valueAt(state, path) as Container)[key] = copyOf(value, key)
+  addFields(state, missingFields(state, fields))
 }
 
 /** A copy without shared objects or prototypes, which the next migration would get if it were deployed on its own. */

@@ -17,7 +17,7 @@ import type { Report } from '../../replica/peers.ts'
 import { Upload, catchUp, propose } from '../../batches/proposer.ts'
 import { migrationCodeOf } from '../records/record-migration.ts'
 import { recordRunOf, tryMigrations } from '../records/trial-migration.ts'
-import type { Begin, Run } from '../../limits/slow-functions.ts'
+import type { Run } from '../../limits/slow-functions.ts'
 import { stackOf } from '../../calls/stacks.ts'
 import { isStop, stoppedError } from '../../limits/time-limits.ts'
 
@@ -164,13 +164,8 @@ export class Migrator {
   }
 
   async #runLimited(work: () => void): Promise<void> {
-    const [{ machine, slow }, run] = [this.#context, this.#run]
-    const { limits } = machine.program
-    const migrate = (begin: Begin): void => {
-      begin(run)
-      work()
-    }
-    if (slow.wasStopped(run) || !(await slow.run(limits.migrationTimeoutMs, migrate)))
+    const { limits } = this.#context.machine.program
+    if (!(await this.#context.slow.runOne(this.#run, limits.migrationTimeoutMs, work)))
       throw stoppedError('its function', limits, 'migrationTimeoutMs')
   }
 

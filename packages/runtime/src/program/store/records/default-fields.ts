@@ -5,7 +5,7 @@
 // If old code replaces an object during a rolling deployment, the new release therefore adds its fields again.
 import { newFields, valueAt } from '../../../json/new-fields.ts'
 import type { Field } from '../../../json/new-fields.ts'
-import { copyOf, isContainer } from '../../../json/values.ts'
+import { isContainer } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
 import type { StoredRecord } from './record.ts'
 
@@ -18,11 +18,6 @@ export function fieldsToAdd(
 ): readonly Field[] {
   if (hasAll(state, defaults)) return NONE
   return newFields(state, defaults).filter((field) => removed?.includes(pathText(field)) !== true)
-}
-
-export function addFields(state: Container, fields: readonly Field[]): void {
-  for (const [path, key, value] of fields)
-    (valueAt(state, path) as Container)[key] = copyOf(value, key)
 }
 
 /** The value of `removed` after a function has run on a complete record. It is the same array if nothing has changed. */

@@ -1,11 +1,11 @@
 // The form of a store with `perKey`: each key has a record with its own state, version and timers.
-import { QuorateError, defined, encodeUtf8 } from '@quorate/core'
+import { QuorateError, defined } from '@quorate/core'
 import { ROOT } from '../../../json/effects.ts'
 import type { Position } from '../../../json/effects.ts'
 import { emptyLike } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
 import type { Invocation } from '../../calls/messages.ts'
-import { checkPlacement } from '../../state/placement.ts'
+import { KEY_BYTES_MAX, checkPlacement, isCallKey } from '../../state/placement.ts'
 import { invoke } from '../../program.ts'
 import type { ShardState, StateForm } from '../../state/state-form.ts'
 import { fieldsToAdd } from './default-fields.ts'
@@ -15,7 +15,6 @@ import { changeRecord } from './record-writes.ts'
 import { needsMigration } from './record.ts'
 import type { StoredRecord } from './record.ts'
 
-const KEY_BYTES_MAX = 1_024
 const RECORDS: Position = { parent: ROOT, key: 'state', depth: 1 }
 
 export const recordForm: StateForm = {
@@ -55,8 +54,7 @@ function checked(key: string | undefined): string {
 }
 
 function checkLength(key: string): void {
-  const mayBeLong = key.length * 3 > KEY_BYTES_MAX
-  if (!mayBeLong || encodeUtf8(key.slice(0, KEY_BYTES_MAX + 1)).length <= KEY_BYTES_MAX) return
+  if (isCallKey(key)) return
   const message = `a key must have at most ${KEY_BYTES_MAX} bytes; use a shorter id or a hash`
   throw new QuorateError('LIMIT_EXCEEDED', message)
 }

@@ -1,6 +1,6 @@
 // Computes a copy of one record in this host's version. A batch stores the copy, and a query only reads it.
 import { QuorateError, exactJson } from '@quorate/core'
-import { valueAt } from '../../../json/new-fields.ts'
+import { addFields, valueAt } from '../../../json/new-fields.ts'
 import { STATE_DEPTH_MAX, TOO_DEEP, withoutPrototypes } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
 import { commandContext } from '../command-context.ts'
@@ -11,7 +11,7 @@ import type { Invocation } from '../../calls/messages.ts'
 import { runMigration } from '../../program.ts'
 import type { Program } from '../../program.ts'
 import { keyOf } from '../../limits/time-limits.ts'
-import { addFields, fieldsToAdd, removedFields } from './default-fields.ts'
+import { fieldsToAdd, removedFields } from './default-fields.ts'
 import type { StoredRecord } from './record.ts'
 
 /**

@@ -5,9 +5,10 @@ import type { Scope } from '../command-context.ts'
 import type { Runner } from '../../state/state-form.ts'
 import { failedTimers } from '../timers/failed-timers.ts'
 import { FAILURES_ID } from '../timers/stored-timers.ts'
-import { addFields, fieldsToAdd, removedFields } from './default-fields.ts'
+import { fieldsToAdd, removedFields } from './default-fields.ts'
 import { outlivesRecord } from './record.ts'
 import type { MigrationFailure, StoredRecord } from './record.ts'
+import { addFields } from '../../../json/new-fields.ts'
 
 type Writer = Pick<Runner, 'machine' | 'writes'>
 

@@ -4,7 +4,7 @@ import type { ProgramContext } from '../../replica/context.ts'
 import { errorText } from '../timers/failed-timers.ts'
 import { errorResponse } from '../../calls/messages.ts'
 import { MigrationError } from '../migrations/migration.ts'
-import type { Begin, Run } from '../../limits/slow-functions.ts'
+import type { Run } from '../../limits/slow-functions.ts'
 import { keyOf, recordLimitOf, stoppedError } from '../../limits/time-limits.ts'
 import type { RecordIndex } from './record-index.ts'
 import { migratedCopy, migrationCodeOf } from './record-migration.ts'
@@ -29,16 +29,9 @@ export async function tryMigrations(context: ProgramContext): Promise<void> {
   for (const [key, record] of sample) {
     // A trial changes nothing, so it holds no revision.
     const run = { ...recordRunOf(context, key), revision: 0 }
-    const migrate = (begin: Begin): void => {
-      begin(run)
-      migratedCopy(program, record, { key, shard, now })
-    }
+    const migrate = (): unknown => migratedCopy(program, record, { key, shard, now })
     try {
-      if (
-        !context.slow.wasStopped(run) &&
-        (await context.slow.run(program.limits[option], migrate))
-      )
-        return
+      if (await context.slow.runOne(run, program.limits[option], migrate)) return
       // A stop blocks the host for the whole limit, so a few must do.
       if (failures.unshift(stoppedError('the migration', program.limits, option)) >= FAILURES_MIN)
         break

@@ -35,7 +35,6 @@ export interface LocalShard {
 }
 
 export class ShardTasks {
-  readonly shard: ShardId
   readonly survey: BackgroundJob
   readonly #context: ShardTasksContext
   readonly #local: LocalShard
@@ -45,7 +44,6 @@ export class ShardTasks {
   #turn = 0
 
   constructor(context: ShardTasksContext, local: LocalShard) {
-    this.shard = local.shard
     this.#context = context
     this.#local = local
     this.survey = new BackgroundJob(context.host.clock, {

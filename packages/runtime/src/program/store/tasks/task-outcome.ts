@@ -2,7 +2,7 @@
 import { encodeUtf8 } from '@quorate/core'
 import { copyOf } from '../../../json/values.ts'
 import { ApplicationError } from '../../calls/application-error.ts'
-import { errorResponse } from '../../calls/messages.ts'
+import { errorOf } from '../../calls/messages.ts'
 import type { Response } from '../../calls/messages.ts'
 import type { StoredTask } from './stored-task.ts'
 
@@ -39,10 +39,6 @@ export function outcomeOfResult(
 export function outcomeOfError(thrown: unknown, requestBytesMax: number): TaskOutcome {
   const error = shortened(errorOf(thrown), requestBytesMax)
   return { step: 'fail', error, isFinal: thrown instanceof ApplicationError }
-}
-
-function errorOf(thrown: unknown): TaskError {
-  return (JSON.parse(errorResponse(thrown)) as Required<Response>).error
 }
 
 function shortened(error: TaskError, requestBytesMax: number): TaskError {

@@ -1,6 +1,6 @@
 // Runs a step of a task within a batch.
 import type { CommandRunner } from '../../batches/command-runner.ts'
-import { recordFailure } from '../timers/failed-timers.ts'
+import { errorText, recordFailure } from '../timers/failed-timers.ts'
 import { isTask } from '../timers/stored-timers.ts'
 import type { StoredTask } from './stored-task.ts'
 import { runTaskStep } from './task-steps.ts'
@@ -27,12 +27,12 @@ export function runTaskRequest(runner: CommandRunner, request: TaskRequest): boo
         else timers[id] = timer
         // An `ApplicationError` that a command handles, such as a declined card, needs no operator.
         if (error !== undefined && (timer === undefined || error.details === undefined))
-          recordFailure(
-            timers,
-            id,
-            { ...current, kind: 'task', at: nowMs },
-            JSON.stringify({ error }),
-          )
+          recordFailure(timers, id, {
+            ...current,
+            kind: 'task',
+            at: nowMs,
+            error: errorText({ error }),
+          })
       }
       isAccepted = runTaskStep(timers[id] as StoredTask, request, {
         nowMs,

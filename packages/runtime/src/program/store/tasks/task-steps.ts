@@ -73,12 +73,7 @@ export function runTaskStep(
     else {
       const delayMs = backoffMs(failures - 1, BACKOFF_MS.min, BACKOFF_MS.max, context.random)
       const at = nowMs + Math.ceil(delayMs)
-      Object.assign(task, {
-        at,
-        failures,
-        lease: undefined,
-        error: errorText(JSON.stringify(request)),
-      })
+      Object.assign(task, { at, failures, lease: undefined, error: errorText(request) })
     }
   } else if (request.step === 'release') Object.assign(task, { at: nowMs, lease: undefined })
   else task.at = nowMs + TASK_LEASE_MS

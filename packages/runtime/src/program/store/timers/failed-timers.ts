@@ -20,20 +20,15 @@ export function failedTimers(timers: StoredTimers): readonly (readonly [string, 
 }
 
 /** The error of a response, short enough to store. */
-export function errorText(response: string): string {
-  const { error } = JSON.parse(response) as Response
+export function errorText(response: string | Response): string {
+  const { error } = typeof response === 'string' ? (JSON.parse(response) as Response) : response
   return `${error?.name}: ${error?.message}`.slice(0, ERROR_LENGTH_MAX)
 }
 
-/** Records that a timer has failed with `response`. `timers` must belong to a draft. */
-export function recordFailure(
-  timers: StoredTimers,
-  id: string,
-  timer: Omit<FailedTimer, 'error'>,
-  response: string,
-): void {
-  const { kind, at, name, user, key } = timer
-  const failed: FailedTimer = { kind, at, name, user, key, error: errorText(response) }
+/** Records that a timer has failed, without its arguments. `timers` must belong to a draft. */
+export function recordFailure(timers: StoredTimers, id: string, timer: FailedTimer): void {
+  const { kind, at, name, user, key, error } = timer
+  const failed: FailedTimer = { kind, at, name, user, key, error }
   const failures = failureLogIn(timers)?.failures
   if (failures === undefined) {
     timers[FAILURES_ID] = newFailureLog({ [id]: failed })

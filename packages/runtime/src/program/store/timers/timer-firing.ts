@@ -1,7 +1,7 @@
 // What a batch does with a timer that is due, or that an operator cancels.
 import { footprint } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
-import { cancelTimer, forgetFailure, recordFailure } from './failed-timers.ts'
+import { cancelTimer, errorText, forgetFailure, recordFailure } from './failed-timers.ts'
 import { isErrorResponse } from '../../calls/messages.ts'
 import { isTimer } from './stored-timers.ts'
 import type { StoredTimer } from './stored-timers.ts'
@@ -51,7 +51,7 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
   if (runner.refusals > refusals || isUnknown) postpone(runner, due, timer)
   else if (isErrorResponse(response))
     runner.changeTimers(key, (timers) =>
-      recordFailure(timers, id, { ...timer, at: runner.now() }, response),
+      recordFailure(timers, id, { ...timer, at: runner.now(), error: errorText(response) }),
     )
 }
 
