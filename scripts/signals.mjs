@@ -10,7 +10,7 @@ const { ppid } = process
  * shell, and a script cannot replace the shell with `exec`, which cmd.exe lacks.
  */
 export function endWithNpm() {
-  if (process.env.npm_lifecycle_event === undefined) return
+  if (process.env['npm_lifecycle_event'] === undefined) return
   const timer = setInterval(() => {
     if (process.ppid === ppid) return
     clearInterval(timer)

@@ -153,6 +153,8 @@ export interface ShardChannel {
   listKeys?(range: KeyRange, options: CallOptions): Promise<StoreKeysPage>
 }
 
+type KeysRequest = Omit<StoreKeysOptions, 'prefix' | 'after'> &
+  Partial<Record<'prefix' | 'after', Key | readonly KeyPart[] | undefined>>
 type UntypedCalls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
 type UntypedQueries = Record<string, (state: never, ...args: unknown[]) => unknown>
 
@@ -232,7 +234,7 @@ export class ShardCalls {
     return Object.fromEntries(names.map((name) => [name, query.bind(undefined, name)]))
   }
 
-  async keys(options: StoreKeysOptions = {}): Promise<StoreKeysPage> {
+  async keys(options: KeysRequest = {}): Promise<StoreKeysPage> {
     rejectUnknownOptions(options, ['prefix', 'after', 'limit', 'timeoutMs', 'signal'], 'keys')
     const { prefix, after, limit, ...within } = options
     const { listKeys } = this.#channel

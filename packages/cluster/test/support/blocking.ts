@@ -3,7 +3,7 @@
 import type { Clock, WorkNotice } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { SimCluster } from '@quorate/sim'
-import { noticesOf } from '../../../runtime/src/rpc/notices.ts'
+import { noticesOf } from '@quorate/runtime/internal'
 
 const SHORT_MS_MAX = 500
 
