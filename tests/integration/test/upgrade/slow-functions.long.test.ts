@@ -15,6 +15,8 @@ async function upgrade(algorithm: string): Promise<unknown> {
   const { processes, root } = await processHosts('./slow-process.ts', IDS, algorithm)
   await writeFile(join(root, 'released.mjs'), `export * from ${JSON.stringify(library)}`)
   const call = (id: string, name: string, ...args: string[]) => processes.call(id, 0, name, args)
+  // The timer may block the shard before the response is sent, so the test waits only for its start.
+  const plan = (id: string, label: string) => void call(id, 'plan', label).catch(() => {})
   const starts = (label: string) => readFile(join(root, `${label}.starts`), 'utf8').catch(() => '')
   const finish = (label: string) => writeFile(join(root, `${label}.gate`), '')
   const restart = (id: string) => processes.kill(id).then(() => processes.start(id, 1))
@@ -27,7 +29,7 @@ async function upgrade(algorithm: string): Promise<unknown> {
 
   // Release 0.4.0 stores a claim before the third start. Its host is upgraded, and must end that claim.
   await Promise.all(IDS.map((id) => processes.start(id, 0)))
-  await call('a', 'plan', 'claimed')
+  plan('a', 'claimed')
   const [first, second, third] = await blocked('claimed', /(.)\1\1/)
   await processes.kill(first)
   await finish('claimed')
@@ -41,7 +43,7 @@ async function upgrade(algorithm: string): Promise<unknown> {
   await restart(third)
 
   // The function outlasts its host's leadership and connections. Keys stay available, and it starts nowhere else.
-  await call(third, 'plan', 'announced')
+  plan(third, 'announced')
   const [host, other] = await blocked('announced')
   const waiting = call(other, 'done')
   await expect.poll(() => call(other, 'peers'), POLL).not.toContain(host)
@@ -53,7 +55,7 @@ async function upgrade(algorithm: string): Promise<unknown> {
   ])
 
   // The others take over from a host that stays down, without waiting for the limit.
-  await call(other, 'plan', 'killed')
+  plan(other, 'killed')
   const [lost, survivor] = await blocked('killed')
   await processes.sleep(1_500)
   await processes.kill(lost)
