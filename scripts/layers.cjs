@@ -14,7 +14,7 @@ const layers = {
     'replica json',
     'space',
     'lanes',
-    'snapshot health members',
+    'snapshot health members bootstrap',
     'rpc',
     'api metrics',
     'time',

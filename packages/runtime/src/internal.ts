@@ -31,3 +31,9 @@ export type { CancelRequest } from './program/calls/messages.ts'
 export { textBytes } from './json/values.ts'
 export { KEY_BYTES_MAX, isCallKey } from './program/state/placement.ts'
 export { noticesOf } from './rpc/notices.ts'
+export {
+  BOOTSTRAP_GRACE_MS,
+  BOOTSTRAP_WARN_MS,
+  checkBootstrapQuorum,
+  reachedQuorum,
+} from './bootstrap/quorum.ts'

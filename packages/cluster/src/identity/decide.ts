@@ -1,6 +1,6 @@
 // Decides how a host starts, and whether it may keep running. Pure: all evidence is passed in (ADR 53).
-import { QuorateError } from '@quorate/core'
 import type { ErrorCode, NodeId } from '@quorate/core'
+import { reachedQuorum } from '@quorate/runtime/internal'
 import { bootstrapConflict, layoutConflict } from './layout.ts'
 import { beganAlone, diskOf, isEstablished, isSolitary } from './record.ts'
 import type { Hello, HostRecord } from './record.ts'
@@ -62,13 +62,6 @@ export function decideStart(facts: StartFacts): Decision {
   if (state === 'new') return decideEmpty(facts)
   // A host that has had all of its shards has lost nothing: the option was left in its configuration.
   return { action: facts.rejoin && heldShards === undefined ? 'rejoin' : 'resume' }
-}
-
-/** @throws QuorateError `INVALID_OPTIONS` */
-export function checkBootstrapQuorum(value: unknown = 'majority'): void {
-  if (value === 'majority' || value === 'all') return
-  const message = `bootstrapQuorum must be "majority" or "all", got ${String(value)}`
-  throw new QuorateError('INVALID_OPTIONS', message)
 }
 
 /** Classifies a peer. */
@@ -218,14 +211,18 @@ function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision 
   )
   const absent = (present: readonly Hello[]): readonly NodeId[] =>
     members.filter((id) => ![own, ...present, ...legacy].some(({ host }) => host === id))
-  // Earlier disks do not matter if every member is empty. Otherwise an absent member may hold what they wrote.
-  const isUnanimous = absent(empty).length === 0
   const isFirstDisk = (one: Hello): boolean =>
     ![own, ...peers].some((other) => knowsOtherDisk(other, one))
-  const counted = isUnanimous ? empty : empty.filter(isFirstDisk)
-  const isMajority = absent(counted).length * 2 < members.length
-  const acceptsMajority = hasWaited && facts.bootstrapQuorum !== 'all'
-  if (isUnanimous || (acceptsMajority && isMajority && isFirstDisk(own))) {
+  const quorum = reachedQuorum({
+    self: own.host,
+    members,
+    empty: [own, ...empty, ...legacy].map(({ host }) => host),
+    unused: [...[own, ...empty].filter(isFirstDisk), ...legacy].map(({ host }) => host),
+    hasWaited,
+    bootstrapQuorum: facts.bootstrapQuorum,
+  })
+  if (quorum !== undefined) {
+    const counted = quorum === 'all' ? empty : empty.filter(isFirstDisk)
     const cluster = [own, ...counted].map(({ record }) => record.disk).sort()
     // If the majority includes 0.1.0 hosts, lists might not overlap: the cluster gets its id after their upgrade.
     return { action: 'bootstrap', cluster: cluster.length * 2 > members.length ? cluster : [] }

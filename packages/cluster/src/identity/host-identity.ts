@@ -2,6 +2,7 @@
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { GroupId, NodeId, Replica, Timer } from '@quorate/core'
 import type { GuardHandle } from '@quorate/runtime'
+import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '@quorate/runtime/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { adoptsPeer, decideStart, hasOtherInitialMap, relationOf, sharesHistory } from './decide.ts'
 import type { Decision, Refusal, Start, StartFacts } from './decide.ts'
@@ -24,10 +25,6 @@ import {
 } from './record.ts'
 import type { Hello, HostRecord, KvDiskState } from './record.ts'
 
-/** How long an empty host waits for all initial members before a majority is enough. */
-const GRACE_MS = 2_000
-/** An ordinary first start must not log a warning. */
-const WARN_AFTER_MS = 5_000
 const TICK_MS = 250
 /** An existing connection is reported after one turn of the transport and one of the host. */
 const CONNECT_TURNS = 3
@@ -442,11 +439,11 @@ export class HostIdentity implements KvIdentity {
         this.#claimedBy ??
         contacts.flatMap(([host, { legacy }]) => (legacy?.sharesData ? { host } : []))[0],
       rejoin,
-      mayBootstrap,
-      bootstrapQuorum: this.#context.bootstrapQuorum,
+      mayBootstrap: mayBootstrap && this.#handle?.bootstrap !== false,
+      bootstrapQuorum: this.#context.bootstrapQuorum ?? this.#handle?.bootstrapQuorum,
       refusesSeparateStores,
       unlistedBy: [...this.#unlistedBy].find((peer) => !this.#context.store.host.reachable(peer)),
-      hasWaited: this.#waitedMs >= GRACE_MS,
+      hasWaited: this.#waitedMs >= BOOTSTRAP_GRACE_MS,
       mayLackMap: mayLackMap && this.#starting === undefined,
     }
   }
@@ -490,7 +487,7 @@ export class HostIdentity implements KvIdentity {
     this.#recordLayout()
     if (this.#starting === undefined) {
       const contacts = [...this.#exchange.contacts.values()]
-      const isPatient = this.record.state === 'new' && this.#waitedMs < GRACE_MS
+      const isPatient = this.record.state === 'new' && this.#waitedMs < BOOTSTRAP_GRACE_MS
       // A connected peer that has not responded yet may know better.
       const isEarly = isPatient && contacts.some(({ hasResponded }) => !hasResponded)
       if (decision.action === 'wait') {
@@ -564,7 +561,7 @@ export class HostIdentity implements KvIdentity {
   #wait(reason: string): void {
     const { host, name } = this.#context.store
     this.#obstacle = `store "${name}" has not started on host ${host.id}: ${reason}`
-    if (this.#hasWarned || this.#waitedMs < WARN_AFTER_MS) return
+    if (this.#hasWarned || this.#waitedMs < BOOTSTRAP_WARN_MS) return
     this.#hasWarned = true
     host.logger.warn({ store: name }, this.#obstacle)
   }

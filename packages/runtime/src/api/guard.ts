@@ -59,6 +59,10 @@ export interface GuardHandle {
   readonly diskId: string
   /** Whether the host was created with `rejoin`. */
   readonly rejoin: boolean
+  /** The host's option `bootstrap`. */
+  readonly bootstrap?: boolean | undefined
+  /** The host's option `bootstrapQuorum`. */
+  readonly bootstrapQuorum?: 'majority' | 'all' | undefined
   /** Reads the service's host record. */
   read(): Promise<Uint8Array | undefined>
   /** Replaces the record; durable when it resolves. Calls must not overlap. */
@@ -67,7 +71,7 @@ export interface GuardHandle {
   admitted(peer: NodeId): void
   /**
    * Reports that this disk replaces a lost disk. If the storage was empty at this start, groups without a guard
-   * ignore their `members` from now on, and join. Returns those that have been bootstrapped already.
+   * bootstrap only if all their voters are empty. Returns those that a mere majority has bootstrapped already.
    */
   reportLoss(): readonly GroupId[]
   /** Removes the guard. */

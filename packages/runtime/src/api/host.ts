@@ -28,7 +28,7 @@ import type { GroupGuard, GuardHandle } from './guard.ts'
 
 /** Options of `createHost`. */
 export interface HostOptions {
-  /** Host ID, which must be unique in the cluster and must never be reused. */
+  /** Host ID, which must be unique in the cluster. A host keeps its ID when its disk is replaced. */
   readonly id: NodeId
   /**
    * Cluster name, the same on every host.
@@ -41,18 +41,34 @@ export interface HostOptions {
   /** Storage for logs and snapshots, such as `fsStorage()`. The host opens and closes it. */
   readonly storage: HostStorage
   /**
-   * Declares that this host has lost its storage, so that peers accept the replacement.
+   * Declares that this host has lost its storage.
    *
-   * The host's votes and acknowledgements are lost. Create its replicas without `members`; each
-   * replica waits until a leader readmits it. `members` is refused because the host cannot tell an
-   * old group from a new group. To create a new group, restart without this option once the
-   * replicas have caught up.
-   *
-   * Stores detect a lost disk without this option.
+   * The option is rarely needed, because an empty replica or store asks its peers, and joins without
+   * a vote if they have data. With `rejoin`, the host also never counts towards an empty majority: it
+   * creates a group only after all initial voters have reported that the group is new.
    *
    * @defaultValue `false`
    */
   readonly rejoin?: boolean | undefined
+  /**
+   * Whether this host may create a group or store that none of its peers has.
+   *
+   * Set it to `false` once all groups exist. Hosts that have lost their disks then wait for a host
+   * with data, even if they are a majority or the only initial voter.
+   *
+   * @defaultValue `true`
+   */
+  readonly bootstrap?: boolean | undefined
+  /**
+   * How many initial voters must report that they are empty before a group or store is created.
+   *
+   * A `'majority'` first waits two seconds for the other voters. If it reaches no host with data,
+   * it cannot tell lost disks from a first start, and creates the group again. `'all'` prevents
+   * that, but every initial voter must run when a group is created.
+   *
+   * @defaultValue `'majority'`
+   */
+  readonly bootstrapQuorum?: 'majority' | 'all' | undefined
   /**
    * Overrides of the limits on queues, messages and logs.
    *
@@ -127,14 +143,17 @@ export interface ReplicaOptions {
   /**
    * Initial members of a new group, the same on every member.
    *
-   * Omit `members` to join an existing group, and on a host with `rejoin`.
+   * A replica with data ignores them. An empty replica first asks its peers, and joins without a
+   * vote if the group exists, so the same value is right at every start. Without `members`, an empty
+   * replica always joins.
    */
   readonly members?: MembershipTarget | undefined
   /**
-   * Declares that this host had no replica of the group before it lost its data.
+   * Declares that this host has never had a replica of the group, on any disk.
    *
-   * `members` is then allowed with `rejoin`, and takes effect on a repaired storage
-   * ({@link Host.mayLackGroups}).
+   * An empty replica then votes at once, without asking its peers, even on a repaired storage
+   * ({@link Host.mayLackGroups}). A wrong declaration can lose acknowledged writes, so do not pass a
+   * constant `true`.
    *
    * @defaultValue `false`
    */
@@ -269,6 +288,22 @@ export interface HostProgress {
   readonly reason: string
 }
 
+/** A group in which a host's replica does not count towards a quorum. */
+export interface PendingGroup {
+  /** The ID of the group. */
+  readonly group: GroupId
+  /**
+   * The state of the replica.
+   *
+   * - `waiting`: it is empty, and does not know yet whether the group exists.
+   * - `joining`: it has no vote until it has caught up and a leader has admitted it.
+   * - `not-member`: the group exists without this host. Call `addMember` on a member.
+   */
+  readonly state: 'waiting' | 'joining' | 'not-member'
+  /** Human-readable cause and remedy. */
+  readonly message: string
+}
+
 /** The result of {@link Host.health}. */
 export interface HostHealth {
   /**
@@ -279,10 +314,12 @@ export interface HostHealth {
    * - `failed`: a replica has stopped permanently, or the host is not open.
    */
   readonly status: 'ok' | 'degraded' | 'failed'
-  /** Up to 100 reasons why the status is not `ok`, in addition to `progress` and `missingAddresses`. */
+  /** Up to 100 reasons why the status is not `ok`, in addition to `progress`, `pendingGroups` and `missingAddresses`. */
   readonly reasons: readonly HealthReason[]
   /** Set while the host is slow or stalled. Its status is then `degraded` or `failed`. */
   readonly progress?: HostProgress | undefined
+  /** Up to 100 groups in which the host waits, joins or is no member. If set, the status is `degraded` or `failed`. */
+  readonly pendingGroups?: readonly PendingGroup[] | undefined
   /**
    * Set while this host has no address of some voters of its groups. Its status is then `degraded` or
    * `failed`. Call `addMember` for each voter, or list it among the transport's peers.
@@ -324,12 +361,14 @@ export interface Host extends Closeable, EventSource<HostEvents> {
    * `status` is then not `open`, and only the host's `replicaFailed` event has reported the
    * failure.
    *
-   * With `rejoin` and without `isNew`, the promise resolves only after the replica has durably
+   * The promise does not wait for other hosts. While an empty replica asks them whether its group
+   * exists, it behaves like a replica without a leader. {@link StartedHost.ready} waits for its vote.
+   *
+   * With `rejoin` and without `members`, the promise resolves only after the replica has durably
    * recorded its state loss.
    *
    * @throws `CONFLICT` if the host already has a replica of the group.
-   * @throws `INVALID_OPTIONS` if an option is invalid, or a host with `rejoin` passes `members`
-   *   without `isNew`.
+   * @throws `INVALID_OPTIONS` if an option is invalid.
    * @throws `INVALID_MEMBERSHIP` if `members` is invalid.
    * @throws `STORAGE_ALGORITHM_MISMATCH` if another algorithm or a newer format wrote the group's
    *   data.
@@ -425,6 +464,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
    * ```
    */
   health(): HostHealth
+  /** See {@link StartedHost.ready}. A custom implementation may omit this method. */
+  ready?(options?: CallOptions): Promise<void>
   /**
    * Prepares for shutdown by completing pending proposals and transferring leadership.
    *
@@ -510,4 +551,31 @@ export interface Host extends Closeable, EventSource<HostEvents> {
    * ```
    */
   call(to: NodeId, service: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>
+}
+
+/** The {@link Host} that `createHost` returns. */
+export interface StartedHost extends Host {
+  /**
+   * Resolves once this host can vote in all its groups, and each has a leader.
+   *
+   * When you restart hosts or replace their disks one at a time, await this call before you stop the
+   * next host. Start the groups first, because only open replicas count. A learner is ready once it
+   * follows a leader. A store opens replicas by itself, so use its own readiness check.
+   *
+   * If a replica has failed, the call rejects with that replica's error.
+   *
+   * @throws `TIMEOUT` after `timeoutMs`, by default 60 seconds. The message says what is missing.
+   * @throws `ABORTED` if the signal is aborted.
+   * @throws `CLOSED` if the host is closed.
+   *
+   * @example
+   * ```ts
+   * import type { StartedHost } from '@quorate/runtime'
+   *
+   * declare const restarted: StartedHost
+   *
+   * await restarted.ready()
+   * ```
+   */
+  ready(options?: CallOptions): Promise<void>
 }

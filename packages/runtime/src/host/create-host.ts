@@ -51,7 +51,7 @@ import { ProgressMonitor } from '../health/progress-monitor.ts'
 import { slowRequestLog } from '../health/slow-requests.ts'
 import { HostRecords } from './record-storage.ts'
 import { Guards } from './guards.ts'
-import { healthOf, withMissingAddresses } from './health.ts'
+import { healthOf, withMissingAddresses, withPendingGroups } from './health.ts'
 import type {
   CallHandler,
   Host,
@@ -59,6 +59,7 @@ import type {
   HostHealth,
   HostOptions,
   ReplicaOptions,
+  StartedHost,
 } from '../api/host.ts'
 import type { HostedReplica, ReplicaContext } from '../replica/hosted-replica.ts'
 import { ADDRESSES, AddressBook } from '../members/address-book.ts'
@@ -88,6 +89,9 @@ import { watchSuspensions } from '../time/suspensions.ts'
 import { ReadBudget } from '../time/read-budget.ts'
 import { createTurns } from '../time/turns.ts'
 import { ignore, within } from '../time/waiting.ts'
+import { checkBootstrapQuorum } from '../bootstrap/quorum.ts'
+import { GroupStarts } from './group-starts.ts'
+import { untilReady } from './ready.ts'
 
 const OPTIONS: readonly (keyof HostOptions)[] = [
   'id',
@@ -95,6 +99,8 @@ const OPTIONS: readonly (keyof HostOptions)[] = [
   'transport',
   'storage',
   'rejoin',
+  'bootstrap',
+  'bootstrapQuorum',
   'limits',
   'clock',
   'random',
@@ -152,7 +158,7 @@ const CLOSE_STEP_MS_MIN = 100
  * })
  * ```
  */
-export async function createHost(options: HostOptions): Promise<Host> {
+export async function createHost(options: HostOptions): Promise<StartedHost> {
   const host = new RunningHost(options)
   try {
     await host.open()
@@ -165,7 +171,7 @@ export async function createHost(options: HostOptions): Promise<Host> {
   }
 }
 
-class RunningHost implements Host {
+class RunningHost implements StartedHost {
   readonly id: NodeId
   readonly cluster: ClusterId
   readonly limits: Limits
@@ -179,6 +185,7 @@ class RunningHost implements Host {
   readonly #outbox: Outbox
   readonly #calls: Calls
   readonly #guards: Guards
+  readonly #starts: GroupStarts
   readonly #addresses: AddressBook
   readonly #monitor: ProgressMonitor
   readonly #ticker: Ticker
@@ -201,6 +208,9 @@ class RunningHost implements Host {
 
   constructor(options: HostOptions) {
     rejectUnknownOptions(options, OPTIONS, 'createHost')
+    checkBootstrapQuorum(options.bootstrapQuorum)
+    if (typeof (options.bootstrap ?? true) !== 'boolean')
+      throw new Failure('INVALID_OPTIONS', 'createHost: bootstrap must be true or false')
     this.#options = options
     this.id = checkId(options.id, "a host's id")
     const { transport, storage } = options
@@ -264,8 +274,16 @@ class RunningHost implements Host {
     const [calls, replicas, record] = [this.#calls, this.#replicas, this.record(ADDRESSES)]
     const forMembers = { id, clock, logger, calls, transport, record, peers, replicas }
     this.#addresses = new AddressBook(forMembers)
+    this.#starts = new GroupStarts({
+      ...forMembers,
+      options,
+      limits,
+      guards: this.#guards,
+      random: start.fork(`run/${id}`),
+    })
     this.#context = {
       id,
+      mayBootstrap: options.bootstrap !== false,
       clock,
       suspensions: watchSuspensions(clock),
       incarnation: (group) => start.fork(`${id}/${group}/${++this.#opened}`),
@@ -321,7 +339,7 @@ class RunningHost implements Host {
   }
 
   async open(): Promise<void> {
-    const { storage, transport, rejoin } = this.#options
+    const { storage, transport } = this.#options
     const guards = this.#guards
     const { clock, logger, metrics, limits, cluster } = this
     await storage.open({ cluster, host: this.id, clock, logger, metrics })
@@ -355,9 +373,8 @@ class RunningHost implements Host {
         host: this.id,
         wireVersion: FRAME_VERSION,
         ...storage.identity?.(),
-        get rejoin() {
-          return guards.coversAll || rejoin
-        },
+        // Peers can accept any disk, because an empty replica or its guard asks them before it votes.
+        rejoin: true,
         sharedWith: (peer) => guards.sharedWith(peer),
         clock,
         random: this.random.fork('transport'),
@@ -389,15 +406,6 @@ class RunningHost implements Host {
         throw new Failure('INVALID_OPTIONS', `createReplica: ${name} must be a function`)
     }
     const group = checkId(options.group, "a group's id")
-    // With `members`, an empty replica bootstraps the group and votes at once. After the loss of a
-    // disk, that could be its second vote in an epoch, or elect a leader that lacks committed
-    // entries.
-    if (this.#options.rejoin && options.members && options.isNew !== true) {
-      throw new Failure(
-        'INVALID_OPTIONS',
-        `a host that rejoins has forgotten its votes: make group "${group}" without members (createKv: with rejoin)`,
-      )
-    }
     if (this.#replicas.has(group) || this.#busy.has(group)) {
       throw new Failure('CONFLICT', `host ${this.id} already has a replica of group "${group}"`)
     }
@@ -447,6 +455,7 @@ class RunningHost implements Host {
       await this.#replicas.get(group)?.close()
       // A close with an aborted signal ends before the log is released.
       await this.#replicas.get(group)?.release()
+      this.#starts.onDrop()
       await this.#options.storage.drop(group)
     })
   }
@@ -521,7 +530,20 @@ class RunningHost implements Host {
       this.#monitor.progress,
     )
     const missing = [...this.#replicas.values()].flatMap((replica) => replica.missingAddresses)
-    return withMissingAddresses(health, missing)
+    return withMissingAddresses(withPendingGroups(health, this.#replicas.values()), missing)
+  }
+
+  ready(options: CallOptions = {}): Promise<void> {
+    const obstacle = (): string | undefined => {
+      this.#checkOpen()
+      const [busy] = this.#busy.keys()
+      if (busy !== undefined) return `group "${busy}" is being opened or dropped`
+      const { progress } = this.#monitor
+      return progress?.verdict === 'stalled'
+        ? progress.reason
+        : this.#guards.obstacles()[0]?.message
+    }
+    return untilReady(this, this.#replicas, obstacle, options)
   }
 
   drain({ signal }: AbortOptions = {}): Promise<void> {
@@ -551,6 +573,7 @@ class RunningHost implements Host {
     this.#status = 'closing'
     this.#context.compactor.close()
     this.#monitor.close()
+    this.#starts.close()
     if (wasOpen) await this.drain(options)
     this.#listening = false
     this.#addresses.close()
@@ -633,6 +656,7 @@ class RunningHost implements Host {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
+    this.#starts.add(replica)
     this.#addresses.onMembers(replica)
     const onOpen = Reflect.get(options.stateMachine, ON_OPEN) as OpenHook | undefined
     onOpen?.(this, replica)
@@ -664,6 +688,7 @@ class RunningHost implements Host {
     this.#calls.peerLost(peer)
     for (const replica of this.#replicas.values()) replica.peer(peer, state)
     this.#addresses.onPeer(peer)
+    if (state === 'reachable') this.#starts.onReachable(peer)
     this.#events.emit('peer', { peer, state })
   }
 
@@ -691,6 +716,7 @@ class RunningHost implements Host {
     // The tag names the algorithm. Another algorithm's bytes might decode as a valid message.
     if (replica === undefined || replica.tag !== record.tag) return this.#meters.strays.add()
     if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
+    if (replica.isSeparateFrom(from)) return this.#meters.strays.add()
     let message: unknown
     try {
       const body = new ByteReader(record.body)

@@ -1,5 +1,5 @@
-// The guards of a host, and the protection that remains for groups without a guard.
-import { membersOf, membershipOf } from '@quorate/core'
+// The guards of a host, and what they know about the loss of its disk.
+import { QuorateError, membersOf, membershipOf } from '@quorate/core'
 import type { GroupId, NodeId, Random } from '@quorate/core'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
 import type { HealthReason, HostOptions, ReplicaOptions } from '../api/host.ts'
@@ -12,8 +12,8 @@ export class Guards {
   readonly #records: HostRecords
   readonly #guards = new Set<GroupGuard>()
   readonly #byGroup = new Map<GroupId, GroupGuard>()
-  /** Shared groups without a guard that were given members: on a new disk they would vote at once. */
-  readonly #unguarded = new Set<GroupId>()
+  /** Groups without a guard that were bootstrapped although a voter had not reported. */
+  readonly #presumedNew = new Set<GroupId>()
   #wasEmpty = false
   #hasLostDisk = false
 
@@ -24,9 +24,18 @@ export class Guards {
     this.#random = random
   }
 
-  /** Whether peers can accept this host with any disk, because no replica votes unchecked. */
-  get coversAll(): boolean {
-    return this.#guards.size > 0 && this.#unguarded.size === 0
+  /** Whether the storage had no group when it was opened. */
+  get wasEmpty(): boolean {
+    return this.#wasEmpty
+  }
+
+  /** Whether the operator or a guard has reported that this disk replaces another. */
+  get hasLostDisk(): boolean {
+    return this.#hasLostDisk || this.#options.rejoin === true
+  }
+
+  onPresumedNew(group: GroupId): void {
+    this.#presumedNew.add(group)
   }
 
   storageOpened(): void {
@@ -41,18 +50,20 @@ export class Guards {
   }
 
   add(guard: GroupGuard, admitted: (peer: NodeId) => void): GuardHandle {
-    const { storage, transport, rejoin = false } = this.#options
+    const { storage, transport, rejoin = false, bootstrap, bootstrapQuorum } = this.#options
     const word = (): string => this.#random.uint32().toString(16).padStart(8, '0')
     this.#guards.add(guard)
     transport.reconnect?.()
     return {
       diskId: storage.identity?.()?.store ?? word() + word(),
       rejoin,
+      bootstrap,
+      bootstrapQuorum,
       ...this.record(guard.name),
       admitted,
       reportLoss: () => {
         this.#hasLostDisk = this.#wasEmpty
-        return this.#wasEmpty ? [...this.#unguarded] : []
+        return this.#wasEmpty ? [...this.#presumedNew] : []
       },
       close: () => void this.#guards.delete(guard),
     }
@@ -60,26 +71,31 @@ export class Guards {
 
   /**
    * Registers a replica that is being opened, and returns the members to bootstrap it with: none if other members
-   * may rely on votes that were lost with a disk or in a repair.
+   * may rely on votes that were lost in a repair.
    */
   enter({ group, members, isNew }: ReplicaOptions): ReplicaOptions['members'] {
-    const { id, storage } = this.#options
+    const { id, storage, rejoin } = this.#options
     const guard = [...this.#guards].find((each) => each.owns(group))
+    // A guarded replica does not ask its peers. With `members` it would vote at once.
+    if (guard !== undefined && rejoin && members && isNew !== true) {
+      throw new QuorateError(
+        'INVALID_OPTIONS',
+        `a host that rejoins has forgotten its votes: make group "${group}" without members (createKv: with rejoin)`,
+      )
+    }
     if (guard === undefined) this.#byGroup.delete(group)
     else this.#byGroup.set(group, guard)
     if (!members || isNew) return members
     if (membersOf(membershipOf(members)).every((member) => member === id)) return members
-    if (guard === undefined && this.#hasLostDisk) return undefined
     if (storage.mayLackGroups && !storage.groups().some((each) => each.id === group))
       return undefined
-    if (guard === undefined) this.#unguarded.add(group)
     return members
   }
 
   /** The replica of a group has closed, or has failed to open. */
   leave(group: GroupId): void {
     this.#byGroup.delete(group)
-    this.#unguarded.delete(group)
+    this.#presumedNew.delete(group)
   }
 
   ownerOf(group: GroupId): GroupGuard | undefined {

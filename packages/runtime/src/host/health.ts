@@ -33,7 +33,7 @@ export function healthOf(
     } else if (full) {
       add({ code: 'DISK_FULL', group, message: 'the disk refuses writes for lack of room' })
     } else if (replica.status === 'open' && replica.consensus().leader === undefined) {
-      add({ code: 'NO_LEADER', group, message: 'no leader is known' })
+      add({ code: 'NO_LEADER', group, message: replica.admission?.message ?? 'no leader is known' })
     }
   }
   if (progress !== undefined) return { status: failed ? 'failed' : 'degraded', reasons, progress }
@@ -46,4 +46,15 @@ export function withMissingAddresses(health: HostHealth, voters: readonly NodeId
   if (voters.length === 0) return health
   const status = health.status === 'failed' ? 'failed' : 'degraded'
   return { ...health, status, missingAddresses: [...new Set(voters)].sort() }
+}
+
+/** Adds the groups in which the host does not count. Like missing addresses, they have no reason code. */
+export function withPendingGroups(
+  health: HostHealth,
+  replicas: Iterable<HostedReplica>,
+): HostHealth {
+  const pending = [...replicas].flatMap((replica) => replica.admission ?? [])
+  if (pending.length === 0) return health
+  const status = health.status === 'failed' ? 'failed' : 'degraded'
+  return { ...health, status, pendingGroups: pending.slice(0, REASONS_MAX) }
 }

@@ -36,10 +36,14 @@ import type { PeerSpace } from '../space/peer-space.ts'
 import type { ReadBudget } from '../time/read-budget.ts'
 import type { Suspensions } from '../time/suspensions.ts'
 import type { Ticker } from '../time/ticker.ts'
+import type { PendingGroup } from '../api/host.ts'
+import type { PendingCore } from '../bootstrap/pending-core.ts'
 
 /** What a host lends to its replicas; one object for all of them. */
 export interface ReplicaContext {
   readonly id: NodeId
+  /** The option `bootstrap`. */
+  readonly mayBootstrap: boolean
   readonly clock: Clock
   /** When the machine was suspended. */
   readonly suspensions: Suspensions
@@ -121,6 +125,8 @@ export interface ReplicaStart {
   readonly observer?: CommitObserver | undefined
   /** Whether its core has never stored its state. */
   readonly isFresh: boolean
+  /** Whether a service, such as a store, decides how it starts and who its members are. */
+  readonly isGuarded: boolean
 }
 
 /** A replica as its host sees it. */
@@ -140,6 +146,14 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   readonly failure: QuorateError | undefined
   /** Whether its disk is full and refuses writes. */
   readonly full: boolean
+  /** Its core, if it began empty and had to ask its peers. */
+  readonly pendingCore: PendingCore | undefined
+  /** Why it does not count in its group; `undefined` if it does. */
+  readonly admission: PendingGroup | undefined
+  /** Carries out the decision of its pending core. */
+  begin(): void
+  /** Whether a peer's messages must belong to another group of the same name. */
+  isSeparateFrom(peer: NodeId): boolean
   /** For a replica that began empty: resolves once what it has written is durable, and rejects if the disk refuses. */
   firstWrites(): Promise<void>
   /** A peer requests a chunk of a snapshot; throws `SNAPSHOT_UNAVAILABLE` for one that is not to be sent. */

@@ -1,10 +1,12 @@
 // How a replica starts: what storage holds becomes a core and a state machine that agree.
 import type {
+  ConsensusCore,
   DurableState,
   Limits,
   Logger,
   LogIndex,
   LogStorage,
+  Membership,
   SnapshotMeta,
   StateMachine,
 } from '@quorate/core'
@@ -14,6 +16,7 @@ import type { GroupGuard } from '../api/guard.ts'
 import type { ReplicaOptions } from '../api/host.ts'
 import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import { RunningReplica } from './replica.ts'
+import { PendingCore } from '../bootstrap/pending-core.ts'
 
 /** Recovers a replica from its log and starts it. */
 export async function openReplica(
@@ -40,18 +43,24 @@ export async function openReplica(
     appliedIndex = snapshot.index
   }
   const random = context.incarnation(options.group)
-  const core = consensus.create({
-    id: context.id,
-    group: options.group,
-    recovered,
-    bootstrap: members === undefined ? undefined : membershipOf(members),
-    appliedIndex,
-    now: context.clock.now(),
-    random: random.fork('core'),
-    limits,
-    tracer: context.tracer,
-    reportsLostPeers: true,
-  })
+  const create = (bootstrap: Membership | undefined): ConsensusCore =>
+    consensus.create({
+      id: context.id,
+      group: options.group,
+      recovered,
+      bootstrap,
+      appliedIndex,
+      now: context.clock.now(),
+      random: random.fork('core'),
+      limits,
+      tracer: context.tracer,
+      reportsLostPeers: true,
+    })
+  const initial = members === undefined ? undefined : membershipOf(members)
+  const isEmpty = recovered.hardState === undefined && recovered.lastIndex === 0
+  const mustAsk = isEmpty && guard === undefined && options.isNew !== true
+  const core =
+    initial && mustAsk ? new PendingCore(initial, create, context.mayBootstrap) : create(initial)
   const replica = new RunningReplica(withLogFields(context, options), options, {
     log,
     core,
@@ -62,6 +71,7 @@ export async function openReplica(
     observer: consensus.hasOrderedEpochs
       ? guard?.observe?.(options.group, recovered, core.status().commitIndex)
       : undefined,
+    isGuarded: guard !== undefined,
     isFresh: recovered.hardState === undefined,
   })
   replica.start(recovered.faulty.length > 0)

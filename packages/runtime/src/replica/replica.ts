@@ -45,7 +45,7 @@ import type { Readiness } from './successor.ts'
 import { applyBacklogOf } from '../lanes/apply-backlog.ts'
 import { readinessOf } from './successor.ts'
 import type { Stage } from '../health/slow-requests.ts'
-import type { HostProgress, ReplicaOptions } from '../api/host.ts'
+import type { HostProgress, PendingGroup, ReplicaOptions } from '../api/host.ts'
 import type { ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import type { LeavingOwner } from './leaving.ts'
 import { Leaving } from './leaving.ts'
@@ -55,6 +55,8 @@ import type { ChunkRequest } from '../snapshot/snapshot-exchange.ts'
 import { lowOnSpace } from '../space/peer-space.ts'
 import { ignore, isPromise, timeoutOf, within } from '../time/waiting.ts'
 import { ResultPacer } from './result-pacer.ts'
+import { admissionOf } from '../bootstrap/admission.ts'
+import { PendingCore } from '../bootstrap/pending-core.ts'
 
 /** How long a change of membership waits for a new voter's address, even if the call has no timeout. */
 const ADDRESS_WAIT_MS = 10_000
@@ -73,6 +75,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly group: GroupId
   readonly consensusFactory: ConsensusFactory
   readonly tag: number
+  readonly pendingCore: PendingCore | undefined
   failure: QuorateError | undefined
   full = false
   companion: Companion | undefined
@@ -80,6 +83,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly #driver: CoreDriver
   readonly #random: Random
   readonly #isFresh: boolean
+  readonly #isGuarded: boolean
   readonly #mayGrow: ReplicaOptions['mayGrow']
   #events: Emitter<ReplicaEvents> | undefined
   #proposals: Proposals | undefined
@@ -91,6 +95,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #closing: Promise<void> | undefined
   #releasing: Promise<void> | undefined
   #flushing = false
+  /** Whether it was asked to change its members. A new member may catch up before any membership names it. */
+  #isGrowing = false
   #lastCallId = 0
   #pendingRefills = 0
   #role: Role
@@ -109,6 +115,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#context = context
     this.#random = start.random
     this.#isFresh = start.isFresh
+    this.#isGuarded = start.isGuarded
+    this.pendingCore = start.core instanceof PendingCore ? start.core : undefined
     this.#mayGrow = options.mayGrow
     const { role, leader, epoch, membership, lastIndex } = start.core.status()
     this.#recoveredIndex = lastIndex
@@ -127,6 +135,36 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     // A replica that may not know its members asks all hosts, since a hibernating group would not contact it.
     if (this.#membership.voters.length > 0 && !isDamaged) return
     for (const peer of this.#context.peers()) this.#driver.drive({ type: 'peerReachable', peer })
+  }
+
+  begin(): void {
+    try {
+      const held = this.pendingCore?.begin(this.#context.clock.now()) ?? []
+      this.onStatusChanged()
+      this.start(false)
+      for (const input of held) this.#driver.drive(input)
+    } catch (cause) {
+      this.fail(
+        new Failure('STATE_MACHINE_FAILED', 'the consensus core could not start', { cause }),
+      )
+    }
+  }
+
+  get admission(): PendingGroup | undefined {
+    if (this.#status !== 'open') return undefined
+    // A store adds and removes replicas all the time, and no quorum depends on those.
+    if (this.#isGuarded && !this.#membership.voters.includes(this.id)) return undefined
+    return admissionOf(this.group, this.consensus(), this.pendingCore?.decision)
+  }
+
+  /**
+   * A sole initial voter may have had nobody to ask. If it has lost its disk after the group grew, it has begun a
+   * second log, whose indexes and epochs the real leader would mistake for its own.
+   */
+  isSeparateFrom(peer: NodeId): boolean {
+    const { version, voters, learners } = this.#membership
+    if (voters.length > 1 || version > 1 || voters[0] !== this.id || this.#isGuarded) return false
+    return !this.#isGrowing && !learners.includes(peer) && this.consensus().isJoining !== true
   }
 
   async firstWrites(): Promise<void> {
@@ -423,6 +461,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   ): Promise<Membership> {
     this.#checkOpen()
     membershipOf(target)
+    this.#isGrowing = true
     const added = target.voters.filter((id) => !this.#membership.voters.includes(id))
     const missing = (): readonly NodeId[] =>
       this.leads ? this.#context.missingAddresses(this.group, added) : []
@@ -585,6 +624,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (this.#status !== 'open' || this.#leaving?.draining || this.full) return 'avoids'
     if (this.#driver.stalls.isStalled || this.#pendingRefills > 0) return 'avoids'
     if (!this.#membership.voters.includes(this.id)) return 'no'
+    if (this.pendingCore?.isWaiting) return 'no'
     if (this.#context.monitor.ofDisk?.verdict === 'stalled') return 'avoids'
     if (this.cramped || this.isSlow) return 'cramped'
     const { appliedIndex, commitIndex } = this.consensus()
@@ -702,7 +742,9 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   #reject({ id, code, reason, leader }: Rejection): void {
-    const error = new Failure(code, reason, { details: leader === undefined ? {} : { leader } })
+    const admission = leader === undefined ? this.admission : undefined
+    const message = admission === undefined ? reason : `${reason}: ${admission.message}`
+    const error = new Failure(code, message, { details: leader === undefined ? {} : { leader } })
     if (this.#proposals?.rejectBatch(id, error) || this.#barriers?.rejectRound(id, error)) return
     this.#calls?.reject(id, error)
     if (code === 'NOT_LEADER') this.#suspectLeader(leader)

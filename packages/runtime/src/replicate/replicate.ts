@@ -36,7 +36,12 @@ export interface ReplicateOptions<State, Commands> extends Omit<
   readonly group: GroupId
   /** Consensus algorithm, such as `raft()` or `paxos()`. Must be the same on every host. */
   readonly consensus: ConsensusFactory
-  /** The initial voters; `undefined` on a host that joins an existing group or rejoins after losing its disk. */
+  /**
+   * The initial voters. Pass the same list at a first start, at a restart and on an empty disk.
+   *
+   * Editing the list does not change an existing group; use `addMember` and `removeMember`. With
+   * `undefined`, the host never creates the group, and only joins it.
+   */
   readonly voters: readonly NodeId[] | undefined
   /**
    * Policy for snapshots and log compaction.

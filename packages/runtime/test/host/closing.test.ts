@@ -29,6 +29,7 @@ async function pair(wrap: (storage: HostStorage) => HostStorage = (storage) => s
       consensus,
       stateMachine: machine,
       members: { voters: ['a', 'b'] },
+      isNew: true,
     })) as HostedReplica
     const core = consensus.cores.get(id) as ScriptedCore
     return { storage, machine, host, replica, core }

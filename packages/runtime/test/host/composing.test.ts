@@ -35,7 +35,7 @@ describe('a host tells its transport', () => {
   it('which storage it has and how often it started', async () => {
     const context = await told({ store: 'disk', epoch: 7 })
     expect(context).toMatchObject({ store: 'disk', epoch: 7 })
-    expect(context?.rejoin).not.toBe(true)
+    expect(context?.rejoin).toBe(true)
   })
 
   it('nothing of a storage that has no identity', async () => {
@@ -83,10 +83,18 @@ describe('options that there are not', () => {
     await host.close()
   })
 
-  it('and members of a group whose votes are forgotten are refused, and nothing is stored', async () => {
+  it('and members of a guarded group whose votes are forgotten are refused, and nothing is stored', async () => {
     const own = parts()
     const host = await createHost({ ...own, rejoin: true })
     const consensus = scriptedConsensus()
+    host.guard?.({
+      name: 'store',
+      owns: () => true,
+      admits: () => true,
+      remembers: () => undefined,
+      onUnknownPeer: () => {},
+      obstacle: () => undefined,
+    })
     const options = { group: 'g', consensus, stateMachine: listMachine() }
     await expect(
       host.createReplica({ ...options, members: { voters: ['a'] } }),

@@ -33,7 +33,6 @@ it('a replica that failed to open does not prevent an automatic rejoin', async (
     stateMachine: listMachine(),
     members: { voters: ['a', 'b', 'c'] },
   })
-  expect(context?.rejoin).not.toBe(true)
   await expect(created).rejects.toThrow('cannot open')
 
   expect(context?.rejoin).toBe(true)

@@ -131,11 +131,15 @@ describe('the replicas of a host', () => {
     const storage = { ...scriptedStorage(), mayLackGroups: true, groups }
     const { host, open } = await world().start('a', {}, storage)
     expect([host.stored?.(), host.stores('h'), host.stores('i')]).toEqual([['g', 'h'], true, false])
-    expect([host.mayLackGroups, (await open()).core.init.bootstrap?.voters]).toEqual([
-      true,
-      ['a', 'b'],
-    ])
-    const learner = await open({ group: 'i', members: { voters: ['a'], learners: ['b'] } })
+    expect([
+      host.mayLackGroups,
+      (await open({ isNew: false })).core.init.bootstrap?.voters,
+    ]).toEqual([true, ['a', 'b']])
+    const learner = await open({
+      group: 'i',
+      isNew: false,
+      members: { voters: ['a'], learners: ['b'] },
+    })
     expect(learner.core.init.bootstrap).toBeUndefined()
   })
 

@@ -175,6 +175,7 @@ describe('snapshots', () => {
         consensus: world.consensus,
         stateMachine: machine,
         members: { voters: ['a', 'b', 'c'] },
+        isNew: true,
       })
     }
     const core = world.consensus.cores.get('a')
@@ -347,6 +348,7 @@ describe('many groups on one host', () => {
         consensus,
         stateMachine: listMachine(),
         members: { voters: ['a', 'b'] },
+        isNew: true,
       })
       const core = consensus.cores.get('a') as ScriptedCore
       core.on('tick', () => {

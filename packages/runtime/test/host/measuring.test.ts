@@ -37,6 +37,7 @@ async function setUp() {
     consensus,
     stateMachine: machine,
     members: { voters: ['a', 'b'] },
+    isNew: true,
     snapshots: { everyEntries: 3 },
   })) as HostedReplica
   const core = consensus.cores.get('a') as ScriptedCore

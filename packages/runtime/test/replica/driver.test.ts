@@ -27,6 +27,7 @@ async function setUp(prepare: (storage: ReturnType<typeof scriptedStorage>) => v
     consensus,
     stateMachine: machine,
     members: { voters: ['a', 'b'] },
+    isNew: true,
     snapshots: { everyEntries: 5, keepEntries: 2 },
   })) as HostedReplica
   const core = consensus.cores.get('a')

@@ -30,6 +30,7 @@ async function setUp(groups: readonly string[], limits = {}) {
       consensus,
       stateMachine: listMachine(),
       members: { voters: ['a', 'b'] },
+      isNew: true,
     })) as HostedReplica
     const core = consensus.cores.get('a') as ScriptedCore
     for (const type of ['propose', 'read', 'tick'] as const) {

@@ -25,7 +25,7 @@ function world(limits: Partial<Limits> = {}) {
     const open = async (options: Partial<ReplicaOptions> = {}) => {
       const consensus = scriptedConsensus()
       const machine = listMachine()
-      const all = { group: 'g', consensus, stateMachine: machine, members, ...options }
+      const all = { group: 'g', consensus, stateMachine: machine, members, isNew: true, ...options }
       const replica = (await host.createReplica(all)) as HostedReplica
       const core = consensus.cores.get(id) as ScriptedCore
       let index = 0

@@ -215,6 +215,7 @@ describe('a host', () => {
       consensus,
       stateMachine: listMachine(),
       members: { voters: ['a', 'b'] },
+      isNew: true,
     })
     const good = Uint8Array.of(1, ...records())
     const random = host.random.fork('test')
@@ -246,6 +247,7 @@ describe('a host', () => {
       consensus,
       stateMachine: listMachine(),
       members: { voters: ['a', 'b'] },
+      isNew: true,
     })
     const send = async (group: string, tag: number): Promise<void> => {
       const writer = new ByteWriter()

@@ -43,6 +43,7 @@ export async function scriptedGroup(...ids: readonly NodeId[]): Promise<Scripted
       consensus,
       stateMachine: machine,
       members: { voters: ids },
+      isNew: true,
     })) as HostedReplica
     const core = consensus.cores.get(id) as ScriptedCore
     const tell = (state: Partial<ScriptedCore['state']>): void => {

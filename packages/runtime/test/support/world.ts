@@ -37,7 +37,7 @@ async function openOn(host: Host, options: Partial<ReplicaOptions>) {
   const consensus = scriptedConsensus()
   const machine = listMachine()
   const members = { voters: ['a', 'b'] }
-  const all = { group: 'g', consensus, stateMachine: machine, members, ...options }
+  const all = { group: 'g', consensus, stateMachine: machine, members, isNew: true, ...options }
   const replica = (await host.createReplica(all)) as HostedReplica
   const core = consensus.cores.get(host.id) as ScriptedCore
   let seq = 0

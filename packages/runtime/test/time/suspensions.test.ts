@@ -25,6 +25,7 @@ async function setUp() {
     consensus,
     stateMachine: listMachine(),
     members: { voters: ['a', 'b'] },
+    isNew: true,
   })) as HostedReplica
   const core = consensus.cores.get('a')
   if (core === undefined) throw new Error('no core was made')

@@ -3,7 +3,7 @@
 import { createRandom } from '@quorate/core'
 import type { ConsensusFactory, HostStorage, Transport } from '@quorate/core'
 import { createHost, replicate } from '@quorate/runtime'
-import type { Host, ReplicatedGroup } from '@quorate/runtime'
+import type { Host, HostOptions, ReplicatedGroup, StartedHost } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { onTestFailed } from 'vitest'
@@ -25,12 +25,14 @@ export const counter: { initial: State; commands: Commands } = {
 
 export class ManualHosts {
   readonly clock: ManualClock = manualClock()
-  readonly hosts: Record<string, Host> = {}
+  readonly hosts: Record<string, StartedHost> = {}
   readonly counters: Record<string, Counter> = {}
   /** The peers of each host's transport, with their addresses. */
   readonly peers: Record<string, Map<string, string>> = {}
   /** Frames from and to these hosts are lost. */
   readonly silent: Set<string> = new Set()
+  /** Further options of the hosts that start from now on. */
+  options: Partial<HostOptions> = {}
   delayMs = 0
   bytesSent = 0
   readonly #consensus: ConsensusFactory
@@ -47,7 +49,9 @@ export class ManualHosts {
     const storage: HostStorage = memoryStorage({ disk: (this.#disks[id] ??= memoryDisk()) })
     const [transport, random] = [this.#transport(id, peers), createRandom(SEED).fork(id)]
     const { clock } = this
-    return (this.hosts[id] = await this.run(createHost({ id, clock, random, storage, transport })))
+    return (this.hosts[id] = await this.run(
+      createHost({ id, clock, random, storage, transport, ...this.options }),
+    ))
   }
 
   /** Starts hosts with a counter. Those that are not among the initial `voters` wait to be added. */
@@ -63,6 +67,11 @@ export class ManualHosts {
 
   async stop(ids: readonly string[]): Promise<void> {
     await this.run(Promise.all(ids.map((id) => this.hosts[id]!.close())))
+  }
+
+  /** Gives stopped hosts empty disks. */
+  wipe(ids: readonly string[]): void {
+    for (const id of ids) delete this.#disks[id]
   }
 
   /** Waits for a leader that is not silent. */

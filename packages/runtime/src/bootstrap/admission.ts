@@ -1,0 +1,34 @@
+// Explains why a replica does not count in its group, for health reports and errors.
+import { isMember } from '@quorate/core'
+import type { ConsensusStatus, GroupId } from '@quorate/core'
+import type { PendingGroup } from '../api/host.ts'
+import type { GroupDecision } from './decide.ts'
+
+/** Returns `undefined` for a member that has been admitted. */
+export function admissionOf(
+  group: GroupId,
+  { id, membership, isJoining }: ConsensusStatus,
+  decision: GroupDecision | undefined,
+): PendingGroup | undefined {
+  if (decision?.action === 'wait') {
+    const message = `host ${id} has no data of group "${group}", and is waiting for ${decision.awaited}`
+    return { group, state: 'waiting', message }
+  }
+  // A replica that is catching up passes through memberships from before it was added.
+  const reported = decision?.action === 'join' ? decision.voters : undefined
+  if (isMember(membership, id)) {
+    // An algorithm need not admit a learner, which has no vote anyway.
+    const isLearner = membership.learners.includes(id) && reported?.includes(id) !== true
+    if (isJoining !== true || isLearner) return undefined
+    const message = `host ${id} has no vote in group "${group}" until it has caught up; keep the other voters running`
+    return { group, state: 'joining', message }
+  }
+  const remedy = `call addMember('${id}', address) or changeMembership on a member`
+  const voters = isJoining === true ? reported : membership.voters
+  if (voters === undefined || voters.length === 0 || voters.includes(id)) {
+    const message = `host ${id} is waiting for the leader of group "${group}" to admit it; if it is not a member, ${remedy}`
+    return { group, state: 'joining', message }
+  }
+  const message = `host ${id} is not a member of group "${group}", whose voters are ${voters.join(', ')}; ${remedy}`
+  return { group, state: 'not-member', message }
+}

@@ -1,0 +1,141 @@
+// Decides whether an empty replica bootstraps its group, joins it or waits. Pure: all evidence is passed in (ADR 103).
+import type { NodeId } from '@quorate/core'
+import { reachedQuorum } from './quorum.ts'
+import type { Census } from './quorum.ts'
+import type { Incarnation, Report } from './reports.ts'
+
+/** The latest report of a peer. */
+export interface PeerReport extends Report {
+  readonly host: NodeId
+  readonly from?: Incarnation | undefined
+}
+
+/** Everything that the decision depends on. */
+export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'> {
+  readonly own: Incarnation
+  /** The initial voters in the replica's options. */
+  readonly voters: readonly NodeId[]
+  readonly reports: readonly PeerReport[]
+  /** The connected hosts that have not reported. */
+  readonly silent: readonly NodeId[]
+  /** Whether the grace period has passed for this replica. `hasWaited` counts from the host's first empty replica. */
+  readonly isOverdue: boolean
+  /** The option `bootstrap`. */
+  readonly mayBootstrap: boolean
+  /** Whether this host is known to have lost data. */
+  readonly hasLostData: boolean
+  /** Whether the whole storage was empty when this host started. */
+  readonly isNewDisk: boolean
+}
+
+/** `isPresumed`: an absent voter may have the group. `voters`: the current voters, if a peer has named them. */
+export type GroupDecision =
+  | {
+      readonly action: 'bootstrap'
+      readonly counted: readonly Incarnation[]
+      readonly isPresumed?: boolean
+    }
+  | { readonly action: 'join'; readonly voters: readonly NodeId[] | undefined }
+  | { readonly action: 'wait'; readonly awaited: string }
+
+/** An empty replica may vote from the start only if nothing depends on a vote that its host has forgotten. */
+export function decideGroup(facts: GroupFacts): GroupDecision {
+  const { own, voters } = facts
+  // Hosts that share no voter may use one name for separate groups.
+  const related = facts.reports.filter(
+    (report) => voters.includes(report.host) || report.voters?.some((id) => voters.includes(id)),
+  )
+  const partner = related.find(
+    (report) => !differs(report, facts) && hasCounted(report, own, 'run'),
+  )
+  if (partner !== undefined) return { action: 'bootstrap', counted: partner.counted ?? [] }
+  const holders = related.filter(
+    (report) => report.state === 'exists' || (report.state === 'begun' && differs(report, facts)),
+  )
+  return holders.length > 0 ? decideLate(facts, holders) : decideNew(facts)
+}
+
+/** The group exists. Followers exchange no messages, so only all other voters together know that this host never voted. */
+function decideLate(facts: GroupFacts, holders: readonly PeerReport[]): GroupDecision {
+  const { own, voters, reports, silent } = facts
+  const vouches = (report: Report): boolean => report.isUnheard === true && !differs(report, facts)
+  if (holders.every(vouches)) {
+    const missing = voters.filter(
+      (id) => id !== own.host && !reports.some((report) => report.host === id && vouches(report)),
+    )
+    if (missing.length === 0) return { action: 'bootstrap', counted: [] }
+    if (!facts.isOverdue && missing.every((id) => silent.includes(id))) return waitForHosts(missing)
+  }
+  const holder = holders.find((report) => report.voters?.includes(own.host)) ?? holders[0]
+  return { action: 'join', voters: holder?.voters }
+}
+
+function decideNew(facts: GroupFacts): GroupDecision {
+  const { own, voters } = facts
+  const listed = facts.reports.filter(({ host }) => voters.includes(host))
+  const objection = objectionOf(facts, listed)
+  if (objection !== undefined) return objection
+  const isUnused = (report: Report): boolean =>
+    report.state === 'empty' ||
+    (report.state === 'legacy' && !facts.isNewDisk) ||
+    // This host has crashed between its decision and its first write.
+    hasCounted(report, own, 'disk')
+  const empty = [own.host, ...hostsOf(listed)]
+  const unused = facts.hasLostData ? [] : [own.host, ...hostsOf(listed.filter(isUnused))]
+  const { hasWaited, bootstrapQuorum } = facts
+  const quorum = reachedQuorum({
+    self: own.host,
+    members: voters,
+    empty,
+    unused,
+    hasWaited,
+    bootstrapQuorum,
+  })
+  if (quorum === undefined) return waitForHosts(voters.filter((id) => !empty.includes(id)))
+  const counted = [own, ...listed.flatMap(({ from }) => from ?? [])]
+  return { action: 'bootstrap', counted, isPresumed: quorum === 'majority' }
+}
+
+/** What prevents a bootstrap, however many voters are empty. */
+function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDecision | undefined {
+  const { voters, isOverdue } = facts
+  if (!facts.mayBootstrap) return wait('a host that has the group, since bootstrap is disabled')
+  // The list may be outdated, so other hosts are asked too. They can only delay the decision.
+  const matters = (host: NodeId): boolean => !isOverdue || voters.includes(host)
+  const closed = facts.reports.find(({ host, state }) => state === 'stored' && matters(host))
+  if (closed !== undefined) return wait(`host ${closed.host} to open or drop its stored replica`)
+  if (facts.silent.some(matters)) return waitForHosts(facts.silent.filter(matters))
+  const other = listed.find((report) => differs(report, facts))
+  if (other !== undefined)
+    return wait(`host ${other.host} to list the same voters; it lists ${other.voters?.join(', ')}`)
+  // A majority of old hosts needs no help to elect a leader, which then shows that the group exists.
+  const legacy = listed.filter(({ state }) => state === 'legacy')
+  if (
+    legacy.length * 2 > (isOverdue ? voters.length : 0) ||
+    listed.some(({ isElecting }) => isElecting)
+  )
+    return wait('the other voters to elect a leader')
+  const isAlone = voters.length === 1 && facts.hasLostData && !facts.hasWaited
+  return isAlone ? wait('its former peers to connect') : undefined
+}
+
+function hasCounted({ counted = [] }: Report, own: Incarnation, by: 'disk' | 'run'): boolean {
+  return counted.some((each) => each.host === own.host && each[by] === own[by])
+}
+
+/** The voters of a membership are sorted. */
+function differs({ voters }: Report, facts: GroupFacts): boolean {
+  return voters !== undefined && voters.join() !== facts.voters.join()
+}
+
+function hostsOf(reports: readonly PeerReport[]): readonly NodeId[] {
+  return reports.map(({ host }) => host)
+}
+
+function waitForHosts(hosts: readonly NodeId[]): GroupDecision {
+  return wait(`${hosts.join(', ')} to report whether the group exists`)
+}
+
+function wait(awaited: string): GroupDecision {
+  return { action: 'wait', awaited }
+}

@@ -1,0 +1,56 @@
+// What hosts tell an empty replica about its group. Requests and responses are JSON, so that releases can add fields.
+import { QuorateError, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
+import type { GroupId, NodeId } from '@quorate/core'
+
+export const BOOTSTRAP_SERVICE = 'quorate-bootstrap'
+
+/** Identifies a host's storage. While `run` stays the same, the host has forgotten nothing. */
+export interface Incarnation {
+  readonly host: NodeId
+  readonly disk: string
+  readonly run: string
+}
+
+/** What one host has of one group. */
+export interface Report {
+  /**
+   * - `empty`: it has no replica, or one that is waiting too.
+   * - `lost`: it has no entries, but may have had some.
+   * - `begun`: it has bootstrapped, but has no entries and knows no leader.
+   * - `exists`: it has entries, or knows a leader.
+   * - `stored`: it has data, but no running replica that could describe the data.
+   * - `legacy`: it runs release 0.4.0 or earlier and knows no leader. It may have entries.
+   */
+  readonly state: 'empty' | 'lost' | 'begun' | 'exists' | 'stored' | 'legacy'
+  readonly voters?: readonly NodeId[] | undefined
+  /** Whether it is a candidate, which may hold a vote that the asking host has forgotten. */
+  readonly isElecting?: boolean | undefined
+  /** The empty hosts with which it has bootstrapped. It forgets them when its replica closes. */
+  readonly counted?: readonly Incarnation[] | undefined
+  /** Whether it has run with the same members since it bootstrapped, without any message from the asking host. */
+  readonly isUnheard?: boolean | undefined
+}
+
+/** The reports for the groups of a request, in their order. */
+export interface Reports {
+  readonly from?: Incarnation | undefined
+  readonly reports: readonly Report[]
+}
+
+export function encodeJson(value: Reports | { readonly groups: readonly GroupId[] }): Uint8Array {
+  return encodeUtf8(JSON.stringify(value))
+}
+
+export function decodeGroups(bytes: Uint8Array): readonly GroupId[] {
+  const { groups } = JSON.parse(decodeUtf8(bytes)) as { groups: readonly GroupId[] }
+  if (groups.every(isId)) return groups
+  throw new QuorateError('MALFORMED', 'a request for reports must list group IDs')
+}
+
+export function decodeReports(bytes: Uint8Array, count: number): Reports {
+  const response = JSON.parse(decodeUtf8(bytes)) as Reports
+  const isValid = ({ voters = [], counted = [] }: Report): boolean =>
+    voters.every(isId) && counted.every(({ host }) => isId(host))
+  if (response.reports.length === count && response.reports.every(isValid)) return response
+  throw new QuorateError('MALFORMED', 'a response must have one valid report for each group')
+}

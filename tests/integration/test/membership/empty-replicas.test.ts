@@ -1,0 +1,190 @@
+// The same options are right at a first start, at a restart and on an empty disk (ADR 103).
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { replicate } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import type { HostedReplica } from '../../../../packages/runtime/src/replica/hosted-replica.ts'
+import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
+
+describe.each([raft(), paxos()])('$name', (consensus) => {
+  let world: ManualHosts
+  beforeEach(() => void (world = new ManualHosts(consensus)))
+  afterEach(() => world.stop(Object.keys(world.hosts)))
+
+  const add = (id: string) => world.run(world.counters[id]!.add(1))
+  const ready = (id: string) => world.run(world.hosts[id]!.ready())
+  const pending = (id: string) => world.hosts[id]!.health().pendingGroups?.[0]
+  const open = async (id: string, group = 'g'): Promise<void> => {
+    const options = { group, consensus, voters: VOTERS, ...counter }
+    world.counters[id] = await world.run(replicate(world.hosts[id]!, options))
+  }
+  /** Leaves all hosts stopped, and one acknowledged write on the disks that are not wiped. */
+  const writeAndWipe = async (wiped: readonly string[]): Promise<void> => {
+    await world.start(VOTERS)
+    await add('a')
+    await world.stop(VOTERS)
+    world.wipe(wiped)
+  }
+
+  test('hosts that start one after another vote at once, and store nothing while they wait', async () => {
+    await world.start(['a'])
+    const barrier = world.counters['a']!.replica.readBarrier('quorum')
+    await expect(world.run(world.hosts['a']!.ready({ timeoutMs: 100 }))).rejects.toThrow(
+      'waiting for b, c',
+    )
+    expect(world.hosts['a']!.stores('g')).toBe(false)
+    await world.start(['b', 'c'])
+    expect(VOTERS.map(pending)).toEqual([undefined, undefined, undefined])
+    await world.run(barrier)
+    expect(await add('c')).toBe(1)
+  })
+
+  test('two hosts of three create a group, and the late third votes at once', async () => {
+    await world.start(['a', 'b'])
+    await add('a')
+    await world.start(['c'])
+    world.silent.add(await world.leader())
+    expect(await add('c')).toBe(2)
+    expect(world.counters['c']!.replica.consensus().membership.version).toBe(1)
+  })
+
+  test('a host that was counted as empty votes although the group has begun', async () => {
+    await world.host('c')
+    await world.start(['a', 'b'])
+    await add('a')
+    await world.stop(['a'])
+    await open('c')
+    expect(await add('c')).toBe(2)
+  })
+
+  test('a restart between the decision and the first write does not block two hosts of three', async () => {
+    const startOnSameDisk = (epoch: number): Promise<void> => {
+      const identity = () => ({ store: 'disk-b', epoch })
+      world.options = { storage: Object.assign(memoryStorage(), { identity }) }
+      return world.start(['b'])
+    }
+    await world.start(['a'])
+    await startOnSameDisk(1)
+    await world.until(() => pending('a') === undefined && pending('b') === undefined)
+    expect(world.hosts['b']!.stores('g')).toBe(false)
+    await world.stop(['b'])
+    await startOnSameDisk(2)
+    expect(await add('b')).toBe(1)
+  })
+
+  test.each([0, 1])(
+    'a wiped host elects no peer that has stopped after %i writes',
+    async (writes) => {
+      await world.start(VOTERS)
+      if (writes > 0) await add('c')
+      world.silent.add('c')
+      await add('a')
+      await world.stop(['a', 'b'])
+      world.wipe(['b'])
+      world.silent.clear()
+      await world.start(['b'])
+      await world.clock.advance(6_000)
+      expect(pending('b')?.state).toBe(writes > 0 ? 'joining' : 'waiting')
+      await world.start(['a'])
+      expect(await add('b')).toBe(writes + 2)
+    },
+  )
+
+  test('an empty majority waits for a host that has not opened its stored replica', async () => {
+    await writeAndWipe(['b', 'c'])
+    await world.host('a')
+    await world.start(['b', 'c'])
+    await world.clock.advance(3_000)
+    expect(pending('b')?.message).toContain('host a to open or drop')
+    await open('a')
+    await world.until(() => pending('b')?.state === 'joining')
+  })
+
+  test.each([{ bootstrap: false }, { bootstrapQuorum: 'all' }, { rejoin: true }] as const)(
+    'an empty majority with %o does not create the group',
+    async (options) => {
+      world.options = options
+      await world.start(['b', 'c'])
+      await world.clock.advance(3_000)
+      expect(pending('b')?.state).toBe('waiting')
+    },
+  )
+
+  test.each([false, true])(
+    'disks are replaced in turn with rejoin: %s, and new groups work',
+    async (rejoin) => {
+      await world.start(VOTERS)
+      await add('a')
+      world.options = { rejoin }
+      world.delayMs = 30
+      for (const id of VOTERS) {
+        await world.stop([id])
+        world.wipe([id])
+        await world.start([id])
+        const { replica } = world.counters[id]!
+        await world.until(() => replica.consensus().leader !== undefined)
+        expect(world.hosts[id]!.health()).toMatchObject({
+          status: 'degraded',
+          pendingGroups: [{ state: 'joining' }],
+        })
+        await ready(id)
+        expect(replica.consensus().isJoining).toBeUndefined()
+      }
+      expect(await add('a')).toBe(2)
+      for (const id of VOTERS) await open(id, 'new')
+      expect(await add('a')).toBe(1)
+    },
+  )
+
+  test('hosts that an edited list adds are no members until addMember', async () => {
+    await world.start(['a'], ['a'])
+    await add('a')
+    await world.stop(['a'])
+    await world.start(VOTERS)
+    expect(pending('b')).toMatchObject({
+      state: 'not-member',
+      message: expect.stringContaining("addMember('b'"),
+    })
+    await world.run(world.counters['a']!.addMember('b', 'memory:b'))
+    await ready('b')
+    expect(await add('b')).toBe(2)
+  })
+
+  test('a sole voter that has begun a second log does not merge it with the real group', async () => {
+    await writeAndWipe(['a'])
+    await world.start(['a'], ['a'])
+    await world.stop(['a'])
+    await world.start(VOTERS)
+    expect(await add('b')).toBe(2)
+    await world.clock.advance(500)
+    expect(world.counters['a']!.replica.consensus()).toMatchObject({
+      leader: 'a',
+      membership: { voters: ['a'] },
+    })
+  })
+
+  test('a dropped replica joins again, and a group that all hosts have dropped is new', async () => {
+    await world.start(VOTERS)
+    await add('c')
+    await world.run(world.hosts['c']!.dropReplica('g'))
+    await open('c')
+    await ready('c')
+    const { pendingCore } = world.counters['c']!.replica as HostedReplica
+    expect(pendingCore?.decision.action).toBe('join')
+    for (const id of VOTERS) await world.run(world.hosts[id]!.dropReplica('g'))
+    for (const id of VOTERS) await open(id)
+    expect(await add('c')).toBe(1)
+  })
+
+  test('ready ends when its signal is aborted or its host closes', async () => {
+    await world.start(['a'])
+    const host = world.hosts['a']!
+    await expect(host.ready({ signal: AbortSignal.abort() })).rejects.toMatchObject({
+      code: 'ABORTED',
+    })
+    await expect(world.run(Promise.all([host.ready(), host.close()]))).rejects.toMatchObject({
+      code: 'CLOSED',
+    })
+  })
+})
