@@ -100,7 +100,7 @@ test('a removed host that returns with an empty disk reports no data loss', asyn
   expect(cluster.lines.join()).not.toMatch(/lost its data/)
 })
 
-test('other groups of a host that has rejoined ignore their members', async () => {
+test('other groups of a host that has rejoined wait for all their voters', async () => {
   const cluster = await new SetOnDisks(...voters).start(three)
   await cluster.wipe('b')
   const { host, identity } = await cluster.open('b')
@@ -108,7 +108,10 @@ test('other groups of a host that has rejoined ignore their members', async () =
   expect(cluster.lines.join()).toMatch(/b: this host has lost its data/)
   const group = { group: 'own', consensus, stateMachine: lastValue() }
   const replica = await cluster.run(
-    host.createReplica({ ...group, members: { voters: ['a', 'b'] } }),
+    host.createReplica({ ...group, members: { voters: ['a', 'b', 'absent'] } }),
   )
-  expect(replica.consensus().membership.voters).toEqual([])
+  await pass(cluster.clock, 3_000, 25)
+  expect(host.health().pendingGroups).toContainEqual(
+    expect.objectContaining({ group: replica.group, state: 'waiting' }),
+  )
 })

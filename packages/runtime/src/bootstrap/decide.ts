@@ -57,14 +57,15 @@ export function decideGroup(facts: GroupFacts): GroupDecision {
 
 /** The group exists. Followers exchange no messages, so only all other voters together know that this host never voted. */
 function decideLate(facts: GroupFacts, holders: readonly PeerReport[]): GroupDecision {
-  const { own, voters, reports, silent } = facts
+  const { own, voters, reports } = facts
   const vouches = (report: Report): boolean => report.isUnheard === true && !differs(report, facts)
   if (holders.every(vouches)) {
     const missing = voters.filter(
       (id) => id !== own.host && !reports.some((report) => report.host === id && vouches(report)),
     )
     if (missing.length === 0) return { action: 'bootstrap', counted: [] }
-    if (!facts.isOverdue && missing.every((id) => silent.includes(id))) return waitForHosts(missing)
+    if (!facts.isOverdue && !reports.some(({ host }) => missing.includes(host)))
+      return waitForHosts(missing)
   }
   const holder = holders.find((report) => report.voters?.includes(own.host)) ?? holders[0]
   return { action: 'join', voters: holder?.voters }

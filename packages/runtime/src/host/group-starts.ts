@@ -18,6 +18,8 @@ const ROUND_MS = 250
 /** A lost frame is retried soon. The timeout doubles for a peer that is merely slow. */
 const TIMEOUT_MIN_MS = 500
 const TIMEOUT_MAX_MS = 8_000
+/** A connected host that has not responded for so long counts as absent. A transport need not notice a frozen host. */
+const SILENCE_MAX_MS = 5_000
 const BATCH_MAX = 256
 /** The part of a frame that is reserved for one report. */
 const REPORT_BYTES = 4_096
@@ -49,6 +51,8 @@ export class GroupStarts {
   readonly #waiting = new Set<Waiting>()
   /** The replicas that each peer is yet to be asked about. A peer has one request in flight. */
   readonly #queues = new Map<NodeId, Set<Waiting>>()
+  /** For each peer, the rounds since it has connected or responded. A block of this host counts as one round. */
+  readonly #silentRounds = new Map<NodeId, number>()
   #drops = 0
   #firstWaitMs: number | undefined
   #hasWarned = false
@@ -79,6 +83,7 @@ export class GroupStarts {
   }
 
   onReachable(peer: NodeId): void {
+    this.#silentRounds.delete(peer)
     if (this.#waiting.size > 0) this.#enqueue(peer, this.#waiting)
   }
 
@@ -98,10 +103,17 @@ export class GroupStarts {
     return { host: id, disk, run: `${this.#run}-${this.#drops}` }
   }
 
+  #isFrozen(peer: NodeId): boolean {
+    return (this.#silentRounds.get(peer) ?? 0) * ROUND_MS >= SILENCE_MAX_MS
+  }
+
   #round(): void {
     const { clock, logger, peers } = this.#context
     for (const waiting of this.#waiting) this.#decide(waiting)
-    for (const peer of peers) this.onReachable(peer)
+    for (const peer of this.#queues.keys())
+      this.#silentRounds.set(peer, (this.#silentRounds.get(peer) ?? 0) + 1)
+    if (this.#waiting.size === 0) this.#silentRounds.clear()
+    else for (const peer of peers) this.#enqueue(peer, this.#waiting)
     const [oldest] = this.#waiting
     this.#timer = oldest && clock.setTimer(ROUND_MS, () => this.#round())
     const isLate = oldest !== undefined && clock.now() - oldest.sinceMs >= BOOTSTRAP_WARN_MS
@@ -121,7 +133,7 @@ export class GroupStarts {
       own: this.#own,
       voters: core.initial.voters,
       reports: [...reports.values()],
-      silent: [...peers].filter((peer) => !reports.has(peer)),
+      silent: [...peers].filter((peer) => !reports.has(peer) && !this.#isFrozen(peer)),
       hasWaited: clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       isOverdue: clock.now() - sinceMs >= BOOTSTRAP_GRACE_MS,
       mayBootstrap: options.bootstrap !== false,
@@ -179,6 +191,7 @@ export class GroupStarts {
     const askedMs = this.#context.clock.now()
     const groups = batch.map(({ replica }) => replica.group)
     const { from, reports } = await this.#request(host, groups, timeoutMs)
+    this.#silentRounds.delete(host)
     for (const [at, waiting] of batch.entries()) {
       const report = reports[at] as Report
       // A campaign lasts less than two election timeouts, so a later one has no vote of an earlier disk.

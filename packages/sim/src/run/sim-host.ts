@@ -294,6 +294,8 @@ export class SimHost {
         consensus: this.#context.consensusOf(group),
         stateMachine: machine instanceof Promise ? await machine : machine,
         members: members === undefined ? undefined : { voters: members },
+        // The simulator knows which disks it has wiped, and gives those no members. Faults thus hit the first election too.
+        isNew: storage.mayLackGroups !== true,
         snapshots,
       })
     }

@@ -49,6 +49,14 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     expect(world.counters['c']!.replica.consensus().membership.version).toBe(1)
   })
 
+  test('a connected host that never responds only delays the first start', async () => {
+    world.silent.add('c')
+    await world.start(VOTERS)
+    await world.clock.advance(3_000)
+    expect(pending('a')?.message).toContain('waiting for c')
+    expect(await add('a')).toBe(1)
+  })
+
   test('a host that was counted as empty votes although the group has begun', async () => {
     await world.host('c')
     await world.start(['a', 'b'])

@@ -33,6 +33,11 @@ export class ManualHosts {
   readonly silent: Set<string> = new Set()
   /** Further options of the hosts that start from now on. */
   options: Partial<HostOptions> = {}
+  /** The release of the hosts that start from now on. */
+  release: { createHost: typeof createHost; replicate: typeof replicate } = {
+    createHost,
+    replicate,
+  }
   delayMs = 0
   bytesSent = 0
   readonly #consensus: ConsensusFactory
@@ -50,7 +55,7 @@ export class ManualHosts {
     const [transport, random] = [this.#transport(id, peers), createRandom(SEED).fork(id)]
     const { clock } = this
     return (this.hosts[id] = await this.run(
-      createHost({ id, clock, random, storage, transport, ...this.options }),
+      this.release.createHost({ id, clock, random, storage, transport, ...this.options }),
     ))
   }
 
@@ -60,7 +65,10 @@ export class ManualHosts {
       const options = { group: 'g', consensus: this.#consensus, ...counter }
       const host = await this.host(id, voters)
       this.counters[id] = await this.run(
-        replicate(host, { ...options, voters: voters.includes(id) ? voters : undefined }),
+        this.release.replicate(host, {
+          ...options,
+          voters: voters.includes(id) ? voters : undefined,
+        }),
       )
     }
   }

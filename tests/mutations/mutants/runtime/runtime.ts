@@ -17,6 +17,7 @@ const soak = {
 }
 const peers = 'packages/runtime/test/rpc/peers.test.ts'
 const waiting = 'packages/runtime/test/time/waiting.test.ts'
+const emptyReplicas = 'tests/integration/test/membership/empty-replicas.test.ts'
 const composing = 'packages/runtime/test/host/composing.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -52,11 +53,91 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-founds-what-it-forgot',
-    file: `${src}/host/create-host.ts`,
-    find: 'if (this.#options.rejoin && options.members && options.isNew !== true) {',
-    replace: 'if (options.members === null) {',
+    file: `${src}/host/guards.ts`,
+    find: 'rejoin && members && isNew !== true',
+    replace: 'false',
     breaks: 'A host that has lost its votes founds no group by them.',
     killedBy: [composing, 'packages/kv/test/embedded/options.test.ts'],
+  },
+  {
+    id: 'runtime-empty-does-not-ask',
+    file: `${src}/replica/open-replica.ts`,
+    find: 'initial && mustAsk',
+    replace: 'initial && false',
+    breaks: 'An empty replica asks before it votes.',
+    killedBy: [{ file: emptyReplicas, name: 'a wiped host' }],
+  },
+  {
+    id: 'runtime-empty-counted-joins',
+    file: `${src}/bootstrap/decide.ts`,
+    find: 'if (partner !== undefined)',
+    replace: 'if (false)',
+    breaks: 'A host that was counted as empty keeps its vote.',
+    killedBy: [{ file: emptyReplicas, name: 'was counted' }],
+  },
+  {
+    id: 'runtime-empty-late-joins',
+    file: `${src}/bootstrap/decide.ts`,
+    find: 'if (missing.length === 0)',
+    replace: 'if (false)',
+    breaks: 'A late initial voter votes at once.',
+    killedBy: [{ file: emptyReplicas, name: 'late third' }],
+  },
+  {
+    id: 'runtime-empty-trusts-lagging-peer',
+    file: `${src}/bootstrap/decide.ts`,
+    find: 'listed.filter(isUnused)',
+    replace: 'listed',
+    breaks: 'A peer that has missed all entries does not vouch for a new disk.',
+    killedBy: [{ file: emptyReplicas, name: 'after 0 writes' }],
+  },
+  {
+    id: 'runtime-empty-ignores-stored',
+    file: `${src}/bootstrap/decide.ts`,
+    find: 'if (closed !== undefined)',
+    replace: 'if (false)',
+    breaks: 'A stored replica prevents a bootstrap before it is opened.',
+    killedBy: [{ file: emptyReplicas, name: 'has not opened' }],
+  },
+  {
+    id: 'runtime-empty-drop-keeps-run',
+    file: `${src}/host/group-starts.ts`,
+    find: 'this.#drops++',
+    replace: '',
+    breaks: 'A dropped replica has forgotten its votes.',
+    killedBy: [{ file: emptyReplicas, name: 'a dropped replica' }],
+  },
+  {
+    id: 'runtime-empty-always-unheard',
+    file: `${src}/host/group-starts.ts`,
+    find: '!core.heard.includes(asker)',
+    replace: 'true',
+    breaks: 'Peers vouch only for a host that never took part.',
+    killedBy: [{ file: emptyReplicas, name: 'a dropped replica' }],
+  },
+  {
+    id: 'runtime-empty-merges-second-log',
+    file: `${src}/host/create-host.ts`,
+    find: 'if (replica.isSeparateFrom(from))',
+    replace: 'if (false)',
+    breaks: 'Two groups of one name stay apart.',
+    killedBy: [{ file: emptyReplicas, name: 'a second log' }],
+  },
+  {
+    id: 'runtime-empty-ready-while-joining',
+    file: `${src}/host/ready.ts`,
+    find: 'if (admission !== undefined)',
+    replace: 'if (false)',
+    breaks: 'A ready host can vote.',
+    killedBy: [{ file: emptyReplicas, name: 'replaced in turn' }],
+  },
+  {
+    id: 'runtime-empty-healthy-while-joining',
+    file: `${src}/host/health.ts`,
+    find: 'if (pending.length === 0)',
+    replace: 'if (true)',
+    breaks: 'A joining host is not healthy.',
+    killedBy: [{ file: emptyReplicas, name: 'replaced in turn' }],
   },
   {
     id: 'runtime-promise-before-durable',

@@ -32,6 +32,8 @@ async function groupOf(name: AlgorithmName) {
         consensus: name === 'raft' ? raft() : paxos(),
         stateMachine: await machines.open(files),
         members: { voters: hosts },
+        // A readmission of the late host would change the counts.
+        isNew: true,
         snapshots: { everyEntries: 5, keepEntries: 0 },
       })
     },
