@@ -42,6 +42,8 @@ interface Waiting {
   readonly replica: HostedReplica
   readonly core: PendingCore
   readonly sinceMs: number
+  /** When a partition heals, the other peers need time to respond too, so the grace period begins again. */
+  firstReportMs?: number
   readonly reports: Map<NodeId, PeerReport>
 }
 
@@ -135,7 +137,7 @@ export class GroupStarts {
       reports: [...reports.values()],
       silent: [...peers].filter((peer) => !reports.has(peer) && !this.#isFrozen(peer)),
       hasWaited: clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
-      isOverdue: clock.now() - sinceMs >= BOOTSTRAP_GRACE_MS,
+      isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       mayBootstrap: options.bootstrap !== false,
       bootstrapQuorum: options.bootstrapQuorum,
       hasLostData: guards.hasLostDisk,
@@ -198,6 +200,7 @@ export class GroupStarts {
       const campaignMs =
         2 * (waiting.replica.consensusFactory.electionTimeoutMs ?? BOOTSTRAP_GRACE_MS)
       const isElecting = report.isElecting === true && askedMs - waiting.sinceMs < campaignMs
+      waiting.firstReportMs ??= this.#context.clock.now()
       waiting.reports.set(host, { ...report, host, from, isElecting })
       this.#decide(waiting)
     }
