@@ -54,8 +54,7 @@ export async function kill(id: string): Promise<void> {
 }
 
 export async function status(id: string): Promise<HostStatus> {
-  const shards = addresses.has(id) && (await call(id, 'status').catch(() => undefined))
-  if (!shards) return { id, state: 'down', leads: [] }
-  const leads = shards.filter(({ role }) => role === 'leader').map(({ shard }) => shard)
-  return { id, state: shards.some(({ isJoining }) => isJoining) ? 'joining' : 'up', leads }
+  const host = addresses.has(id) && (await call(id, 'status').catch(() => undefined))
+  if (!host) return { id, state: 'down', leads: [] }
+  return { id, state: host.canVote ? 'up' : 'joining', leads: host.leads }
 }

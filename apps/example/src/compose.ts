@@ -32,18 +32,19 @@ export const members = ring.members.map(({ id }) => id)
 
 /** Starts a host, with a replica of each shard that it owns. */
 export async function compose(choice: Choice, setup: Setup) {
-  const { id, path, secret, rejoin } = setup
+  const { id, path, secret } = setup
   const consensus = parts.consensus[choice.consensus]
   const storage = parts.storage[choice.storage](path)
   const transport = webSockets({ listen: 0, secret })
-  const host = await createHost({ id, storage, transport, rejoin })
+  // A shard is created only if all its owners are empty.
+  const bootstrapQuorum = 'all'
+  const host = await createHost({ id, storage, transport, bootstrapQuorum })
   const shards = ring.shardsOf(id).holds.map(async (shard) => {
     const links = await replicate(host, {
       group: `links-${shard}`,
       // The shard's first owner is its preferred leader.
       consensus: consensus(ring.owners(shard)[0] === id ? 2 : 1),
-      // A host that lost its data must not vote until readmitted.
-      voters: rejoin ? undefined : ring.owners(shard),
+      voters: ring.owners(shard),
       initial,
       commands,
     })
@@ -58,5 +59,4 @@ export interface Setup {
   id: string
   path: string
   secret: string
-  rejoin: boolean
 }

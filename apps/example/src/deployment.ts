@@ -3,7 +3,7 @@
 // them on disk, and a start that finds links in the file rebuilds again: a crash loses nothing.
 import { existsSync, promises as fs } from 'node:fs'
 import { noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
-import { kill, start, status } from './cluster.ts'
+import { call, kill, start, status } from './cluster.ts'
 import { members, parts, type Choice } from './compose.ts'
 import { samples, type Link } from './links.ts'
 import { data, fail, wanted } from './options.ts'
@@ -27,7 +27,7 @@ export async function open(): Promise<void> {
   if (saved.links) await rebuild(choice, saved.links)
   else {
     checkRing(data, saved.ring)
-    await Promise.all(members.map((id) => startHost(id)))
+    await Promise.all(members.map(startHost))
   }
   await swap(wanted)
 }
@@ -49,9 +49,8 @@ export async function exit(): Promise<never> {
   process.exit()
 }
 
-export function startHost(id: string, { isNew = false } = {}): Promise<void> {
-  const path = `${data}/link-hosts/${id}`
-  return start(choice, { id, path, secret, rejoin: !isNew && !existsSync(path) })
+export function startHost(id: string): Promise<void> {
+  return start(choice, { id, path: `${data}/link-hosts/${id}`, secret })
 }
 
 export async function killHost(id: string): Promise<void> {
@@ -68,7 +67,8 @@ async function rebuild(next: Choice, links: Link[]): Promise<void> {
   await Promise.all(members.map(kill))
   await fs.rm(`${data}/link-hosts`, { recursive: true, force: true })
   choice = next
-  await Promise.all(members.map((id) => startHost(id, { isNew: true })))
+  await Promise.all(members.map(startHost))
+  await Promise.all(members.map((id) => call(id, 'ready')))
   for (let at = 0; at < links.length; at += 100)
     await Promise.all(links.slice(at, at + 100).map(add))
   await save(choice.storage === 'memory' ? links : undefined)

@@ -16,8 +16,13 @@ const api = {
     return `ws://127.0.0.1:${self.transport.port}`
   },
   setPeer: async (id: string, address?: string) => self.host.setPeer(id, address),
-  status: async () =>
-    [...self.shards].map(([shard, { replica }]) => ({ shard, ...replica.consensus() })),
+  ready: () => self.host.ready({ timeoutMs: 20_000 }),
+  async status() {
+    const leaders = [...self.shards].filter(
+      ([, { replica }]) => replica.consensus().role === 'leader',
+    )
+    return { canVote: !self.host.health().pendingGroups, leads: leaders.map(([shard]) => shard) }
+  },
   add: (shard: number, link: Link) => owned(shard).add(link),
   click: (shard: number, name: string) => owned(shard).click(name),
   list: (shard: number, mode: ReadMode): Promise<Link[]> =>

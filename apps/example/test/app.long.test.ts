@@ -232,7 +232,7 @@ it('a shard with one replica in memory cannot be killed, but a host without shar
   expect(replies.toSorted()).toEqual(['204', expect.stringMatching(/^409/)])
 })
 
-it('moves the links to four hosts and seven shards, and routes around a killed host', async () => {
+it('moves the links to four hosts and seven shards, and replaces a disk between writes', async () => {
   await stop('SIGINT')
   const edited = withRing({ members: ['a', 'b', 'c', 'd'], shards: 7 })
   await start(edited, '--storage=fs')
@@ -242,4 +242,7 @@ it('moves the links to four hosts and seven shards, and routes around a killed h
   await expect.poll(states, PATIENT).toEqual(['up', 'up', 'up', 'up'])
   expect(await post('/kill/a')).toBe('204')
   await Promise.all(Array.from({ length: 30 }, () => write()))
+  rmSync(join(hosts, 'a'), { recursive: true })
+  expect(await post('/restart/a')).toBe('204')
+  await expect.poll(states, PATIENT).toEqual(['up', 'up', 'up', 'up'])
 })
