@@ -15,6 +15,7 @@ export { snapshotPolicyOf } from './program/replica/upgrade.ts'
 export {
   SessionClient,
   invocationOf,
+  queryCalls,
   unlessPostponed,
   parsedValueOf,
 } from './program/calls/session-client.ts'

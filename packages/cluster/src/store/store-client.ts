@@ -158,15 +158,6 @@ type KeysRequest = Omit<StoreKeysOptions, 'prefix' | 'after'> &
 type UntypedCalls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
 type UntypedQueries = Record<string, (state: never, ...args: unknown[]) => unknown>
 
-const taggedQueries = new WeakMap<Uint8Array, Uint8Array>()
-
-/** Returns the same bytes for each attempt of a call, by which a remote client recognises a retry. */
-function taggedQuery(query: Uint8Array): Uint8Array {
-  const request = taggedQueries.get(query) ?? tagged(TAGS.query, query)
-  taggedQueries.set(query, request)
-  return request
-}
-
 /** A {@link StoreClient} without types. */
 export class ShardCalls {
   readonly shards: number
@@ -330,7 +321,7 @@ export class ShardCalls {
             }),
           commandBytesMax,
         ),
-        query: (query, options) => send(shard, taggedQuery(query), options),
+        query: (query, options) => send(shard, tagged(TAGS.query, query), options),
       })
     this.#sessions.set(shard, session)
     return session

@@ -198,6 +198,29 @@ test('retries and watches do not carry an endless query to another host, and oth
     expect(await shard().scan(SLOW)).toBe(0)
   }))
 
+test.each(['a', 'b', 'c'])(
+  'a slow query from host %s runs once per call, and sees earlier commands',
+  (id) =>
+    scene(async ({ shard, blocking, blocked }) => {
+      const first = shard(id).scan(3_900)
+      await shard((await blocked())[1]).add()
+      const second = shard(id).scan(3_900)
+      expect([await first, await second, blocking.starts.length]).toEqual([0, 1, 2])
+    }),
+)
+
+test('a slow watched query yields its result, and a later subscriber gets a later state', () =>
+  scene(async ({ shard, blocked, on }) => {
+    const id = ['a', 'b'].find(
+      (one) => on(one).cluster.host.replicas().at(-1)!.consensus().leader !== one,
+    )!
+    const next = () => on(id).part.watch.shard(0, CALL).scan(3_900).next()
+    const first = next()
+    expect((await blocked())[0]).not.toBe(id)
+    await shard(id).add()
+    expect(await Promise.all([first, next()])).toMatchObject([{ value: 0 }, { value: 1 }])
+  }))
+
 test('a query whose host has failed while running it starts in no other shard', () =>
   scene(async ({ blocking, blocked, on, sim, pass }) => {
     void messageOf(on('a').part.shard(0, CALL).scan(ENDLESS))

@@ -23,7 +23,8 @@ test("a client's user, initial state and unknown fields are dropped", () => {
   const forged = { user: 'root', initial: { count: 9 }, base: 1 }
   expect(checked({ ...CALL, ...forged })).toEqual(CALL)
   expect(checked({ ...OPEN, ...forged }, 'ada')).toEqual({ ...OPEN, user: 'ada' })
-  expect(checkedQuery('{"user":"root",\n"name":"q","args":[]}', undefined)).toBe(
+  expect(checkedQuery('{"name":"q","args":[],"call":"7-1"}', 'ann')).toMatch(/^{"call":"7-1",/)
+  expect(checkedQuery('{"call":{},"user":"root",\n"name":"q","args":[]}', undefined)).toBe(
     '{"name":"q","args":{"length":0}}',
   )
 })

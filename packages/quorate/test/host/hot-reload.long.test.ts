@@ -35,6 +35,28 @@ it('a repeated openStore replaces commands and authenticate, and earlier clients
   expect(await remote.shard(0).call()).toBe('new 3')
 })
 
+it('a stopped query runs again after a reload, even if only its closure has changed', async () => {
+  const storeOf = (isEndless: boolean) => {
+    const read = () => {
+      if (isEndless) for (;;);
+      return 'fixed'
+    }
+    return defineStore({
+      name: 'loop',
+      functionTimeoutMs: 250,
+      initial: {},
+      commands: {},
+      queries: { read },
+    })
+  }
+  const endless = storeOf(true)
+  await using first = await openStore({ data, shards: 1, stores: [endless] })
+  const shard = first.use(endless).shard(0)
+  await expect(shard.read()).rejects.toThrow('equal calls fail for five minutes')
+  await using _second = await openStore({ data, shards: 1, stores: [storeOf(false)] })
+  expect(await shard.read()).toBe('fixed')
+})
+
 it('a repeated openStore replaces tasks, and keeps them if it lists none', async () => {
   const jobs = defineStore({
     name: 'jobs',

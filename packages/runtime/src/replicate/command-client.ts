@@ -39,11 +39,13 @@ export interface CommandClient {
  * @deprecated Its commands are logged and replayed, so they must never change. Use {@link replicate} or `defineStore`.
  */
 export function commandClient(options: CommandClientOptions): CommandClient {
+  const query = options.query?.bind(options)
   return new SessionClient({
     clock: options.clock,
     random: options.random,
     initial: copyOf(options.initial as object, 'initial'),
     send: async (request, how) => decodeUtf8(await options.propose(encodeUtf8(request), how)),
-    query: options.query?.bind(options),
+    // The application may transfer the buffer, so it must not be pooled.
+    query: query && ((bytes, how) => query(bytes.slice(), how)),
   })
 }

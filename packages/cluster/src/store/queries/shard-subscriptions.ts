@@ -25,6 +25,7 @@ interface ShardContext {
   readonly clock: Clock
   readonly queue: QueryQueue
   readonly memory: SubscriptionMemory
+  readonly newCall: (query: string) => string
   send(request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
 }
 
@@ -38,6 +39,8 @@ interface Shared {
   readonly joining: Set<Subscriber>
   response: string
   isStale: boolean
+  /** The call that has no response yet, and the subscribers that were joining when it began. */
+  call?: { readonly query: string; readonly joined: readonly Subscriber[] } | undefined
   running: Promise<void> | undefined
 }
 
@@ -124,28 +127,27 @@ export class ShardSubscriptions {
     return JSON.parse(decodeUtf8(await this.#context.send(request, options))) as RevisionReport
   }
 
-  #refresh(shared: Shared): void {
-    shared.isStale = shared.running !== undefined
+  #refresh(shared: Shared, isStale = shared.running !== undefined): void {
+    shared.isStale = isStale
     shared.running ??= this.#run(shared).then(() => {
       shared.running = undefined
       if (shared.subscribers.size === 0) shared.share.close()
+      else if (shared.call !== undefined) this.#refresh(shared, shared.isStale)
       else if (shared.isStale) this.#refresh(shared)
     })
   }
 
   /** Runs a query until it has a response or no subscribers. Never rejects. */
   async #run(shared: Shared): Promise<void> {
-    const { clock, queue } = this.#context
+    const { clock, queue, newCall } = this.#context
+    const call = (shared.call ??= { query: newCall(shared.query), joined: [...shared.joining] })
     const beganMs = clock.now()
     while (shared.subscribers.size > 0) {
-      const joined = [...shared.joining]
       try {
-        const response = await queue.run(shared.share.user, shared.query)
-        if (response !== POSTPONED) return this.#publish(shared, response, joined)
+        const response = await queue.run(shared.share.user, call.query)
+        if (response !== POSTPONED) return this.#publish(shared, response, call.joined)
         // The retry is a new run, because the other subscriptions wait for this one to end.
-        await sleep(clock, RETRY_MS, this.#closing.signal)
-        shared.isStale = true
-        return
+        return await sleep(clock, RETRY_MS, this.#closing.signal)
       } catch (error) {
         if (isPermanent(error)) return this.#fail(shared, error as Error)
         if (clock.now() - beganMs >= STALLED_AFTER_MS)
@@ -157,6 +159,7 @@ export class ShardSubscriptions {
 
   #publish(shared: Shared, response: string, joined: readonly Subscriber[]): void {
     const { share, subscribers, joining } = shared
+    shared.call = undefined
     if (response !== shared.response) {
       const growth = response.length - shared.response.length
       if (!share.add(growth, textBytes(response) - textBytes(shared.response)))

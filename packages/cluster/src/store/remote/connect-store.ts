@@ -242,15 +242,8 @@ class RemoteCalls extends ShardCalls {
       async send(shard, request, options) {
         const payload = request.subarray(1)
         checkSize(payload.length, commandBytesMax)
-        return hosts.call(
-          {
-            kind: request[0] === TAGS.query ? 'query' : 'commands',
-            shard,
-            payload,
-            identity: request,
-          },
-          options,
-        )
+        const kind = request[0] === TAGS.query ? 'query' : 'commands'
+        return hosts.call({ kind, shard, payload }, options)
       },
       listKeys: (range, options) => hosts.callJson('keys', range, options),
       subscribe(shard, query, subscriber) {

@@ -5,6 +5,7 @@ import {
   AGAIN,
   invocationOf,
   linesOf,
+  queryCalls,
   refuseInternal,
   unlessPostponed,
 } from '@quorate/runtime/internal'
@@ -216,11 +217,12 @@ export class StoreGateway {
   #readersOf(shard: ShardId): Readers {
     const known = this.#readers.get(shard)
     if (known !== undefined) return known
-    const { clock } = this.#channel
+    const { clock, random } = this.#channel
     const send = (request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> =>
       this.#channel.send(shard, request, options)
     const queue = new QueryQueue(clock, send)
-    const subscriptions = new ShardSubscriptions({ clock, queue, send, memory: this.#memory })
+    const [newCall, memory] = [queryCalls(clock, random.fork(`watch/${shard}`)), this.#memory]
+    const subscriptions = new ShardSubscriptions({ clock, queue, send, memory, newCall })
     this.#readers.set(shard, { queue, subscriptions })
     return { queue, subscriptions }
   }

@@ -19,7 +19,7 @@ interface Call extends Attempts {
 export class OverdueCalls {
   readonly #clock: Clock
   /** In the order of their timeouts. */
-  readonly #calls = new Map<unknown, Call>()
+  readonly #calls = new Map<string, Call>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -55,10 +55,7 @@ export class OverdueCalls {
   }
 }
 
-/**
- * Commands contain their session and sequence number, so equal bytes mean a retry. An equal query may belong to a later
- * call, which must not get an older result.
- */
-function identityOf({ kind, shard, payload, identity = payload }: StoreRequest): unknown {
-  return kind === 'query' ? identity : `${shard} ${decodeUtf8(payload)}`
+/** Commands contain their session and sequence number, and queries their call ID, so equal bytes mean a retry. */
+function identityOf({ shard, payload }: StoreRequest): string {
+  return `${shard} ${decodeUtf8(payload)}`
 }

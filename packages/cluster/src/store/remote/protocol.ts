@@ -31,8 +31,6 @@ export interface StoreRequest extends TimedRequest {
   readonly kind: (typeof KINDS)[number]
   readonly shard: ShardId
   readonly payload: Uint8Array
-  /** The same object in each attempt of a query. It is not sent. */
-  readonly identity?: object
 }
 
 /** A store as one host runs it. */

@@ -1,6 +1,6 @@
 // Validates the requests of remote callers and encodes them again with the caller's user. Replicas trust what they get,
 // so no byte of a remote request may reach them in another way.
-import { QuorateError, decodeUtf8, isInteger } from '@quorate/core'
+import { QuorateError, decodeUtf8, isId, isInteger } from '@quorate/core'
 import { isCallKey } from '@quorate/runtime/internal'
 import { checkedRange } from '../keys/key-range.ts'
 import type { KeyRange } from '../keys/key-range.ts'
@@ -44,9 +44,10 @@ export function checkedCommands(
   })
 }
 
-/** A query. Equal queries of a user have the same text. */
+/** A query. Equal queries of a user have the same text after their call ID. */
 export function checkedQuery(query: string, user: string | undefined): string {
-  return JSON.stringify({ ...invocationOf(parse(query)), user })
+  const { call, ...fields } = parse(query)
+  return JSON.stringify({ call: isId(call) ? call : undefined, ...invocationOf(fields), user })
 }
 
 /** The request for a page of keys. */

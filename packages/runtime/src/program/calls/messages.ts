@@ -12,6 +12,8 @@ const [pool, encoder] = [new BytePool(), new TextEncoder()]
 
 /** A call of a command or query. The arguments are an object, because JSON has no `undefined` in arrays. */
 export interface Invocation {
+  /** Identifies one call of a query across its retries. Release 0.4.0 sends none. */
+  readonly call?: string | undefined
   readonly name: string
   readonly args: ArrayLike<unknown>
   /** The key that the call is for. The executing host checks that it belongs to the shard. */

@@ -1,10 +1,10 @@
 // The caller's side of a program: numbers the calls of a session and retries them, so that each
 // takes effect only once. `machine.ts` describes the whole path of a command.
-import { QuorateError, decodeUtf8, encodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8, exactJson, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { timeoutOf, within } from '../../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
-import { EXPIRED, POSTPONED } from './messages.ts'
+import { EXPIRED, POSTPONED, bytesOf } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry } from '../../time/retry.ts'
 
@@ -29,12 +29,14 @@ export class SessionClient {
   readonly #channel: SessionChannel
   /** The numbers of the calls in flight, ascending. */
   readonly #pending = new Set<number>()
+  readonly #newCall: (query: string) => string
   #seq = 0
   #session: string | undefined
   #opening: Promise<void> | undefined
 
   constructor(channel: SessionChannel) {
     this.#channel = channel
+    this.#newCall = queryCalls(channel.clock, channel.random)
   }
 
   /**
@@ -111,7 +113,7 @@ export class SessionClient {
   ): Promise<unknown> {
     const { query } = this.#channel
     if (query === undefined) throw new TypeError('commandClient needs the option query for this')
-    const bytes = encodeUtf8(`{${this.#invocationOf(name, args, key)}}`)
+    const bytes = bytesOf(this.#newCall(`{${this.#invocationOf(name, args, key)}}`))
     const response = await retry(this.#channel.clock, name, options, async (left) =>
       unlessPostponed(decodeUtf8(await query(bytes, left))),
     )
@@ -152,6 +154,13 @@ export function invocationOf(name: string, args: readonly unknown[], key?: strin
     if (value !== undefined) members += `"${at}":${exactJson(value, `arguments.${at}`)},`
   const keyMember = key === undefined ? '' : `"key":${JSON.stringify(key)},`
   return `"name":${JSON.stringify(name)},${keyMember}"args":{${members}"length":${args.length}}`
+}
+
+/** Returns a function that adds a new call ID to a query. The time separates clients that have the same seed. */
+export function queryCalls(clock: Clock, random: Random): (query: string) => string {
+  const client = random.fork(`${clock.wallNow()}/${clock.now()}`).uint32()
+  let count = 0
+  return (query) => `{"call":"${client}-${++count}",${query.slice(1)}`
 }
 
 /** Returns the response to a query. Throws a retryable error if the query has not run. */

@@ -14,6 +14,9 @@ const SILENCE_MS = 3_000
 /** A function that runs this long may cost its host its leaderships. */
 const BLOCKING_MS = 1_000
 const MEMORY_MS = 300_000
+/** The first notice of a function arrives within this time. */
+const NOTICE_MS = 500
+const KEPT_MAX = 16
 
 /** One run of a function, as its notices describe it. */
 export interface Run {
@@ -25,6 +28,8 @@ export interface Run {
   readonly name: string
   /** The same for each attempt, on any host. */
   readonly id: string
+  /** The call ID of a query, or empty. Equal queries share their `id`. */
+  readonly call: string
 }
 
 /** Starts the time limit of a function. */
@@ -48,12 +53,16 @@ export class SlowFunctions {
   blockedAtMs: number = -Infinity
   /** Set while this host proposes the batch of a slow function. */
   committing: Promise<unknown> | undefined
+  /** By store. Hot reload replaces their functions, which then get a new chance. */
+  readonly programs: Map<string, { readonly queries: object }> = new Map()
   #blockedFromMs = -Infinity
+  #blocker: Run | undefined
   readonly #host: Host
   /** The last run of each host, group and kind. */
   readonly #remote = new Map<string, RemoteRun>()
   /** When functions were stopped on any host. */
-  readonly #stops = new Map<string, number>()
+  readonly #stops = new Map<string, { readonly atMs: number; readonly code: unknown }>()
+  readonly #kept: (readonly string[])[] = []
 
   constructor(host: Host) {
     this.#host = host
@@ -100,6 +109,7 @@ export class SlowFunctions {
         const ms = Math.round(clock.now() - beganMs)
         if (last === undefined || (hasFinished && ms < BLOCKING_MS)) return
         this.#blockedFromMs = beganMs
+        this.#blocker = last
         this.blockedAtMs = clock.now()
         const fields = { store: last.store, group: last.group, [last.kind]: last.name, ms, limitMs }
         if (hasFinished) return logger.warn(fields, `a slow ${last.kind} has blocked this host`)
@@ -121,17 +131,35 @@ export class SlowFunctions {
 
   /** Whether a host has recently stopped this function. It must then fail without running. */
   wasStopped(run: Run): boolean {
-    const atMs = this.#stops.size > 0 ? this.#stops.get(stopKeyOf(run)) : undefined
-    return atMs !== undefined && this.#host.clock.now() - atMs < MEMORY_MS
+    const stop = this.#stops.size > 0 ? this.#stops.get(stopKeyOf(run)) : undefined
+    if (stop === undefined || stop.code !== this.programs.get(run.store)?.queries) return false
+    return this.#host.clock.now() - stop.atMs < MEMORY_MS
   }
 
-  /** Whether a function of this name blocks another host. In another shard of the store, it would probably block this one. */
-  mustWait({ kind, store, group, name }: Run): boolean {
+  /** Keeps the group, request and response of a slow query for the retries of its call. */
+  keep(lines: readonly string[]): void {
+    if (this.#kept.push(lines) > KEPT_MAX) this.#kept.shift()
+  }
+
+  responseTo(group: GroupId, query: string): string | undefined {
+    return this.#kept.find((lines) => lines[1] === query && lines[0] === group)?.[2]
+  }
+
+  /** Whether a function of this name has just blocked this host, so that a new leader may be starting the calls that waited. */
+  hasJustRun({ store, name }: Run): boolean {
+    const isSame = this.#blocker?.name === name && this.#blocker.store === store
+    return isSame && this.#host.clock.now() - this.blockedAtMs < NOTICE_MS
+  }
+
+  /** Whether another host has run this call, or is blocked by a function of this name, which would probably block this host too. */
+  mustWait({ kind, store, group, name, call }: Run): boolean {
     const isSame = (run: RemoteRun): boolean =>
       run.kind === kind && run.store === store && run.name === name && run.state === 'running'
     const isLong = (run: RemoteRun): boolean =>
       run.ms >= BLOCKING_MS || run.group === group || kind === 'migration'
-    return !!this.#find((run, silentMs) => isSame(run) && isLong(run) && silentMs < SILENCE_MS)
+    const holds = (run: RemoteRun): boolean =>
+      (isSame(run) && isLong(run)) || (call !== '' && run.call === call)
+    return !!this.#find((run, silentMs) => holds(run) && silentMs < SILENCE_MS)
   }
 
   /** The function on another host whose work would be lost if the group left this revision. */
@@ -163,8 +191,8 @@ export class SlowFunctions {
 
   #receive(host: NodeId, notice: string): void {
     const { label, ms, state } = JSON.parse(notice) as WorkNotice
-    const [kind, revision, group, store, id, name] = label.split('\0')
-    const heard = { host, ms, state, heardAtMs: this.#host.clock.now() }
+    const [kind, revision, group, store, id, call, name] = label.split('\0')
+    const heard = { host, ms, state, call, heardAtMs: this.#host.clock.now() }
     const run = { kind, revision: Number(revision), group, store, id, name, ...heard } as RemoteRun
     this.#remote.set(`${host}/${run.group}/${run.kind}`, run)
     if (state === 'stopped') this.#noteStop(run)
@@ -172,8 +200,8 @@ export class SlowFunctions {
 
   #noteStop(run: Run): void {
     const nowMs = this.#host.clock.now()
-    for (const [key, atMs] of this.#stops) if (nowMs - atMs > MEMORY_MS) this.#stops.delete(key)
-    this.#stops.set(stopKeyOf(run), nowMs)
+    for (const [key, { atMs }] of this.#stops) if (nowMs - atMs > MEMORY_MS) this.#stops.delete(key)
+    this.#stops.set(stopKeyOf(run), { atMs: nowMs, code: this.programs.get(run.store)?.queries })
   }
 }
 
@@ -183,6 +211,6 @@ function stopKeyOf({ kind, store, group, id }: Run): string {
 }
 
 /** Every call needs a label, and JSON would take several times as long. */
-function labelOf({ kind, revision, group, store, id, name }: Run): string {
-  return `${kind}\0${revision}\0${group}\0${store}\0${id}\0${name}`
+function labelOf({ kind, revision, group, store, id, call, name }: Run): string {
+  return `${kind}\0${revision}\0${group}\0${store}\0${id}\0${call}\0${name}`
 }

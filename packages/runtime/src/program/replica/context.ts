@@ -42,5 +42,5 @@ export interface ProgramContext extends ProgramEnvironment {
   readonly random: Random
   isLeader(): boolean
   /** Describes a function that is about to run on the current state. */
-  runOf(kind: Run['kind'], name: string, id: string): Run
+  runOf(kind: Run['kind'], name: string, id: string, call?: string): Run
 }

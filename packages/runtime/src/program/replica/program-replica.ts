@@ -57,19 +57,14 @@ export class ProgramReplica {
       replica,
       random,
       slow: slowFunctionsOf(host),
-      runOf(kind, called, id) {
+      runOf(kind, given, id, call = '') {
         const revision = machine.ledger?.revision ?? 0
-        return {
-          kind,
-          store,
-          group: replica.group,
-          revision,
-          name: String(called as unknown).slice(0, 128),
-          id,
-        }
+        const called = String(given as unknown).slice(0, 128)
+        return { kind, store, group: replica.group, revision, name: called, id, call }
       },
       isLeader: () => this.#leader === host.id,
     }
+    if (environment.store !== undefined) context.slow.programs.set(store, machine.program)
     this.machine = machine
     this.#context = context
     this.#queries = new Queries(context)
@@ -232,6 +227,9 @@ export class ProgramReplica {
         if (response !== undefined) return response
         throw new QuorateError('UNAVAILABLE', `the version of ${this.#context.name} has changed`)
       }
+      case PEER_REQUESTS.keep:
+        this.#context.slow.keep(linesOf(body))
+        return new Uint8Array(0)
       default:
         throw new QuorateError('NOT_SUPPORTED', 'this host does not know the request: upgrade it')
     }

@@ -1,5 +1,7 @@
 // Runs queries on the local state, in pages, under the time limit.
-import type { CallOptions } from '@quorate/core'
+import { encodeUtf8, membersOf } from '@quorate/core'
+import type { CallOptions, NodeId } from '@quorate/core'
+import { retry } from '../../time/retry.ts'
 import { ignore, timeoutOf } from '../../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
 import {
@@ -12,9 +14,15 @@ import type { Invocation } from '../calls/messages.ts'
 import { declare } from '../batches/proposer.ts'
 import type { Begin } from '../limits/slow-functions.ts'
 import { interruptedError, keyOf, stoppedError } from '../limits/time-limits.ts'
+import { askPeer } from './peers.ts'
 
 const PAGE_QUERIES_MAX = 512
 const PAGE_MS_MAX = 10
+/** Less than the watchdog's first notice, after which peers wait for the response. */
+const SHARED_FROM_MS = 150
+/** A longer query is identified by its checksum. */
+const ID_LENGTH_MAX = 256
+const REFUSAL = 'equal calls fail for five minutes, even if the state changes'
 
 interface Waiting {
   readonly query: string
@@ -107,18 +115,46 @@ export class Queries {
   }
 
   #answer(query: string, begin: Begin): string {
-    const { machine, slow, runOf } = this.#context
+    const { host, machine, replica, slow, runOf } = this.#context
     const { limits } = machine.program
+    const kept = slow.responseTo(replica.group, query)
+    if (kept !== undefined) return kept
     const invocation = JSON.parse(query) as Invocation
+    const text = query.slice(query.indexOf('"name":')).replace(',"isFromHost":true}', '}')
     // A release with a higher limit gets a new chance.
-    const id = `${limits.functionTimeoutMs}/${keyOf(query.replace(',"isFromHost":true}', '}'))}`
-    const run = runOf('query', invocation.name, id)
+    const id = `${limits.functionTimeoutMs}/${text.length > ID_LENGTH_MAX ? keyOf(text) : text}`
+    const run = runOf('query', invocation.name, id, invocation.call)
     const what = `the query "${run.name}"`
-    if (slow.wasStopped(run)) return errorResponse(stoppedError(what, limits))
+    if (slow.wasStopped(run)) {
+      const { name, code, message } = stoppedError(what, limits)
+      return errorResponse({ name, code, message: `${message}; ${REFUSAL}` })
+    }
     if (slow.interrupted((other) => other.id === id && other.store === run.store))
       return errorResponse(interruptedError(what))
     if (slow.mustWait(run)) return POSTPONED
+    if (slow.hasJustRun(run) && this.#peers().length > 0) return POSTPONED
+    const beganMs = host.clock.now()
     begin(run)
-    return machine.answer(invocation)
+    const response = machine.answer(invocation)
+    if (run.call !== '' && host.clock.now() - beganMs >= SHARED_FROM_MS)
+      this.#share([replica.group, query, response])
+    return response
+  }
+
+  /** The retry of a slow query can reach any member. The state was read during the same call, so the response stays linearizable. */
+  #share(lines: readonly string[]): void {
+    const { host, slow } = this.#context
+    slow.keep(lines)
+    const send = (peer: NodeId): void =>
+      void retry(host.clock, 'sharing a response', {}, (left) =>
+        askPeer(this.#context, peer, 'keep', encodeUtf8(lines.join('\n')), left),
+      ).catch(ignore)
+    // The time limit must not stop the transport halfway.
+    queueMicrotask(() => this.#peers().forEach(send))
+  }
+
+  #peers(): NodeId[] {
+    const { host, replica } = this.#context
+    return membersOf(replica.consensus().membership).filter((id) => id !== host.id)
   }
 }
