@@ -1,7 +1,7 @@
 // A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
 import { rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { AbortOptions, CallOptions, QuorateError, ShardId } from '@quorate/core'
-import { TaskRunner } from '@quorate/runtime/internal'
+import type { AbortOptions, CallOptions, Clock, QuorateError, ShardId } from '@quorate/core'
+import { TaskRunner, within as waitFor } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
@@ -115,6 +115,7 @@ export class CustomStore extends ShardCalls {
   readonly spec: StoreSpec
   readonly handle: KindHandle<StoreShard>
   readonly gateway: StoreGateway
+  readonly #clock: Clock
   readonly #hashing: number
   readonly #check: DefinitionCheck
   readonly #monitor: StoreMonitor
@@ -141,6 +142,7 @@ export class CustomStore extends ShardCalls {
     const timers = new StoreTimers(access)
     this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), timers)
     this.spec = spec
+    this.#clock = clock
     this.#hashing = protocolOf(spec).storedHashing(this.gateway.hashing)
     this.#monitor = new StoreMonitor(cluster, spec)
     this.#tasks = new TaskRunner({
@@ -183,7 +185,20 @@ export class CustomStore extends ShardCalls {
   /** Sends a tagged request to a shard. */
   async send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> {
     const { id } = await this.#set(options)
-    return this.handle.call(id, shard, protocolOf(this.spec).wrap(request), options)
+    const local = request[0] === TAGS.query ? this.handle.local(id, shard) : undefined
+    let { timeoutMs } = options
+    // Routing is much of the cost of a small query, so the leader routes its own queries only after a failure.
+    if (local?.program.isLeader && local.answer && timeoutMs && options.signal === undefined) {
+      const untilMs = this.#clock.now() + timeoutMs
+      const response = Promise.resolve(local.answer(request, timeoutMs))
+      if ((await waitFor(this.#clock, response, timeoutMs).catch(() => {})) === 'done')
+        return response
+      timeoutMs = Math.max(1, Math.ceil(untilMs - this.#clock.now()))
+    }
+    return this.handle.call(id, shard, protocolOf(this.spec).wrap(request), {
+      ...options,
+      timeoutMs,
+    })
   }
 
   async close(options?: AbortOptions): Promise<void> {

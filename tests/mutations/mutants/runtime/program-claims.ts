@@ -113,6 +113,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: slow, name: 'retries and watches' }],
   },
   {
+    id: 'program-claims-query-response-not-shared',
+    file: `${source}/replica/queries.ts`,
+    find: 'this.#peers().forEach(send)',
+    replace: 'send',
+    breaks: 'A slow query runs once.',
+    killedBy: [{ file: slow, name: 'runs once per call' }],
+  },
+  {
+    id: 'program-claims-query-call-id-reused',
+    file: `${source}/calls/session-client.ts`,
+    find: '++count',
+    replace: 'count',
+    breaks: 'A later call gets no earlier response.',
+    killedBy: [{ file: slow, name: 'runs once per call' }],
+  },
+  {
     id: 'program-claims-stopped-query-spreads',
     file: `${source}/limits/slow-functions.ts`,
     find: "if (state === 'stopped')",
