@@ -15,6 +15,9 @@ import type { GroupDecision } from './decide.ts'
 /** Beyond this number, the oldest call is refused. Its caller has probably given up. */
 const HELD_MAX = 1_024
 
+/** After a shorter wait, the election timer is not restarted, since that would delay every ordinary first start. */
+const LONG_WAIT_MS = 1_500
+
 type Call = Extract<Input, { readonly id: unknown }>
 
 /** Creates a core that bootstraps with these members, or joins without them. */
@@ -26,6 +29,8 @@ export class PendingCore implements ConsensusCore {
   decision: GroupDecision = { action: 'wait', awaited: 'its peers' }
   /** The hosts whose messages have reached the core. */
   readonly heard: NodeId[] = []
+  /** How long it has waited, not counting time in which its host was blocked. */
+  idleMs = 0
   #create: CreateCore | undefined
   #core: ConsensusCore
   #avoidsLeading = false
@@ -57,7 +62,8 @@ export class PendingCore implements ConsensusCore {
     const create = this.#create as CreateCore
     if (this.decision.action === 'join') this.#core = create(undefined)
     // With expired election timers, all voters would campaign at once and split the vote.
-    else if (this.#core.wakeAt < now && !this.#leadsAtOnce) this.#core = create(this.initial)
+    else if (this.idleMs >= LONG_WAIT_MS && this.#core.wakeAt < now && !this.#leadsAtOnce)
+      this.#core = create(this.initial)
     this.#create = undefined
     if (this.#avoidsLeading) this.#core.avoidLeading?.(true)
     return this.#held.splice(0)

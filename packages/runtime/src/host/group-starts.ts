@@ -111,7 +111,10 @@ export class GroupStarts {
 
   #round(): void {
     const { clock, logger, peers } = this.#context
-    for (const waiting of this.#waiting) this.#decide(waiting)
+    for (const waiting of this.#waiting) {
+      waiting.core.idleMs += ROUND_MS
+      this.#decide(waiting)
+    }
     for (const peer of this.#queues.keys())
       this.#silentRounds.set(peer, (this.#silentRounds.get(peer) ?? 0) + 1)
     if (this.#waiting.size === 0) this.#silentRounds.clear()

@@ -1,6 +1,6 @@
 // The health of a host, for a probe: one word, and the reasons for operators.
 import type { Lifecycle, NodeId } from '@quorate/core'
-import type { HealthReason, HostHealth, HostProgress } from '../api/host.ts'
+import type { HealthReason, HostHealth, HostProgress, PendingGroup } from '../api/host.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 
 const REASONS_MAX = 100
@@ -53,8 +53,10 @@ export function withPendingGroups(
   health: HostHealth,
   replicas: Iterable<HostedReplica>,
 ): HostHealth {
-  const pending = [...replicas].flatMap((replica) => replica.admission ?? [])
+  const pending: PendingGroup[] = []
+  for (const { admission } of replicas)
+    if (admission !== undefined && pending.push(admission) === REASONS_MAX) break
   if (pending.length === 0) return health
   const status = health.status === 'failed' ? 'failed' : 'degraded'
-  return { ...health, status, pendingGroups: pending.slice(0, REASONS_MAX) }
+  return { ...health, status, pendingGroups: pending }
 }
