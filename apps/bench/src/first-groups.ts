@@ -55,6 +55,9 @@ async function firstStart(checkout: string): Promise<{ ms: number }> {
       return host
     }),
   )
+  // Polling the health of all groups would itself slow the start.
+  for (const replica of hosts.flatMap((host) => host.replicas()))
+    while (replica.consensus().leader === undefined) await sleep(25)
   while (hosts.some((host) => host.health().status !== 'ok')) await sleep(25)
   const ms = performance.now() - began
   await Promise.all(hosts.map((host) => host.close()))
