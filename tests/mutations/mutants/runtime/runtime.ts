@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
     find: 'rejoin && members && isNew !== true',
     replace: 'false',
     breaks: 'A host that has lost its votes founds no group by them.',
-    killedBy: [composing, 'packages/kv/test/embedded/options.test.ts'],
+    killedBy: [composing],
   },
   {
     id: 'runtime-empty-does-not-ask',
