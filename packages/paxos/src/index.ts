@@ -50,6 +50,7 @@ import { FORMAT } from './state/hard-state.ts'
 import { recovery } from './extensions/lost-state/quorum-loss.ts'
 import { WIRE_VERSION, paxosCodec } from './wire/codec.ts'
 import type { PaxosMessage } from './wire/messages.ts'
+import { acceptQuorum } from './state/quorums.ts'
 
 export { paxosCodec } from './wire/codec.ts'
 export { partsOf as ballotParts } from './wire/ballot.ts'
@@ -102,6 +103,7 @@ function factory(options: ResolvedOptions): ConsensusFactory<PaxosMessage> {
     isCommitNotice: ({ type }) => type === 'decide',
     hasOrderedEpochs: true,
     electionTimeoutMs: options.electionTimeoutMs,
+    commitQuorum: (voters) => acceptQuorum(voters, options),
     create: (init) => new PaxosCore(recover(init, options)),
     // Recovery leaves one voter, and judges by majorities what may be lost.
     recovery: options.quorums === undefined ? recovery : undefined,

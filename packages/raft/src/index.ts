@@ -38,6 +38,7 @@ import type { RaftMessage } from './wire/messages.ts'
 import type { RaftOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
 import { recover } from './recover.ts'
+import { commitQuorum } from './state/quorums.ts'
 
 export { raftCodec } from './wire/codec.ts'
 export type * from './wire/messages.ts'
@@ -80,6 +81,7 @@ function factory(options: ResolvedOptions): ConsensusFactory<RaftMessage> {
     isCommitNotice: ({ type }) => type === 'commit',
     hasOrderedEpochs: true,
     electionTimeoutMs: options.electionTimeoutMs,
+    commitQuorum: (voters) => commitQuorum(voters, options),
     create: (init) => new RaftCore(recover(init, options)),
     recovery,
   }

@@ -10,6 +10,7 @@ import { QuorateError, decodeUtf8, encodeUtf8, isId, isMember, membersOf } from 
 import type {
   CallOptions,
   Clock,
+  ConsensusFactory,
   GroupId,
   Logger,
   NodeId,
@@ -42,6 +43,8 @@ interface Book {
   readonly adding?: NodeId | undefined
 }
 
+export type MemberReplica = Replica & { readonly consensusFactory: ConsensusFactory }
+
 /** What the address book needs of its host. */
 export interface AddressContext {
   readonly id: NodeId
@@ -52,7 +55,7 @@ export interface AddressContext {
   readonly record: Pick<GuardHandle, 'read' | 'write'>
   /** The connected hosts. */
   readonly peers: ReadonlySet<NodeId>
-  readonly replicas: ReadonlyMap<GroupId, Replica>
+  readonly replicas: ReadonlyMap<GroupId, MemberReplica>
 }
 
 export class AddressBook {

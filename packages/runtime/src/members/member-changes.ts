@@ -13,14 +13,17 @@ import {
 } from '@quorate/core'
 import type { CallOptions, GroupId, Membership, NodeId, Replica } from '@quorate/core'
 import { lacksService } from '../rpc/calls.ts'
-import { retry } from '../time/retry.ts'
+import { isTransient, retry } from '../time/retry.ts'
 import { ignore, timeoutOf, within } from '../time/waiting.ts'
-import type { AddressBook, AddressContext } from './address-book.ts'
+import type { AddressBook, AddressContext, MemberReplica } from './address-book.ts'
+import { checkRemoval } from './removal-check.ts'
 
 const SERVICE = 'quorate-members'
 const ADDRESS_LENGTH_MAX = 2_048
 /** The share of an attempt for which a frozen member can delay an exchange of addresses. */
 const EXCHANGE_SHARE = 0.5
+/** The share of an attempt in which voters must respond before a removal. Above a half, attempts grow on slow links. */
+const REMOVAL_CHECK_SHARE = 0.75
 
 /** To the leader. */
 interface Change {
@@ -45,6 +48,9 @@ interface Probe {
 }
 
 type Request = Change | Check | Probe | { readonly type: 'membership'; readonly group: GroupId }
+
+/** The response to `membership`. Release 0.4.0 omits `isJoining`. */
+type MembershipReport = Membership & { readonly isJoining?: boolean | undefined }
 
 export class MemberChanges {
   readonly #context: AddressContext
@@ -188,6 +194,7 @@ export class MemberChanges {
     const wasMemberHere = isMember(replica.consensus().membership, id)
     const what = `${type === 'add' ? 'adding' : 'removing'} host ${id}`
     let [attempts, isUncertain] = [0, false]
+    let leaderFailure: unknown
     const attempt = async (left: CallOptions): Promise<boolean> => {
       // This throws the reason.
       if (replica.status !== 'open') await replica.readBarrier('local')
@@ -201,13 +208,16 @@ export class MemberChanges {
         return (await this.#ask(to, change, left)) === true || (isUncertain && wasMemberHere)
       } catch (error) {
         isUncertain ||= isQuorateError(error, 'OUTCOME_UNKNOWN')
+        if (to === leader) leaderFailure = error
+        // The timeout must give the leader's reason, and not that another voter does not lead.
+        else if (isTransient(error)) throw leaderFailure ?? error
         if (to === leader || !isQuorateError(error, 'NOT_SUPPORTED')) throw error
         throw new QuorateError('UNAVAILABLE', error.message)
       }
     }
     return retry(this.#context.clock, what, options, attempt).catch((cause: Error) => {
       if (!isUncertain) throw cause
-      const message = `${what} may still take effect, and the call can be repeated: ${cause.message}`
+      const message = `${what} is not confirmed, and the call can be repeated: ${cause.message}`
       throw new QuorateError('OUTCOME_UNKNOWN', message, { cause })
     })
   }
@@ -228,9 +238,10 @@ export class MemberChanges {
     const replica = replicas.get(request.group)
     if (replica?.status !== 'open')
       throw new QuorateError('UNAVAILABLE', `host ${id} does not run group "${request.group}"`)
-    if (request.type === 'membership') return replica.consensus().membership
-    if (request.type !== 'check') return changeAtLeader(replica, request)
-    const { role, membership } = replica.consensus()
+    const { role, membership, isJoining } = replica.consensus()
+    if (request.type === 'membership')
+      return { ...membership, isJoining } satisfies MembershipReport
+    if (request.type !== 'check') return this.#changeAtLeader(replica, request)
     if (role === 'leader' && !membership.voters.some((voter) => request.members.includes(voter))) {
       const message = `host ${id} has started a group "${request.group}" of its own; drop that replica, and start it with voters: undefined`
       throw new QuorateError('INVALID_MEMBERSHIP', message)
@@ -240,24 +251,38 @@ export class MemberChanges {
     const message = `host ${id} has no address of ${unknown.join(', ')}; list all members among its transport's peers`
     throw new QuorateError('INVALID_MEMBERSHIP', message)
   }
-}
 
-/** A change that is already in force only confirms the leadership, so a request can be repeated. */
-async function changeAtLeader(replica: Replica, { type, id, timeoutMs }: Change): Promise<boolean> {
-  const { role, membership } = replica.consensus()
-  if (role !== 'leader') throw new QuorateError('NOT_LEADER', `host ${replica.id} does not lead`)
-  const others = (ids: readonly NodeId[]): NodeId[] => ids.filter((each) => each !== id)
-  const { voters, learners, witnesses, version } = membership
-  const target =
-    type === 'add'
-      ? { voters: [...others(voters), id], learners: others(learners), witnesses }
-      : { voters: others(voters), learners: others(learners), witnesses: others(witnesses) }
-  try {
-    await replica.changeMembership(target, { timeoutMs, expectedVersion: version })
-    return isMember(membership, id)
-  } catch (cause) {
-    if (!isQuorateError(cause, 'CONFLICT')) throw cause
-    throw new QuorateError('CONFLICT', cause.message, { retryable: true })
+  /** A change that is already in force only confirms the leadership, so a request can be repeated. */
+  async #changeAtLeader(replica: MemberReplica, { type, id, timeoutMs }: Change): Promise<boolean> {
+    const { role, membership } = replica.consensus()
+    if (role !== 'leader') throw new QuorateError('NOT_LEADER', `host ${replica.id} does not lead`)
+    const others = (ids: readonly NodeId[]): NodeId[] => ids.filter((each) => each !== id)
+    const { voters, learners, witnesses, version } = membership
+    if (type === 'remove') {
+      const options = { timeoutMs: Math.ceil(REMOVAL_CHECK_SHARE * timeoutMs) }
+      await checkRemoval(replica.consensusFactory, voters, id, (voter) =>
+        this.#canVote(voter, replica.group, options),
+      )
+    }
+    const target =
+      type === 'add'
+        ? { voters: [...others(voters), id], learners: others(learners), witnesses }
+        : { voters: others(voters), learners: others(learners), witnesses: others(witnesses) }
+    try {
+      await replica.changeMembership(target, { timeoutMs, expectedVersion: version })
+      return isMember(membership, id)
+    } catch (cause) {
+      if (!isQuorateError(cause, 'CONFLICT')) throw cause
+      throw new QuorateError('CONFLICT', cause.message, { retryable: true })
+    }
+  }
+
+  #canVote(voter: NodeId, group: GroupId, options: CallOptions): Promise<boolean> {
+    return this.#ask(voter, { type: 'membership', group }, options).then(
+      (report) => (report as MembershipReport).isJoining !== true,
+      // A host of release 0.3.0 has responded.
+      (error: unknown) => isQuorateError(error, 'NOT_SUPPORTED'),
+    )
   }
 }
 

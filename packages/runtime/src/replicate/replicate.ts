@@ -188,11 +188,13 @@ export interface GroupMethods<State> {
   /**
    * Removes a member, which may be the leader, this host or a host that is down.
    *
-   * The call works on any member, and can be repeated.
+   * The call works on any member, and can be repeated. While too few of the remaining voters run, it
+   * waits without blocking other changes.
    *
    * @returns `false` if the host was not a member.
    * @throws `INVALID_MEMBERSHIP` for the last voter.
-   * @throws `OUTCOME_UNKNOWN` if the change may still take effect.
+   * @throws `OUTCOME_UNKNOWN` if the change was not confirmed in time. The message names the voters
+   *   that it has waited for.
    *
    * @example
    * ```ts

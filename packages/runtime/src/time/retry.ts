@@ -31,9 +31,7 @@ export async function retry<T, Options extends CallOptions>(
         timeoutMs: Math.max(1, Math.ceil(Math.min(attemptMs, deadline - began))),
       })
     } catch (cause) {
-      if (!isQuorateError(cause)) throw cause
-      if (!cause.retryable && cause.code !== 'TIMEOUT' && cause.code !== 'OUTCOME_UNKNOWN')
-        throw cause
+      if (!isTransient(cause)) throw cause
       // The last attempt is short, and often fails for that alone.
       if (reason === undefined || deadline - began > 2 * PAUSE_MAX_MS)
         reason = `${cause.code}: ${cause.message}`
@@ -46,4 +44,10 @@ export async function retry<T, Options extends CallOptions>(
     attemptMs = Math.max(attemptMs, 2 * Math.min(attemptMs, clock.now() - began))
     await sleep(clock, pauseMs, signal)
   }
+}
+
+/** Whether `retry` makes another attempt after this error. */
+export function isTransient(error: unknown): error is QuorateError {
+  if (!isQuorateError(error)) return false
+  return error.retryable || error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN'
 }

@@ -34,6 +34,7 @@ export function watchedConsensus(
     format,
     codec,
     electionTimeoutMs,
+    ...(consensus.commitQuorum && { commitQuorum: consensus.commitQuorum.bind(consensus) }),
     create(init) {
       const watcher = watcherOf(init)
       const core = consensus.create(init)

@@ -65,6 +65,37 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     expect(await votersOf(world)).toEqual(['b', 'c', 'd'])
   })
 
+  describe.each(['stopped', 'frozen'])('while voter c is %s', (how) => {
+    async function withoutC(): Promise<ManualHosts> {
+      const world = await started(VOTERS)
+      if (how === 'stopped') await world.stop(['c'])
+      else world.silent.add('c')
+      return world
+    }
+
+    test.each(['a', 'b'])('the removal of %s names c, and c can be removed next', async (id) => {
+      const world = await withoutC()
+      const group = world.counters['b']!
+      await expect(world.run(group.removeMember(id, { timeoutMs: 3_000 }))).rejects.toMatchObject({
+        code: 'OUTCOME_UNKNOWN',
+        message: expect.stringContaining('c cannot vote now; first start or remove c'),
+      })
+      await world.run(group.removeMember('c', { timeoutMs: 500 }))
+      await world.clock.advance(3_000)
+      expect(await votersOf(world)).toEqual(['a', 'b'])
+    })
+
+    test('the removal of b succeeds if c returns before the timeout', async () => {
+      const world = await withoutC()
+      const removing = world.counters['a']!.removeMember('b')
+      await world.clock.advance(3_000)
+      if (how === 'stopped') await world.start(['c'])
+      else world.silent.clear()
+      expect(await world.run(removing)).toBe(true)
+      expect(await votersOf(world)).toEqual(['a', 'c'])
+    })
+  })
+
   test.each(['a', 'b'])('%s removes itself twice while a leads', async (id) => {
     const world = await started(VOTERS)
     expect(await world.run(world.counters[id]!.removeMember('typo'))).toBe(false)
@@ -135,6 +166,14 @@ test.each([
   expect(world.counters['a']!.replica.consensus().membership.version).toBe(1)
   await world.stop(['d'])
   expect(VOTERS.filter((id) => world.peers[id]!.has('d'))).toEqual([])
+})
+
+test('with commitSlack, a removal needs only the smaller commit quorum', async () => {
+  const world = new ManualHosts(raft({ commitSlack: 1 }))
+  await world.start(VOTERS)
+  await world.elect('a')
+  await world.stop(['c'])
+  expect(await world.run(world.counters['a']!.removeMember('b'))).toBe(true)
 })
 
 describe('an address that the operator has set', () => {
