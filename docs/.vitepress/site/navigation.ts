@@ -97,6 +97,7 @@ const manual: DefaultTheme.SidebarItem[] = [
     items: pages('extend', [
       'compose-a-store',
       'state-machines',
+      'operate-a-group',
       'sharded-store',
       'tasks',
       'call-a-store',
