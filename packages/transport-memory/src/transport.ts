@@ -62,7 +62,7 @@ export class MemoryTransport implements Transport {
   readonly #removed = new Set<NodeId>()
   /** What each peer was when it was last connected. */
   readonly #known = new Map<NodeId, PeerStorage>()
-  readonly #news = new Fifo<{ peer: NodeId; state: 'reachable' | 'unreachable' }>()
+  readonly #news = new Fifo<(handlers: TransportHandlers) => void>()
   readonly #fast = new Fifo<Parcel>()
   readonly #bulk = new Fifo<Parcel>()
   #status: Lifecycle = 'opening'
@@ -133,26 +133,31 @@ export class MemoryTransport implements Transport {
     if (this.#status === 'open') this.#board.review(this)
   }
 
-  /** Whether this host accepts `peer`. */
+  /** Whether this host accepts `peer`. Both hosts learn the reason of a refusal. */
   accepts(peer: MemoryTransport): boolean {
     const mine = this.context
     const theirs = peer.context
-    return (
-      mine !== undefined &&
-      theirs !== undefined &&
-      mine.cluster === theirs.cluster &&
-      mine.wireVersion === theirs.wireVersion &&
-      !this.#removed.has(theirs.host) &&
-      !this.#distrusts(theirs.host, peer)
-    )
+    // Clusters may share a network, and their hosts are not peers.
+    if (mine === undefined || mine.cluster !== theirs?.cluster) return false
+    const objection = this.#objectionTo(peer, mine, theirs)
+    if (objection === undefined) return true
+    const reason = `${mine.host} refused ${theirs.host}: ${objection}`
+    this.#tell((handlers) => handlers.onRefused?.(theirs.host, reason))
+    peer.#tell((handlers) => handlers.onRefused?.(mine.host, reason))
+    return false
   }
 
-  /** Whether a host has lost data since its last connection. */
-  #distrusts(name: NodeId, peer: MemoryTransport): boolean {
-    const fault = storageFault(this.#known.get(name), storageOf(peer))
-    if (fault === undefined) return false
-    this.#context?.logger.warn({ peer: name, reason: fault }, 'a peer is refused')
-    return true
+  #objectionTo(
+    peer: MemoryTransport,
+    mine: TransportContext,
+    { host, wireVersion }: TransportContext,
+  ): string | undefined {
+    if (wireVersion !== mine.wireVersion)
+      return `wire version ${wireVersion}, not ${mine.wireVersion}`
+    if (this.#removed.has(host)) return `${host} is no peer of ${mine.host}`
+    const fault = storageFault(this.#known.get(host), storageOf(peer))
+    if (fault !== undefined) mine.logger.warn({ peer: host, reason: fault }, 'a peer is refused')
+    return fault
   }
 
   connect(peer: MemoryTransport): void {
@@ -161,7 +166,7 @@ export class MemoryTransport implements Transport {
     if (from === undefined || to === undefined || this.#links.has(to)) return
     this.#known.set(to, storageOf(peer))
     this.#links.set(to, { to: peer, from, alive: true, queuedBytes: 0, bulkBytes: 0 })
-    this.#tell(to, 'reachable')
+    this.#tell((handlers) => handlers.onPeer(to, 'reachable'))
   }
 
   disconnect(peer: MemoryTransport): void {
@@ -169,7 +174,7 @@ export class MemoryTransport implements Transport {
       if (link.to !== peer) continue
       link.alive = false
       this.#links.delete(name)
-      this.#tell(name, 'unreachable')
+      this.#tell((handlers) => handlers.onPeer(name, 'unreachable'))
     }
   }
 
@@ -190,8 +195,8 @@ export class MemoryTransport implements Transport {
     return this.close()
   }
 
-  #tell(peer: NodeId, state: 'reachable' | 'unreachable'): void {
-    this.#news.push({ peer, state })
+  #tell(news: (handlers: TransportHandlers) => void): void {
+    this.#news.push(news)
     this.#turn?.schedule()
   }
 
@@ -214,7 +219,7 @@ export class MemoryTransport implements Transport {
     if (this.#status !== 'open' || handlers === undefined) return false
     const news = this.#news.shift()
     if (news !== undefined) {
-      handlers.onPeer(news.peer, news.state)
+      news(handlers)
       return true
     }
     const fast = this.#fast.shift()

@@ -55,6 +55,8 @@ export class Inbox extends Log implements TransportHandlers {
     this.frames.push(frame)
     this.add(`${from}:${frame.length > 40 ? `${frame.length} bytes` : text(frame)}`)
   }
+  readonly refusals: Log = new Log()
+  onRefused = (_peer: string, reason: string): void => this.refusals.add(reason)
   onPeer = (peer: string, state: string): void => this.add(`${peer} ${state}`)
 }
 

@@ -56,6 +56,12 @@ test('hosts with certificates of their authority and in their name connect', asy
   await a.inbox.until('b:hello')
 })
 
+test('a dialer reports an untrusted certificate as a refusal', async () => {
+  const [, b] = await attempt({ ...of['b'], ca: otherCa.cert })
+  await b.log.until(mentions(/cannot be reached/))
+  expect(b.inbox.refusals.lines[0]).toMatch(/^TLS between b and a failed: .*certificate/)
+})
+
 test('probePeer with TLS accepts only the named host with a certificate of the CA', async () => {
   const b = await host('b', { tls: of['b'] })
   for (const peers of [{}, { b: '' }] as Record<string, string>[]) {

@@ -48,6 +48,7 @@ import { answerReadiness, SUCCESSOR_SERVICE } from '../replica/successor.ts'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
 import { Liveness } from '../health/liveness.ts'
 import { ProgressMonitor } from '../health/progress-monitor.ts'
+import { Refusals } from '../health/refusals.ts'
 import { slowRequestLog } from '../health/slow-requests.ts'
 import { HostRecords } from './record-storage.ts'
 import { Guards } from './guards.ts'
@@ -187,6 +188,7 @@ class RunningHost implements StartedHost {
   readonly #guards: Guards
   readonly #starts: GroupStarts
   readonly #addresses: AddressBook
+  readonly #refusals: Refusals
   readonly #monitor: ProgressMonitor
   readonly #ticker: Ticker
   readonly #snapshots: SnapshotServer
@@ -281,6 +283,7 @@ class RunningHost implements StartedHost {
       guards: this.#guards,
       random: start.fork(`run/${id}`),
     })
+    this.#refusals = new Refusals(peers, logger)
     this.#context = {
       id,
       mayBootstrap: options.bootstrap !== false,
@@ -299,6 +302,7 @@ class RunningHost implements StartedHost {
       compactor,
       peerSpace,
       monitor: this.#monitor,
+      refusals: this.#refusals,
       liveness: new Liveness({ clock, calls, peers, replicas }),
       reportSlowRequest: slowRequestLog(clock, logger),
       storage: options.storage,
@@ -387,6 +391,7 @@ class RunningHost implements StartedHost {
         onFrame: (from, frame) => this.clock.defer(() => this.#onFrame(from, frame)),
         onPeer: (peer, state) => this.clock.defer(() => this.#onPeer(peer, state)),
         onNotice: (from, notice) => noticesOf(clock).onNotice?.(from, notice),
+        onRefused: (peer, reason) => this.clock.defer(() => this.#refusals.onRefused(peer, reason)),
         onUnlisted: (peer) => this.clock.defer(() => guards.onUnlisted(peer)),
         onUnknownPeer: (peer, stores) => this.clock.defer(() => guards.onUnknownPeer(peer, stores)),
       },
@@ -465,6 +470,7 @@ class RunningHost implements StartedHost {
     if (this.#replicas.get(replica.group) !== replica) return
     this.#replicas.delete(replica.group)
     this.#guards.leave(replica.group)
+    this.#refusals.onClosed(replica.group)
   }
 
   reachable(peer: NodeId): boolean {
@@ -683,6 +689,7 @@ class RunningHost implements StartedHost {
     if (!this.#listening) return
     if (state === 'reachable') this.#reachable.add(peer)
     else this.#reachable.delete(peer)
+    if (state === 'reachable') this.#refusals.onConnected(peer)
     // Pending calls also fail when the peer becomes reachable. They were sent on the connection
     // that this one replaces, or without any, and would otherwise wait until their deadlines.
     this.#calls.peerLost(peer)
@@ -713,8 +720,13 @@ class RunningHost implements StartedHost {
   #onRecord(from: NodeId, record: FrameRecord): void {
     if (record.type !== 'message') return this.#calls.receive(from, record)
     const replica = this.#replicas.get(record.group)
+    if (replica === undefined) return this.#meters.strays.add()
     // The tag names the algorithm. Another algorithm's bytes might decode as a valid message.
-    if (replica === undefined || replica.tag !== record.tag) return this.#meters.strays.add()
+    if (replica.tag !== record.tag) {
+      this.#refusals.onOtherAlgorithm(record.group, from, replica.consensusFactory)
+      return this.#meters.strays.add()
+    }
+    this.#refusals.onSameAlgorithm(record.group, from)
     if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
     if (replica.isSeparateFrom(from)) return this.#meters.strays.add()
     let message: unknown

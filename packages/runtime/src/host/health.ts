@@ -33,7 +33,7 @@ export function healthOf(
     } else if (full) {
       add({ code: 'DISK_FULL', group, message: 'the disk refuses writes for lack of room' })
     } else if (replica.status === 'open' && replica.consensus().leader === undefined) {
-      add({ code: 'NO_LEADER', group, message: replica.admission?.message ?? 'no leader is known' })
+      add({ code: 'NO_LEADER', group, message: replica.obstacle ?? 'no leader is known' })
     }
   }
   if (progress !== undefined) return { status: failed ? 'failed' : 'degraded', reasons, progress }

@@ -54,8 +54,8 @@ export async function untilReady(
 }
 
 function obstacleOf(replica: HostedReplica): string | undefined {
-  const { admission, full, group } = replica
-  if (admission !== undefined) return admission.message
+  const { obstacle, full, group } = replica
+  if (obstacle !== undefined) return obstacle
   if (full) return 'its disk is full'
   return replica.consensus().leader === undefined
     ? `group "${group}" has no known leader`

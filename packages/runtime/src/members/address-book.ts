@@ -21,6 +21,7 @@ import type {
 import type { GuardHandle } from '../api/guard.ts'
 import { lacksService } from '../rpc/calls.ts'
 import type { Calls } from '../rpc/calls.ts'
+import type { Obstructed } from '../time/retry.ts'
 
 /** The name of the service and of the host record. */
 export const ADDRESSES = 'quorate-addresses'
@@ -43,7 +44,7 @@ interface Book {
   readonly adding?: NodeId | undefined
 }
 
-export type MemberReplica = Replica & { readonly consensusFactory: ConsensusFactory }
+export type MemberReplica = Replica & Obstructed & { readonly consensusFactory: ConsensusFactory }
 
 /** What the address book needs of its host. */
 export interface AddressContext {

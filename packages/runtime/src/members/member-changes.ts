@@ -66,7 +66,12 @@ export class MemberChanges {
   }
 
   /** The members change only after a majority has stored the address and the new host has responded. */
-  async add(replica: Replica, id: NodeId, address: string, options: CallOptions): Promise<void> {
+  async add(
+    replica: MemberReplica,
+    id: NodeId,
+    address: string,
+    options: CallOptions,
+  ): Promise<void> {
     checkCall('addMember', id, options)
     if (typeof address !== 'string' || address.length > ADDRESS_LENGTH_MAX) {
       const message = `the address of host ${id} must be a string of at most ${ADDRESS_LENGTH_MAX} characters, such as "ws://10.0.0.4:7001"`
@@ -76,8 +81,12 @@ export class MemberChanges {
     const deadline = clock.now() + timeoutOf(options)
     const before = this.#book.get(id)
     try {
-      await retry(clock, `adding host ${id}`, options, (left) =>
-        this.#introduce(replica, id, address, left),
+      await retry(
+        clock,
+        `adding host ${id}`,
+        options,
+        (left) => this.#introduce(replica, id, address, left),
+        replica,
       )
     } catch (error) {
       if (address === before || this.#book.get(id) !== address) throw error
@@ -92,7 +101,7 @@ export class MemberChanges {
     await this.#change(replica, 'add', id, { ...options, timeoutMs })
   }
 
-  async remove(replica: Replica, id: NodeId, options: CallOptions): Promise<boolean> {
+  async remove(replica: MemberReplica, id: NodeId, options: CallOptions): Promise<boolean> {
     checkCall('removeMember', id, options)
     const wasMember = await this.#change(replica, 'remove', id, options)
     // The member is removed even if its address stays stored.
@@ -186,7 +195,7 @@ export class MemberChanges {
 
   /** Resolves with whether the host was a member before. */
   async #change(
-    replica: Replica,
+    replica: MemberReplica,
     type: Change['type'],
     id: NodeId,
     options: CallOptions,
@@ -215,7 +224,7 @@ export class MemberChanges {
         throw new QuorateError('UNAVAILABLE', error.message)
       }
     }
-    return retry(this.#context.clock, what, options, attempt).catch((cause: Error) => {
+    return retry(this.#context.clock, what, options, attempt, replica).catch((cause: Error) => {
       if (!isUncertain) throw cause
       const message = `${what} is not confirmed, and the call can be repeated: ${cause.message}`
       throw new QuorateError('OUTCOME_UNKNOWN', message, { cause })

@@ -35,6 +35,7 @@ export class Barriers {
   readonly #appliedIndex: () => LogIndex
   readonly #onWaiting: () => void
   readonly #onSlow: ((waitedMs: number, stage: Stage) => void) | undefined
+  readonly #obstacle: (() => string | undefined) | undefined
   readonly #waiting = new Map<string, Round>()
   readonly #rounds = new Map<CallId, Round>()
   readonly #passed = new Set<Round>()
@@ -46,7 +47,9 @@ export class Barriers {
     appliedIndex: () => LogIndex,
     onWaiting: () => void,
     onSlow?: (waitedMs: number, stage: Stage) => void,
+    obstacle?: () => string | undefined,
   ) {
+    this.#obstacle = obstacle
     this.#onSlow = onSlow
     this.#context = context
     this.#appliedIndex = appliedIndex
@@ -78,8 +81,14 @@ export class Barriers {
       clock,
       options,
       {
-        late: (timeoutMs) =>
-          new QuorateError('TIMEOUT', `the read was not confirmed in ${Math.round(timeoutMs)} ms`),
+        late: (timeoutMs) => {
+          const message = `the read was not confirmed in ${Math.round(timeoutMs)} ms`
+          const obstacle = this.#obstacle?.()
+          return new QuorateError(
+            'TIMEOUT',
+            obstacle === undefined ? message : `${message}: ${obstacle}`,
+          )
+        },
         aborted: () => abortError(signal as AbortSignal, 'the read'),
         settled: () => {
           this.#size--

@@ -38,12 +38,14 @@ import type { Suspensions } from '../time/suspensions.ts'
 import type { Ticker } from '../time/ticker.ts'
 import type { PendingGroup } from '../api/host.ts'
 import type { PendingCore } from '../bootstrap/pending-core.ts'
+import type { Refusals } from '../health/refusals.ts'
 
 /** What a host lends to its replicas; one object for all of them. */
 export interface ReplicaContext {
   readonly id: NodeId
   /** The option `bootstrap`. */
   readonly mayBootstrap: boolean
+  readonly refusals: Refusals
   readonly clock: Clock
   /** When the machine was suspended. */
   readonly suspensions: Suspensions
@@ -150,6 +152,8 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   readonly pendingCore: PendingCore | undefined
   /** Why it does not count in its group; `undefined` if it does. */
   readonly admission: PendingGroup | undefined
+  /** Why its calls may fail although a majority runs: the refusals of its peers, or its pending admission. */
+  readonly obstacle: string | undefined
   /** Carries out the decision of its pending core. */
   begin(): void
   /** Whether a peer's messages must belong to another group of the same name. */

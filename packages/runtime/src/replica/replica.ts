@@ -150,6 +150,12 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     }
   }
 
+  get obstacle(): string | undefined {
+    const { admission } = this
+    if (this.#leader !== undefined || admission?.state === 'not-member') return admission?.message
+    return this.#context.refusals.describe(this.group, this.#membership) ?? admission?.message
+  }
+
   get admission(): PendingGroup | undefined {
     if (this.#status !== 'open') return undefined
     // A store adds and removes replicas all the time, and no quorum depends on those.
@@ -389,6 +395,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       () => this.#driver.appliedIndex,
       () => this.#flushSoon(),
       (waitedMs, stage) => this.#reportSlow('read', waitedMs, () => stage),
+      () => this.obstacle,
     ))
   }
 
@@ -742,8 +749,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   #reject({ id, code, reason, leader }: Rejection): void {
-    const admission = leader === undefined ? this.admission : undefined
-    const message = admission === undefined ? reason : `${reason}: ${admission.message}`
+    const obstacle = leader === undefined ? this.obstacle : undefined
+    const message = obstacle === undefined ? reason : `${reason}: ${obstacle}`
     const error = new Failure(code, message, { details: leader === undefined ? {} : { leader } })
     if (this.#proposals?.rejectBatch(id, error) || this.#barriers?.rejectRound(id, error)) return
     this.#calls?.reject(id, error)

@@ -276,13 +276,13 @@ export async function replicate<State extends object, Commands extends StateFunc
       `rename the command "${taken}": ${RESERVED.join(', ')} are reserved`,
     )
   }
-  const replica = await host.createReplica({
+  const replica = (await host.createReplica({
     group,
     consensus,
     stateMachine,
     members: voters && { voters },
     snapshots: snapshotPolicyOf(stateMachine, snapshots),
-  })
+  })) as HostedReplica
   const closed = new AbortController()
   const program = serveProgram(host, stateMachine, replica, { onStop: () => closed.abort() })
   if (replica.status !== 'open') closed.abort()
@@ -291,6 +291,7 @@ export async function replicate<State extends object, Commands extends StateFunc
     random: random.fork(`replicate/${group}`),
     initial: stateMachine.program.initial,
     isFromHost: true,
+    replica,
     send: requestBatcher(
       (requests, _, how) => program.submitToLeader(requests, how),
       limits.commandBytesMax,
@@ -304,8 +305,12 @@ export async function replicate<State extends object, Commands extends StateFunc
     await replica.close(how)
   }
   const read = <T>(select: (state: State) => T, how: StateReadOptions): Promise<T> =>
-    retry(clock, 'the read', how, (left) =>
-      program.whenReadable(how.mode ?? 'quorum', left, () => stateMachine.read(select)),
+    retry(
+      clock,
+      'the read',
+      how,
+      (left) => program.whenReadable(how.mode ?? 'quorum', left, () => stateMachine.read(select)),
+      replica,
     ) as Promise<T>
   const handle: ReplicatedState<State, Commands> = {
     replica,
@@ -331,7 +336,7 @@ export async function replicate<State extends object, Commands extends StateFunc
     close,
     [Symbol.asyncDispose]: () => close(),
   }
-  const methods = groupMethods(replica as HostedReplica, program, clock, closed.signal, read)
+  const methods = groupMethods(replica, program, clock, closed.signal, read)
   return Object.assign(handle, methods, handle.with({}))
 }
 

@@ -7,6 +7,11 @@ import { timeoutOf } from './waiting.ts'
 const ATTEMPT_MS = 2_000
 const PAUSE_MAX_MS = 200
 
+/** The caller's replica, which may know a better reason for a timeout than a missing majority. */
+export interface Obstructed {
+  readonly obstacle: string | undefined
+}
+
 /**
  * Calls `attempt`, which must be safe to repeat, until it succeeds or fails permanently.
  *
@@ -17,6 +22,7 @@ export async function retry<T, Options extends CallOptions>(
   what: string,
   options: Options,
   attempt: (options: Options) => Promise<T>,
+  replica?: Obstructed,
 ): Promise<T> {
   const { signal } = options
   const deadline = clock.now() + timeoutOf(options)
@@ -36,7 +42,10 @@ export async function retry<T, Options extends CallOptions>(
       if (reason === undefined || deadline - began > 2 * PAUSE_MAX_MS)
         reason = `${cause.code}: ${cause.message}`
       if (clock.now() + pauseMs >= deadline) {
-        const message = `${what} did not finish within ${timeoutOf(options)} ms (${reason}); check that a majority of the voters is running and connected`
+        const advice =
+          replica?.obstacle ?? 'check that a majority of the voters is running and connected'
+        const failure = `${what} did not finish within ${timeoutOf(options)} ms (${reason})`
+        const message = reason.includes(advice) ? failure : `${failure}; ${advice}`
         throw new QuorateError('TIMEOUT', message, { cause })
       }
     }

@@ -126,7 +126,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-empty-ready-while-joining',
     file: `${src}/host/ready.ts`,
-    find: 'if (admission !== undefined)',
+    find: 'if (obstacle !== undefined)',
     replace: 'if (false)',
     breaks: 'A ready host can vote.',
     killedBy: [{ file: emptyReplicas, name: 'replaced in turn' }],
@@ -378,8 +378,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-algorithms-mixed',
     file: `${src}/host/create-host.ts`,
-    find: 'if (replica === undefined || replica.tag !== record.tag) return this.#meters.strays.add()',
-    replace: 'if (replica === undefined) return this.#meters.strays.add()',
+    find: 'if (replica.tag !== record.tag) {',
+    replace: 'if (false) {',
     breaks: 'A message of another algorithm is kept from a replica.',
     killedBy: [frames],
   },

@@ -7,6 +7,7 @@ import { ApplicationError } from './application-error.ts'
 import { EXPIRED, POSTPONED, bytesOf } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry } from '../../time/retry.ts'
+import type { Obstructed } from '../../time/retry.ts'
 
 /** Most concurrent calls of one client. */
 const CALLS_MAX = 65_536
@@ -19,6 +20,7 @@ export interface SessionChannel {
   readonly initial: object
   /** Whether the caller is in a host's process. It then gets stacks, and may call internal commands. */
   readonly isFromHost?: boolean | undefined
+  readonly replica?: Obstructed | undefined
   /** Sends a request once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
   send(request: string, options: CallOptions): Promise<string>
   query?: ((query: Uint8Array, options: CallOptions) => Promise<Uint8Array>) | undefined
@@ -93,7 +95,7 @@ export class SessionClient {
     this.#pending.add(seq)
     let response: string
     try {
-      response = await retry(this.#channel.clock, name, options, attempt)
+      response = await retry(this.#channel.clock, name, options, attempt, this.#channel.replica)
     } catch (cause) {
       if (pinnedSession === undefined) throw cause
       // The last error describes only the last attempt. An earlier attempt may still take effect.
