@@ -203,7 +203,7 @@ export class MemberChanges {
     const wasMemberHere = isMember(replica.consensus().membership, id)
     const what = `${type === 'add' ? 'adding' : 'removing'} host ${id}`
     let [attempts, isUncertain] = [0, false]
-    let leaderFailure: unknown
+    let leaderFailure: Error | undefined
     const attempt = async (left: CallOptions): Promise<boolean> => {
       // This throws the reason.
       if (replica.status !== 'open') await replica.readBarrier('local')
@@ -217,7 +217,7 @@ export class MemberChanges {
         return (await this.#ask(to, change, left)) === true || (isUncertain && wasMemberHere)
       } catch (error) {
         isUncertain ||= isQuorateError(error, 'OUTCOME_UNKNOWN')
-        if (to === leader) leaderFailure = error
+        if (to === leader) leaderFailure = error as Error
         // The timeout must give the leader's reason, and not that another voter does not lead.
         else if (isTransient(error)) throw leaderFailure ?? error
         if (to === leader || !isQuorateError(error, 'NOT_SUPPORTED')) throw error

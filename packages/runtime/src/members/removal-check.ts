@@ -22,12 +22,12 @@ export async function checkRemoval(
   const running = new Set<NodeId>()
   const missing = (): NodeId[] => remaining.filter((voter) => !running.has(voter))
   const hasQuorum = (): boolean => remaining.length - missing().length >= needed
-  await new Promise<void>((resolve) => {
+  await new Promise<void>((resolve, reject) => {
     const responses = voters.map(async (voter) => {
       if (await canVote(voter)) running.add(voter)
       if (hasQuorum()) resolve()
     })
-    void Promise.all(responses).then(() => resolve())
+    Promise.all(responses).then(() => resolve(), reject)
   })
   if (hasQuorum() || !running.has(removed)) return
   const names = missing().join(', ')

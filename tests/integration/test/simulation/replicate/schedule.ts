@@ -89,7 +89,7 @@ export class Schedule {
 
   async #fault(): Promise<void> {
     const [id, other] = this.#shuffled() as [string, string]
-    const faults = [
+    const faults: (() => Promise<void> | void)[] = [
       () => this.#crash(id),
       () => this.#crash(this.#sim.leaderOf('list') ?? id),
       () => this.#start(id),
