@@ -18,6 +18,8 @@ export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'
   readonly reports: readonly PeerReport[]
   /** The connected hosts that have not reported. */
   readonly silent: readonly NodeId[]
+  /** The hosts that have refused a connection because they do not list this host. */
+  readonly unlistedBy: readonly NodeId[]
   /** Whether the grace period has passed for this replica. `hasWaited` counts from the host's first empty replica. */
   readonly isOverdue: boolean
   /** The option `bootstrap`. */
@@ -101,6 +103,9 @@ function decideNew(facts: GroupFacts): GroupDecision {
 function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDecision | undefined {
   const { voters, isOverdue } = facts
   if (!facts.mayBootstrap) return wait('a host that has the group, since bootstrap is disabled')
+  // A voter with other peers probably runs the group from before the list was edited.
+  const stranger = facts.unlistedBy.find((host) => voters.includes(host))
+  if (stranger !== undefined) return wait(`host ${stranger} to list it as a peer`)
   // The list may be outdated, so other hosts are asked too. They can only delay the decision.
   const matters = (host: NodeId): boolean => !isOverdue || voters.includes(host)
   const closed = facts.reports.find(({ host, state }) => state === 'stored' && matters(host))

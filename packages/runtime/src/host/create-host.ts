@@ -392,7 +392,7 @@ class RunningHost implements StartedHost {
         onPeer: (peer, state) => this.clock.defer(() => this.#onPeer(peer, state)),
         onNotice: (from, notice) => noticesOf(clock).onNotice?.(from, notice),
         onRefused: (peer, reason) => this.clock.defer(() => this.#refusals.onRefused(peer, reason)),
-        onUnlisted: (peer) => this.clock.defer(() => guards.onUnlisted(peer)),
+        onUnlisted: (peer) => this.clock.defer(() => this.#onUnlisted(peer)),
         onUnknownPeer: (peer, stores) => this.clock.defer(() => guards.onUnknownPeer(peer, stores)),
       },
     )
@@ -685,6 +685,11 @@ class RunningHost implements StartedHost {
     if (this.#status !== 'open') throw new Failure('CLOSED', `host ${this.id} is ${this.#status}`)
   }
 
+  #onUnlisted(peer: NodeId): void {
+    this.#guards.onUnlisted(peer)
+    this.#starts.onUnlisted(peer)
+  }
+
   #onPeer(peer: NodeId, state: 'reachable' | 'unreachable'): void {
     if (!this.#listening) return
     if (state === 'reachable') this.#reachable.add(peer)
@@ -728,7 +733,10 @@ class RunningHost implements StartedHost {
     }
     this.#refusals.onSameAlgorithm(record.group, from)
     if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
-    if (replica.isSeparateFrom(from)) return this.#meters.strays.add()
+    if (replica.isSeparateFrom(from)) {
+      this.#starts.onSeparate(replica, from).catch(ignore)
+      return this.#meters.strays.add()
+    }
     let message: unknown
     try {
       const body = new ByteReader(record.body)

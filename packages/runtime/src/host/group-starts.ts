@@ -55,6 +55,9 @@ export class GroupStarts {
   readonly #queues = new Map<NodeId, Set<Waiting>>()
   /** For each peer, the rounds since it has connected or responded. A block of this host counts as one round. */
   readonly #silentRounds = new Map<NodeId, number>()
+  readonly #unlistedBy = new Set<NodeId>()
+  /** When each sole voter last asked whether a peer has another group of its name. */
+  readonly #comparedMs = new WeakMap<HostedReplica, number>()
   #drops = 0
   #firstWaitMs: number | undefined
   #hasWarned = false
@@ -84,7 +87,28 @@ export class GroupStarts {
     this.#timer ??= clock.setTimer(ROUND_MS, () => this.#round())
   }
 
+  onUnlisted(peer: NodeId): void {
+    if (!this.#context.peers.has(peer)) this.#unlistedBy.add(peer)
+  }
+
+  /** A sole voter has ignored a message. Its sender either waits to be added, or has a second group. */
+  async onSeparate(replica: HostedReplica, peer: NodeId): Promise<void> {
+    const { clock, logger } = this.#context
+    const { id, group } = replica
+    const ageMs = clock.now() - (this.#comparedMs.get(replica) ?? -Infinity)
+    if (replica.conflict !== undefined || ageMs < BOOTSTRAP_GRACE_MS) return
+    this.#comparedMs.set(replica, clock.now())
+    const response = await this.#request(peer, [group], BOOTSTRAP_GRACE_MS)
+    const { state, voters = [] } = response.reports[0] ?? {}
+    const isSecond = state === 'exists' && voters.includes(id) && voters.includes(peer)
+    if (!isSecond || !replica.isSeparateFrom(peer)) return
+    const message = `host ${id} runs group "${group}" alone, but host ${peer} has a separate group of that name with the voters ${voters.join(', ')}; back up both, and restart the hosts of the unwanted one on empty storage with bootstrap: false`
+    replica.conflict = message
+    logger.error({ group, peer }, message)
+  }
+
   onReachable(peer: NodeId): void {
+    this.#unlistedBy.delete(peer)
     this.#silentRounds.delete(peer)
     if (this.#waiting.size > 0) this.#enqueue(peer, this.#waiting)
   }
@@ -139,6 +163,7 @@ export class GroupStarts {
       voters: core.initial.voters,
       reports: [...reports.values()],
       silent: [...peers].filter((peer) => !reports.has(peer) && !this.#isFrozen(peer)),
+      unlistedBy: [...this.#unlistedBy],
       hasWaited: clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       mayBootstrap: options.bootstrap !== false,

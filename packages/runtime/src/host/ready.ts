@@ -39,6 +39,12 @@ export async function untilReady(
       if (replica.failure !== undefined) throw replica.failure
       if (replica.status === 'open') reason ??= obstacleOf(replica)
     }
+    const left = { ...options, timeoutMs: Math.max(1, Math.ceil(deadline - clock.now())) }
+    if (reason === undefined) {
+      const pairs = [...replicas.values()].filter(isInPair)
+      const failures = await Promise.all(pairs.map((replica) => confirm(replica, left)))
+      reason = failures.find((failure) => failure !== undefined)
+    }
     if (reason === undefined) return
     if (clock.now() >= deadline)
       throw new QuorateError(
@@ -51,6 +57,24 @@ export async function untilReady(
       options.signal,
     )
   }
+}
+
+/** Whether the replica is the only possible successor of its leader. */
+function isInPair(replica: HostedReplica): boolean {
+  const { voters, witnesses } = replica.consensus().membership
+  const isVoter = replica.status === 'open' && voters.includes(replica.id)
+  return isVoter && voters.length === 2 && witnesses.length === 0
+}
+
+/**
+ * A leader learns of a readmission later than the voter does, and cannot hand over to it until then. Two voters do not
+ * survive the loss of their last leader's disk, so a read forces the exchange. Resolves with the reason of a failure.
+ */
+function confirm(replica: HostedReplica, options: CallOptions): Promise<string | undefined> {
+  return replica.readBarrier('quorum', options).then(
+    () => undefined,
+    (error: Error) => `the leader of group "${replica.group}" is not confirmed: ${error.message}`,
+  )
 }
 
 function obstacleOf(replica: HostedReplica): string | undefined {

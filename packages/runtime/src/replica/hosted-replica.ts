@@ -156,6 +156,8 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   readonly obstacle: string | undefined
   /** Carries out the decision of its pending core. */
   begin(): void
+  /** Describes a second group of the same name, which a peer has reported to this sole voter. */
+  conflict: string | undefined
   /** Whether a peer's messages must belong to another group of the same name. */
   isSeparateFrom(peer: NodeId): boolean
   /** For a replica that began empty: resolves once what it has written is durable, and rejects if the disk refuses. */

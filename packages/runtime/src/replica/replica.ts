@@ -77,6 +77,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly tag: number
   readonly pendingCore: PendingCore | undefined
   failure: QuorateError | undefined
+  conflict: string | undefined
   full = false
   companion: Companion | undefined
   readonly #context: ReplicaContext
@@ -158,6 +159,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   get admission(): PendingGroup | undefined {
     if (this.#status !== 'open') return undefined
+    if (this.conflict !== undefined && this.#membership.voters.length === 1)
+      return { group: this.group, state: 'not-member', message: this.conflict }
     // A store adds and removes replicas all the time, and no quorum depends on those.
     if (this.#isGuarded && !this.#membership.voters.includes(this.id)) return undefined
     return admissionOf(this.group, this.consensus(), this.pendingCore?.decision)

@@ -1,9 +1,10 @@
 // The same options are right at a first start, at a restart and on an empty disk (ADR 103).
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import { replicate } from '@quorate/runtime'
+import { createHost, replicate } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { webSockets } from '@quorate/transport-ws'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import type { HostedReplica } from '../../../../packages/runtime/src/replica/hosted-replica.ts'
 import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
 
@@ -145,6 +146,20 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     },
   )
 
+  test('the disks of two voters are replaced in turn', async () => {
+    const voters = ['a', 'b']
+    await world.start(voters, voters)
+    await add('a')
+    world.delayMs = 20
+    for (const id of [...voters, ...voters]) {
+      await world.stop([id])
+      world.wipe([id])
+      await world.start([id], voters)
+      await ready(id)
+    }
+    expect(await add('a')).toBe(2)
+  })
+
   test('hosts that an edited list adds are no members until addMember', async () => {
     await world.start(['a'], ['a'])
     await add('a')
@@ -170,6 +185,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       leader: 'a',
       membership: { voters: ['a'] },
     })
+    expect(pending('a')?.message).toContain('has a separate group')
   })
 
   test('a dropped replica joins again, and a group that all hosts have dropped is new', async () => {
@@ -196,3 +212,27 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     })
   })
 })
+
+test('an empty majority waits for a voter that does not list it as a peer', async () => {
+  const start = async (id: string, voters: readonly string[]) => {
+    const transport = webSockets({ listen: 0, secret: 'the secret of this test cluster 1' })
+    const host = await createHost({ id, storage: memoryStorage(), transport })
+    onTestFinished(() => host.close())
+    const group = await replicate(host, { group: 'g', consensus: raft(), voters, ...counter })
+    return { host, group, address: `ws://127.0.0.1:${transport.port}` }
+  }
+  const a = await start('a', ['a'])
+  await a.group.add(1)
+  const [b, c] = [await start('b', VOTERS), await start('c', VOTERS)]
+  const pending = () => [b, c].map(({ host }) => host.health().pendingGroups?.[0])
+  const patient = { timeout: 10_000 }
+  const waiting = { message: expect.stringContaining('host a to list it as a peer') }
+  for (const { host } of [b, c]) host.setPeer('a', a.address)
+  await expect.poll(pending, patient).toMatchObject([waiting, waiting])
+
+  b.host.setPeer('c', c.address)
+  c.host.setPeer('b', b.address)
+  await expect(b.group.with({ timeoutMs: 3_500 }).add(1)).rejects.toThrow('did not finish')
+  await a.group.addMember('b', b.address)
+  expect(await b.group.add(1)).toBe(2)
+}, 30_000)
