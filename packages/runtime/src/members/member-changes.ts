@@ -38,6 +38,8 @@ interface Check {
   readonly type: 'check'
   readonly group: GroupId
   readonly members: readonly NodeId[]
+  /** The version of the membership. Release 0.4.0 omits it. */
+  readonly version?: number
 }
 
 /** To another member, since a host cannot dial itself. */
@@ -172,7 +174,8 @@ export class MemberChanges {
       throw new QuorateError('UNAVAILABLE', message)
     }
     await this.#book.exchange(id, left()).catch((error: unknown) => rethrow(id, error))
-    await this.#ask(id, { type: 'check', group: replica.group, members }, left())
+    const { version } = membership
+    await this.#ask(id, { type: 'check', group: replica.group, members, version }, left())
   }
 
   /** Resolves with the hosts that now have this host's addresses. */
@@ -247,12 +250,18 @@ export class MemberChanges {
     const replica = replicas.get(request.group)
     if (replica?.status !== 'open')
       throw new QuorateError('UNAVAILABLE', `host ${id} does not run group "${request.group}"`)
-    const { role, membership, isJoining } = replica.consensus()
+    const { role, membership, isJoining, lastIndex } = replica.consensus()
     if (request.type === 'membership')
       return { ...membership, isJoining } satisfies MembershipReport
     if (request.type !== 'check') return this.#changeAtLeader(replica, request)
     if (role === 'leader' && !membership.voters.some((voter) => request.members.includes(voter))) {
       const message = `host ${id} has started a group "${request.group}" of its own; drop that replica, and start it with voters: undefined`
+      throw new QuorateError('INVALID_MEMBERSHIP', message)
+    }
+    // A group has one first membership. Its leader has sent no entries to a host outside that membership.
+    const isFirst = request.version === 1 && membership.version === 1
+    if (isFirst && lastIndex > 0 && !request.members.includes(id) && isMember(membership, id)) {
+      const message = `host ${id} has a separate group "${request.group}" with the voters ${membership.voters.join(', ')}, and two groups cannot be merged; back up one of them, and drop its replicas`
       throw new QuorateError('INVALID_MEMBERSHIP', message)
     }
     const unknown = this.#book.unknownAmong(request.members)

@@ -186,6 +186,11 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       membership: { voters: ['a'] },
     })
     expect(pending('a')?.message).toContain('has a separate group')
+    await expect(world.run(world.counters['a']!.addMember('b', 'memory:b'))).rejects.toMatchObject({
+      code: 'INVALID_MEMBERSHIP',
+      message: expect.stringContaining('cannot be merged'),
+    })
+    expect(await add('b')).toBe(3)
   })
 
   test('a dropped replica joins again, and a group that all hosts have dropped is new', async () => {
