@@ -150,12 +150,13 @@ export class MemoryTransport implements Transport {
   #objectionTo(
     peer: MemoryTransport,
     mine: TransportContext,
-    { host, wireVersion }: TransportContext,
+    { host, wireVersion, store }: TransportContext,
   ): string | undefined {
     if (wireVersion !== mine.wireVersion)
       return `wire version ${wireVersion}, not ${mine.wireVersion}`
     if (this.#removed.has(host)) return `${host} is no peer of ${mine.host}`
-    const fault = storageFault(this.#known.get(host), storageOf(peer))
+    const fault =
+      storageFault(this.#known.get(host), storageOf(peer)) ?? mine.diskFault?.(host, store)
     if (fault !== undefined) mine.logger.warn({ peer: host, reason: fault }, 'a peer is refused')
     return fault
   }
@@ -165,6 +166,7 @@ export class MemoryTransport implements Transport {
     const to = peer.context?.host
     if (from === undefined || to === undefined || this.#links.has(to)) return
     this.#known.set(to, storageOf(peer))
+    this.context?.recordDisk?.(to, peer.context?.store)
     this.#links.set(to, { to: peer, from, alive: true, queuedBytes: 0, bulkBytes: 0 })
     this.#tell((handlers) => handlers.onPeer(to, 'reachable'))
   }

@@ -92,6 +92,7 @@ import { createTurns } from '../time/turns.ts'
 import { ignore, within } from '../time/waiting.ts'
 import { checkBootstrapQuorum } from '../bootstrap/quorum.ts'
 import { GroupStarts } from './group-starts.ts'
+import { PeerDisks } from './peer-disks.ts'
 import { untilReady } from './ready.ts'
 
 const OPTIONS: readonly (keyof HostOptions)[] = [
@@ -196,6 +197,7 @@ class RunningHost implements StartedHost {
   readonly #replicas = new Map<GroupId, HostedReplica>()
   /** The groups that are being opened or dropped, each with the promise of that work. */
   readonly #busy = new Map<GroupId, Promise<unknown>>()
+  readonly #peerDisks = new PeerDisks()
   readonly #reachable = new Set<NodeId>()
   readonly #receivedBytes = new Map<NodeId, number>()
   /** How many replicas have been opened. */
@@ -377,8 +379,11 @@ class RunningHost implements StartedHost {
         host: this.id,
         wireVersion: FRAME_VERSION,
         ...storage.identity?.(),
-        // Peers can accept any disk, because an empty replica or its guard asks them before it votes.
+        // Peers can accept a new disk, because an empty replica or its guard asks them before it votes.
         rejoin: true,
+        diskFault: (peer, disk) =>
+          guards.verifiesDisks ? undefined : this.#peerDisks.faultOf(peer, disk),
+        recordDisk: (peer, disk) => this.#peerDisks.onAccepted(peer, disk),
         sharedWith: (peer) => guards.sharedWith(peer),
         clock,
         random: this.random.fork('transport'),
@@ -487,6 +492,7 @@ class RunningHost implements StartedHost {
 
   setPeer(peer: NodeId, address: string | undefined): void {
     this.#checkOpen()
+    if (address === undefined || !this.reachable(peer)) this.#peerDisks.allowAny(peer)
     this.#options.transport.setPeer(peer, address)
     this.#addresses.onSetPeer(peer)
   }

@@ -34,6 +34,11 @@ export class Guards {
     return this.#hasLostDisk || this.#options.rejoin === true
   }
 
+  /** Whether a store judges the disks of peers, for which it needs a connection with them. */
+  get verifiesDisks(): boolean {
+    return this.#guards.size > 0
+  }
+
   onPresumedNew(group: GroupId): void {
     this.#presumedNew.add(group)
   }

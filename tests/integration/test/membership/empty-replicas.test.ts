@@ -2,7 +2,7 @@
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
-import { memoryStorage } from '@quorate/storage-memory'
+import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { webSockets } from '@quorate/transport-ws'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import type { HostedReplica } from '../../../../packages/runtime/src/replica/hosted-replica.ts'
@@ -146,6 +146,52 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     },
   )
 
+  describe('a host with two disks', () => {
+    let startOn: (store: 'old' | 'new') => Promise<void>
+    beforeEach(async () => {
+      const disks = { old: memoryDisk(), new: memoryDisk() }
+      let starts = 0
+      startOn = async (store) => {
+        const epoch = ++starts
+        if (epoch > 1) await world.stop(['b'])
+        const identity = () => ({ store, epoch })
+        world.options = {
+          storage: Object.assign(memoryStorage({ disk: disks[store] }), { identity }),
+        }
+        await world.start(['b'])
+        world.options = {}
+      }
+      await world.start(['a', 'c'])
+      await startOn('old')
+      await add('a')
+      await world.elect('a')
+    })
+
+    test('elects no lagging peer with the replaced disk', async () => {
+      await startOn('new')
+      await ready('b')
+      await world.clock.advance(500)
+      world.hosts['c']!.setPeer('b', 'memory:b')
+      world.silent.add('c')
+      await add('a')
+      await world.stop(['a', 'b'])
+      world.silent.clear()
+      await startOn('old')
+      await expect(add('b')).rejects.toThrow('its disk was replaced')
+      await startOn('new')
+      expect(await add('c')).toBe(3)
+    })
+
+    test('returns to the replaced disk after setPeer', async () => {
+      world.silent.add('b')
+      await startOn('new')
+      await startOn('old')
+      world.silent.clear()
+      for (const id of ['a', 'c']) world.hosts[id]!.setPeer('b', 'memory:b')
+      expect(await add('b')).toBe(2)
+    })
+  })
+
   test('the disks of two voters are replaced in turn', async () => {
     const voters = ['a', 'b']
     await world.start(voters, voters)
@@ -240,4 +286,30 @@ test('an empty majority waits for a voter that does not list it as a peer', asyn
   await expect(b.group.with({ timeoutMs: 3_500 }).add(1)).rejects.toThrow('did not finish')
   await a.group.addMember('b', b.address)
   expect(await b.group.add(1)).toBe(2)
+}, 30_000)
+
+test('a replaced disk is refused over WebSockets, and a storage without an ID is not', async () => {
+  const secret = 'the secret of this test cluster 1'
+  const listener = webSockets({ listen: 0, secret, peers: { b: '' } })
+  const a = await createHost({ id: 'a', storage: memoryStorage(), transport: listener })
+  onTestFinished(() => a.close())
+  const start = async (store: string | undefined, epoch: number) => {
+    const identity = () => (store === undefined ? undefined : { store, epoch })
+    const storage = Object.assign(memoryStorage(), { identity })
+    const transport = webSockets({ secret, peers: { a: `ws://127.0.0.1:${listener.port}` } })
+    const host = await createHost({ id: 'b', storage, transport })
+    onTestFinished(() => host.close())
+    return host
+  }
+  const patient = { timeout: 10_000 }
+  for (const store of [undefined, 'old', undefined, 'new']) {
+    const host = await start(store, 2)
+    await expect.poll(() => a.reachable('b') && host.reachable('a'), patient).toBe(true)
+    await host.close()
+  }
+  const b = await start('old', 3)
+  await replicate(b, { group: 'g', consensus: raft(), voters: ['a', 'b'], ...counter })
+  await expect
+    .poll(() => b.health().reasons[0]?.message, patient)
+    .toMatch(/its disk was replaced.*on its peers/)
 }, 30_000)
