@@ -18,6 +18,8 @@ export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'
   readonly reports: readonly PeerReport[]
   /** The connected hosts that have not reported. */
   readonly silent: readonly NodeId[]
+  /** The peers that the transport has an address for, whether or not they are connected. */
+  readonly configured: readonly NodeId[]
   /** The hosts that have refused a connection because they do not list this host. */
   readonly unlistedBy: readonly NodeId[]
   /** Whether the grace period has passed for this replica. `hasWaited` counts from the host's first empty replica. */
@@ -121,8 +123,15 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
     listed.some(({ isElecting }) => isElecting)
   )
     return wait('the other voters to elect a leader')
-  const isAlone = voters.length === 1 && facts.hasLostData && !facts.hasWaited
-  return isAlone ? wait('its former peers to connect') : undefined
+  return voters.length === 1 && !facts.hasWaited ? awaitFormerPeers(facts) : undefined
+}
+
+/** A sole initial voter is its own quorum, but its group may have grown before it lost its disk. */
+function awaitFormerPeers(facts: GroupFacts): GroupDecision | undefined {
+  if (facts.hasLostData) return wait('its former peers to connect')
+  const heard = new Set([facts.own.host, ...hostsOf(facts.reports)])
+  const missing = facts.configured.filter((host) => !heard.has(host))
+  return facts.isNewDisk && missing.length > 0 ? waitForHosts(missing) : undefined
 }
 
 function hasCounted({ counted = [] }: Report, own: Incarnation, by: 'disk' | 'run'): boolean {

@@ -163,6 +163,7 @@ export class GroupStarts {
       voters: core.initial.voters,
       reports: [...reports.values()],
       silent: [...peers].filter((peer) => !reports.has(peer) && !this.#isFrozen(peer)),
+      configured: options.transport.configuredPeers?.() ?? [],
       unlistedBy: [...this.#unlistedBy],
       hasWaited: clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,

@@ -3,6 +3,7 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
 import { webSockets } from '@quorate/transport-ws'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import type { HostedReplica } from '../../../../packages/runtime/src/replica/hosted-replica.ts'
@@ -237,6 +238,30 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       message: expect.stringContaining('cannot be merged'),
     })
     expect(await add('b')).toBe(3)
+  })
+
+  test('a wiped sole initial voter waits for its configured peers, and joins its grown group', async () => {
+    const network = memoryNetwork({ clock: world.clock })
+    const start = (id: string): Promise<void> => {
+      const transport = Object.assign(network.transport(), { configuredPeers: () => VOTERS })
+      if (id === 'a') for (const peer of ['b', 'c']) transport.setPeer(peer, undefined)
+      world.options = { transport }
+      return world.start([id], ['a'])
+    }
+    await start('a')
+    expect(await add('a')).toBe(1)
+    for (const id of ['b', 'c']) {
+      await start(id)
+      await world.run(world.counters['a']!.addMember(id, `memory:${id}`))
+    }
+    await world.stop(['a'])
+    world.wipe(['a'])
+    await start('a')
+    await world.clock.advance(1_000)
+    expect(pending('a')?.message).toContain('waiting for b, c')
+    for (const id of ['b', 'c']) world.hosts['a']!.setPeer(id, `memory:${id}`)
+    await ready('a')
+    expect([await add('a'), await add('b')]).toEqual([2, 3])
   })
 
   test('a dropped replica joins again, and a group that all hosts have dropped is new', async () => {
