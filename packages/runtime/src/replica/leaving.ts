@@ -1,5 +1,6 @@
 // Transfers leadership away from a replica that should not lead any longer, because its host is
 // closing, slow or out of disk space, after its pending calls.
+import { isQuorateError } from '@quorate/core'
 import type { AbortOptions, CallOptions, ConsensusStatus, GroupId, NodeId } from '@quorate/core'
 import { findSuccessor } from './successor.ts'
 import type { ReplicaContext } from './hosted-replica.ts'
@@ -8,6 +9,8 @@ import { within } from '../time/waiting.ts'
 
 /** How long a leader without room looks for another one at a time. */
 const YIELD_MS = 2_000
+/** How often a closing leader checks whether a transfer that its core began has failed. */
+const RETRY_MS = 100
 
 /** What leaving needs of its replica. */
 export interface LeavingOwner {
@@ -21,6 +24,7 @@ export interface LeavingOwner {
   /** Whether its disk is full and refuses writes. */
   readonly full: boolean
   consensus(): ConsensusStatus
+  on(name: 'leadership', listener: () => void): () => void
   /** Resolves once no proposal is pending; `undefined` where none is. */
   pending(): Promise<void> | undefined
   /** Hands leadership to a voter. */
@@ -105,10 +109,37 @@ export class Leaving {
         { clock, status, group, reachable, ask, needsRoom },
         options(),
       )
+      if (successor !== undefined && !needsRoom && status.membership.voters.length === 2)
+        return await this.#transferInPair(successor, signal, options)
       if (successor === undefined || signal.aborted || !owner.leads) return
       await owner.transfer(successor, options())
     } catch (error) {
       if (!signal.aborted) logger.info({ group, error }, 'leadership was not transferred')
+    }
+  }
+
+  /** The other of two voters needs this one's vote, so a transfer that the core has begun must end first too. */
+  async #transferInPair(
+    to: NodeId,
+    signal: AbortSignal,
+    options: () => CallOptions,
+  ): Promise<void> {
+    const { clock, reachable } = this.#context
+    const owner = this.#owner
+    let wake: (() => void) | undefined
+    const unsubscribe = owner.on('leadership', () => wake?.())
+    try {
+      while (!signal.aborted && reachable(to) && (owner.leads || !owner.consensus().leader)) {
+        const changed = new Promise<void>((resolve) => (wake = resolve))
+        try {
+          if (owner.leads) return await owner.transfer(to, options())
+        } catch (error) {
+          if (!isQuorateError(error) || error.code !== 'CONFLICT') throw error
+        }
+        await within(clock, changed, RETRY_MS, { signal })
+      }
+    } finally {
+      unsubscribe()
     }
   }
 }

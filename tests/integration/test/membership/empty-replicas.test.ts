@@ -193,11 +193,11 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     })
   })
 
-  test('the disks of two voters are replaced in turn', async () => {
+  test.each([20, 150])('two voters %i ms apart replace their disks in turn', async (delayMs) => {
     const voters = ['a', 'b']
     await world.start(voters, voters)
     await add('a')
-    world.delayMs = 20
+    world.delayMs = delayMs
     for (const id of [...voters, ...voters]) {
       await world.stop([id])
       world.wipe([id])
