@@ -4,6 +4,9 @@ import type { GroupId, NodeId } from '@quorate/core'
 
 export const BOOTSTRAP_SERVICE = 'quorate-bootstrap'
 
+/** The states that hosts send. An unknown state must not count as empty. */
+const STATES: readonly Report['state'][] = ['empty', 'lost', 'begun', 'exists', 'stored']
+
 /** Identifies a host's storage. While `run` stays the same, the host has forgotten nothing. */
 export interface Incarnation {
   readonly host: NodeId
@@ -48,9 +51,17 @@ export function decodeGroups(bytes: Uint8Array): readonly GroupId[] {
 }
 
 export function decodeReports(bytes: Uint8Array, count: number): Reports {
-  const response = JSON.parse(decodeUtf8(bytes)) as Reports
-  const isValid = ({ voters = [], counted = [] }: Report): boolean =>
-    voters.every(isId) && counted.every(({ host }) => isId(host))
-  if (response.reports.length === count && response.reports.every(isValid)) return response
-  throw new QuorateError('MALFORMED', 'a response must have one valid report for each group')
+  const { from, reports } = JSON.parse(decodeUtf8(bytes)) as Reports
+  const isValid = ({ state, voters = [], counted = [] }: Report): boolean =>
+    STATES.includes(state) && voters.every(isId) && counted.every(isIncarnation)
+  if (isIncarnation(from) && reports.length === count && reports.every(isValid))
+    return { from, reports }
+  throw new QuorateError(
+    'MALFORMED',
+    'a response must name its sender, and have one valid report for each group',
+  )
+}
+
+function isIncarnation(value: Incarnation | undefined): boolean {
+  return typeof value?.disk === 'string' && typeof value.run === 'string' && isId(value.host)
 }
