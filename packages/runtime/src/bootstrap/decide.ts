@@ -18,8 +18,8 @@ export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'
   readonly reports: readonly PeerReport[]
   /** The connected hosts that have not reported. */
   readonly silent: readonly NodeId[]
-  /** The peers that the transport has an address for, whether or not they are connected. */
-  readonly configured: readonly NodeId[]
+  /** The peers that the transport has an address for, or is about to announce. */
+  readonly expected: readonly NodeId[]
   /** The hosts that have refused a connection because they do not list this host. */
   readonly unlistedBy: readonly NodeId[]
   /** Whether the grace period has passed for this replica. `hasWaited` counts from the host's first empty replica. */
@@ -130,7 +130,7 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
 function awaitFormerPeers(facts: GroupFacts): GroupDecision | undefined {
   if (facts.hasLostData) return wait('its former peers to connect')
   const heard = new Set([facts.own.host, ...hostsOf(facts.reports)])
-  const missing = facts.configured.filter((host) => !heard.has(host))
+  const missing = facts.expected.filter((host) => !heard.has(host))
   return facts.isNewDisk && missing.length > 0 ? waitForHosts(missing) : undefined
 }
 

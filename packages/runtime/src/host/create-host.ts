@@ -383,7 +383,10 @@ class RunningHost implements StartedHost {
         rejoin: true,
         diskFault: (peer, disk) =>
           guards.verifiesDisks ? undefined : this.#peerDisks.faultOf(peer, disk),
-        recordDisk: (peer, disk) => this.#peerDisks.onAccepted(peer, disk),
+        recordDisk: (peer, disk) => {
+          this.#peerDisks.onAccepted(peer, disk)
+          this.#starts.onAccepted(peer)
+        },
         sharedWith: (peer) => guards.sharedWith(peer),
         clock,
         random: this.random.fork('transport'),

@@ -55,6 +55,8 @@ export class GroupStarts {
   readonly #queues = new Map<NodeId, Set<Waiting>>()
   /** For each peer, the rounds since it has connected or responded. A block of this host counts as one round. */
   readonly #silentRounds = new Map<NodeId, number>()
+  /** The peers that the transport has accepted, but not yet announced. */
+  readonly #connecting = new Set<NodeId>()
   readonly #unlistedBy = new Set<NodeId>()
   /** When each sole voter last asked whether a peer has another group of its name. */
   readonly #comparedMs = new WeakMap<HostedReplica, number>()
@@ -107,7 +109,12 @@ export class GroupStarts {
     logger.error({ group, peer }, message)
   }
 
+  onAccepted(peer: NodeId): void {
+    this.#connecting.add(peer)
+  }
+
   onReachable(peer: NodeId): void {
+    this.#connecting.delete(peer)
     this.#unlistedBy.delete(peer)
     this.#silentRounds.delete(peer)
     if (this.#waiting.size > 0) this.#enqueue(peer, this.#waiting)
@@ -163,7 +170,7 @@ export class GroupStarts {
       voters: core.initial.voters,
       reports: [...reports.values()],
       silent: [...peers].filter((peer) => !reports.has(peer) && !this.#isFrozen(peer)),
-      configured: options.transport.configuredPeers?.() ?? [],
+      expected: [...(options.transport.configuredPeers?.() ?? []), ...this.#connecting],
       unlistedBy: [...this.#unlistedBy],
       hasWaited: clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,

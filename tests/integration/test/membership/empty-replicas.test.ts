@@ -338,3 +338,22 @@ test('a replaced disk is refused over WebSockets, and a storage without an ID is
     .poll(() => b.health().reasons[0]?.message, patient)
     .toMatch(/its disk was replaced.*on its peers/)
 }, 30_000)
+
+test('a wiped sole initial voter asks the hosts of its memory network', async () => {
+  const network = memoryNetwork()
+  const start = async (id: string, voters?: readonly string[]) => {
+    const host = await createHost({ id, storage: memoryStorage(), transport: network.transport() })
+    onTestFinished(() => host.close())
+    const group = await replicate(host, { group: 'g', consensus: raft(), voters, ...counter })
+    return { host, group }
+  }
+  const first = await start('a', ['a'])
+  await first.group.add(1)
+  for (const id of ['b', 'c']) {
+    await start(id)
+    await first.group.addMember(id, `memory:${id}`)
+  }
+  await first.host.close()
+  const wiped = await start('a', ['a'])
+  expect(await wiped.group.add(1)).toBe(2)
+}, 30_000)
