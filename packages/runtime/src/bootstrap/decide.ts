@@ -104,7 +104,10 @@ function decideNew(facts: GroupFacts): GroupDecision {
 /** What prevents a bootstrap, however many voters are empty. */
 function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDecision | undefined {
   const { voters, isOverdue } = facts
-  if (!facts.mayBootstrap) return wait('a host that has the group, since bootstrap is disabled')
+  if (!facts.mayBootstrap)
+    return wait(
+      'a host that has the group, since bootstrap is disabled; its transport must list that host in peers',
+    )
   // A voter with other peers probably runs the group from before the list was edited.
   const stranger = facts.unlistedBy.find((host) => voters.includes(host))
   if (stranger !== undefined) return wait(`host ${stranger} to list it as a peer`)

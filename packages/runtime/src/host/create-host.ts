@@ -387,7 +387,7 @@ class RunningHost implements StartedHost {
           this.#peerDisks.onAccepted(peer, disk)
           this.#starts.onAccepted(peer)
         },
-        sharedWith: (peer) => guards.sharedWith(peer),
+        sharedWith: (peer) => [...guards.sharedWith(peer), ...this.#starts.sharedWith(peer)],
         clock,
         random: this.random.fork('transport'),
         limits,
@@ -401,7 +401,7 @@ class RunningHost implements StartedHost {
         onNotice: (from, notice) => noticesOf(clock).onNotice?.(from, notice),
         onRefused: (peer, reason) => this.clock.defer(() => this.#refusals.onRefused(peer, reason)),
         onUnlisted: (peer) => this.clock.defer(() => this.#onUnlisted(peer)),
-        onUnknownPeer: (peer, stores) => this.clock.defer(() => guards.onUnknownPeer(peer, stores)),
+        onUnknownPeer: (peer, stores) => this.clock.defer(() => this.#onUnknownPeer(peer, stores)),
       },
     )
     if (transport.beacon) noticesOf(clock).beacon = transport.beacon.bind(transport)
@@ -692,6 +692,11 @@ class RunningHost implements StartedHost {
 
   #checkOpen(): void {
     if (this.#status !== 'open') throw new Failure('CLOSED', `host ${this.id} is ${this.#status}`)
+  }
+
+  #onUnknownPeer(peer: NodeId, shared: readonly string[]): void {
+    this.#guards.onUnknownPeer(peer, shared)
+    this.#starts.onUnknownPeer(peer, shared)
   }
 
   #onUnlisted(peer: NodeId): void {

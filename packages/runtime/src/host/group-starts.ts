@@ -1,5 +1,5 @@
 // Gathers the facts for `decideGroup` from connected hosts, starts the empty replicas, and reports to other hosts.
-import { backoffMs } from '@quorate/core'
+import { QuorateError, backoffMs, isMember } from '@quorate/core'
 import type { Clock, GroupId, Limits, Logger, NodeId, Random, Timer } from '@quorate/core'
 import type { HostOptions } from '../api/host.ts'
 import { decideGroup } from '../bootstrap/decide.ts'
@@ -20,6 +20,8 @@ const TIMEOUT_MIN_MS = 500
 const TIMEOUT_MAX_MS = 8_000
 /** A connected host that has not responded for so long counts as absent. A transport need not notice a frozen host. */
 const SILENCE_MAX_MS = 5_000
+/** The number of groups that a host names when it dials a peer. */
+const SHARED_MAX = 16
 const BATCH_MAX = 256
 /** The part of a frame that is reserved for one report. */
 const REPORT_BYTES = 4_096
@@ -95,7 +97,7 @@ export class GroupStarts {
 
   /** A sole voter has ignored a message. Its sender either waits to be added, or has a second group. */
   async onSeparate(replica: HostedReplica, peer: NodeId): Promise<void> {
-    const { clock, logger } = this.#context
+    const { clock } = this.#context
     const { id, group } = replica
     const ageMs = clock.now() - (this.#comparedMs.get(replica) ?? -Infinity)
     if (replica.conflict !== undefined || ageMs < BOOTSTRAP_GRACE_MS) return
@@ -103,10 +105,40 @@ export class GroupStarts {
     const response = await this.#request(peer, [group], BOOTSTRAP_GRACE_MS)
     const { state, voters = [] } = response.reports[0] ?? {}
     const isSecond = state === 'exists' && voters.includes(id) && voters.includes(peer)
-    if (!isSecond || !replica.isSeparateFrom(peer)) return
-    const message = `host ${id} runs group "${group}" alone, but host ${peer} has a separate group of that name with the voters ${voters.join(', ')}; back up both, and restart the hosts of the unwanted one on empty storage with bootstrap: false`
+    if (isSecond && replica.isSeparateFrom(peer)) this.#onConflict(replica, peer)
+  }
+
+  /** Names the groups without a guard in which a peer votes, in case that peer has lost this host's address. */
+  sharedWith(peer: NodeId): readonly string[] {
+    const { guards, replicas } = this.#context
+    const shared: string[] = []
+    for (const [group, replica] of replicas) {
+      if (replica.status !== 'open' || guards.ownerOf(group) !== undefined) continue
+      const { id, lastIndex, membership } = replica.consensus()
+      const isShared = lastIndex > 0 && membership.voters.includes(peer) && isMember(membership, id)
+      if (isShared && shared.push(`${BOOTSTRAP_SERVICE}:${group}`) === SHARED_MAX) break
+    }
+    return shared
+  }
+
+  /** The transport has refused an unlisted host, which has sent the result of its `sharedWith`. */
+  onUnknownPeer(peer: NodeId, shared: readonly string[]): void {
+    for (const [service, group = ''] of shared.map((each) => each.split(':'))) {
+      const replica = service === BOOTSTRAP_SERVICE ? this.#context.replicas.get(group) : undefined
+      if (replica?.status !== 'open' || replica.pendingCore?.isWaiting) continue
+      if (replica.conflict === undefined && replica.isSeparateFrom(peer))
+        this.#onConflict(replica, peer)
+    }
+  }
+
+  /** A group that was created in this run stops. An older one may be the original, so it only reports the conflict. */
+  #onConflict(replica: HostedReplica, peer: NodeId): void {
+    const { id, group, pendingCore } = replica
+    const message = `host ${id} runs group "${group}" alone, but host ${peer} has a separate group of that name in which ${id} votes; back up both, and restart the hosts of the unwanted one on empty storage, with bootstrap: false and the other hosts as peers`
     replica.conflict = message
-    logger.error({ group, peer }, message)
+    this.#context.logger.error({ group, peer }, message)
+    if (replica.status === 'open' && pendingCore?.decision.action === 'bootstrap')
+      replica.fail(new QuorateError('CLUSTER_MISMATCH', message))
   }
 
   onAccepted(peer: NodeId): void {

@@ -357,3 +357,22 @@ test('a wiped sole initial voter asks the hosts of its memory network', async ()
   const wiped = await start('a', ['a'])
   expect(await wiped.group.add(1)).toBe(2)
 }, 30_000)
+
+test('a wiped sole initial voter without peers stops when a member dials it', async () => {
+  const start = async (id: string, voters?: readonly string[]) => {
+    const transport = webSockets({ listen: 0, secret: 'the secret of this test cluster 1' })
+    const host = await createHost({ id, storage: memoryStorage(), transport })
+    onTestFinished(() => host.close())
+    const group = await replicate(host, { group: 'g', consensus: raft(), voters, ...counter })
+    return { host, group, address: `ws://127.0.0.1:${transport.port}` }
+  }
+  const [a, b] = [await start('a', ['a']), await start('b')]
+  b.host.setPeer('a', a.address)
+  await a.group.addMember('b', b.address)
+  await b.group.add(1)
+  await a.host.close()
+  const wiped = await start('a', ['a'])
+  b.host.setPeer('a', wiped.address)
+  await expect.poll(() => wiped.host.health().status, { timeout: 10_000 }).toBe('failed')
+  await expect(wiped.group.add(1)).rejects.toThrow('host b has a separate group')
+}, 30_000)
