@@ -86,7 +86,13 @@ test.for<[string, () => unknown]>([
 test('in a page of queries, only the one that changes a built-in object fails', async () => {
   const host = { clock: { now: () => 0 } }
   const [machine, slow] = [await opened(), new SlowFunctions(host as never)]
-  const queries = new Queries({ machine, host, slow, replica: {}, runOf: () => ({}) } as never)
+  const queries = new Queries({
+    machine,
+    host,
+    slow,
+    replica: {},
+    runOf: () => ({ name: 'set', call: '' }),
+  } as never)
   const page = ['count.constructor.mark', 'own.mark'].map((path) =>
     JSON.stringify({ name: 'set', args: [path] }),
   )
