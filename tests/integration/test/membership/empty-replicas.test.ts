@@ -6,7 +6,6 @@ import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSockets } from '@quorate/transport-ws'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
-import type { HostedReplica } from '../../../../packages/runtime/src/replica/hosted-replica.ts'
 import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
 
 describe.each([raft(), paxos()])('$name', (consensus) => {
@@ -270,8 +269,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     await world.run(world.hosts['c']!.dropReplica('g'))
     await open('c')
     await ready('c')
-    const { pendingCore } = world.counters['c']!.replica as HostedReplica
-    expect(pendingCore?.decision.action).toBe('join')
+    expect(world.counters['c']!.replica).toHaveProperty('pendingCore.decision.action', 'join')
     for (const id of VOTERS) await world.run(world.hosts[id]!.dropReplica('g'))
     for (const id of VOTERS) await open(id)
     expect(await add('c')).toBe(1)
