@@ -156,7 +156,7 @@ export class MemoryTransport implements Transport {
       return `wire version ${wireVersion}, not ${mine.wireVersion}`
     if (this.#removed.has(host)) return `${host} is no peer of ${mine.host}`
     const fault =
-      storageFault(this.#known.get(host), storageOf(peer)) ?? mine.diskFault?.(host, store)
+      mine.diskFault?.(host, store) ?? storageFault(this.#known.get(host), storageOf(peer))
     if (fault !== undefined) mine.logger.warn({ peer: host, reason: fault }, 'a peer is refused')
     return fault
   }

@@ -2,12 +2,13 @@
 import { isMember } from '@quorate/core'
 import type { ConsensusStatus, GroupId } from '@quorate/core'
 import type { PendingGroup } from '../api/host.ts'
+import { FIRST_START_REMEDY } from './decide.ts'
 import type { GroupDecision } from './decide.ts'
 
 /** Returns `undefined` for a member that has been admitted. */
 export function admissionOf(
   group: GroupId,
-  { id, membership, isJoining }: ConsensusStatus,
+  { id, membership, isJoining, leader }: ConsensusStatus,
   decision: GroupDecision | undefined,
 ): PendingGroup | undefined {
   if (decision?.action === 'wait') {
@@ -16,17 +17,19 @@ export function admissionOf(
   }
   // A replica that is catching up passes through memberships from before it was added.
   const reported = decision?.action === 'join' ? decision.voters : undefined
+  const lacksLeader = leader === undefined && reported?.includes(id) === true
+  const advice = lacksLeader ? `if no leader is elected, ${FIRST_START_REMEDY}` : undefined
   if (isMember(membership, id)) {
     // An algorithm need not admit a learner, which has no vote anyway.
     const isLearner = membership.learners.includes(id) && reported?.includes(id) !== true
     if (isJoining !== true || isLearner) return undefined
-    const message = `host ${id} has no vote in group "${group}" until it has caught up; keep the other voters running`
+    const message = `host ${id} has no vote in group "${group}" until it has caught up; ${advice ?? 'keep the other voters running'}`
     return { group, state: 'joining', message }
   }
   const remedy = `call addMember('${id}', address) or changeMembership on a member`
   const voters = isJoining === true ? reported : membership.voters
   if (voters === undefined || voters.length === 0 || voters.includes(id)) {
-    const message = `host ${id} is waiting for the leader of group "${group}" to admit it; if it is not a member, ${remedy}`
+    const message = `host ${id} is waiting for the leader of group "${group}" to admit it; ${advice ?? `if it is not a member, ${remedy}`}`
     return { group, state: 'joining', message }
   }
   const message = `host ${id} is not a member of group "${group}", whose voters are ${voters.join(', ')}; ${remedy}`

@@ -4,10 +4,16 @@ import { reachedQuorum } from './quorum.ts'
 import type { Census } from './quorum.ts'
 import type { Incarnation, Report } from './reports.ts'
 
+/** Only the operator can tell some first starts from a lost disk. */
+export const FIRST_START_REMEDY: string =
+  'start the other voters, or, only if this host has never voted in the group on any disk, start it once on empty storage with isNew: true'
+
 /** The latest report of a peer. */
 export interface PeerReport extends Report {
   readonly host: NodeId
   readonly from?: Incarnation | undefined
+  /** Whether this or an earlier report to the waiting replica was `empty`. */
+  readonly wasEmpty: boolean
 }
 
 /** Everything that the decision depends on. */
@@ -80,8 +86,9 @@ function decideNew(facts: GroupFacts): GroupDecision {
   const listed = facts.reports.filter(({ host }) => voters.includes(host))
   const objection = objectionOf(facts, listed)
   if (objection !== undefined) return objection
-  const isUnused = (report: Report): boolean =>
-    report.state === 'empty' ||
+  const isUnused = (report: PeerReport): boolean =>
+    // A peer that has bootstrapped since, and then restarted, has forgotten whom it counted.
+    (report.wasEmpty && report.state !== 'lost') ||
     (report.state === 'legacy' && !facts.isNewDisk) ||
     // This host has crashed between its decision and its first write.
     hasCounted(report, own, 'disk')
@@ -96,7 +103,11 @@ function decideNew(facts: GroupFacts): GroupDecision {
     hasWaited,
     bootstrapQuorum,
   })
-  if (quorum === undefined) return waitForHosts(voters.filter((id) => !empty.includes(id)))
+  if (quorum === undefined) {
+    const absent = voters.filter((id) => !empty.includes(id))
+    const isInDoubt = hasWaited && !facts.hasLostData && !listed.every(isUnused)
+    return waitForHosts(absent, isInDoubt ? `; ${FIRST_START_REMEDY}` : '')
+  }
   const counted = [own, ...listed.flatMap(({ from }) => from ?? [])]
   return { action: 'bootstrap', counted, isPresumed: quorum === 'majority' }
 }
@@ -150,8 +161,8 @@ function hostsOf(reports: readonly PeerReport[]): readonly NodeId[] {
   return reports.map(({ host }) => host)
 }
 
-function waitForHosts(hosts: readonly NodeId[]): GroupDecision {
-  return wait(`${hosts.join(', ')} to report whether the group exists`)
+function waitForHosts(hosts: readonly NodeId[], remedy: string = ''): GroupDecision {
+  return wait(`${hosts.join(', ')} to report whether the group exists${remedy}`)
 }
 
 function wait(awaited: string): GroupDecision {

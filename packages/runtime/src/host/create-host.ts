@@ -379,8 +379,9 @@ class RunningHost implements StartedHost {
         host: this.id,
         wireVersion: FRAME_VERSION,
         ...storage.identity?.(),
-        // Peers can accept a new disk, because an empty replica or its guard asks them before it votes.
-        rejoin: true,
+        get rejoin() {
+          return guards.mayReplaceDisk
+        },
         diskFault: (peer, disk) =>
           guards.verifiesDisks ? undefined : this.#peerDisks.faultOf(peer, disk),
         recordDisk: (peer, disk) => {

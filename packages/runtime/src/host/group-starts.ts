@@ -215,6 +215,7 @@ export class GroupStarts {
     if (decision.action === 'wait') return
     this.#waiting.delete(waiting)
     if (decision.action === 'bootstrap' && decision.isPresumed) guards.onPresumedNew(replica.group)
+    if (core.initial.voters.length > 1) guards.onStart(decision.action)
     replica.begin()
     const admission = decision.action === 'join' ? replica.admission : undefined
     if (admission === undefined) return
@@ -269,7 +270,8 @@ export class GroupStarts {
         2 * (waiting.replica.consensusFactory.electionTimeoutMs ?? BOOTSTRAP_GRACE_MS)
       const isElecting = report.isElecting === true && askedMs - waiting.sinceMs < campaignMs
       waiting.firstReportMs ??= this.#context.clock.now()
-      waiting.reports.set(host, { ...report, host, from, isElecting })
+      const wasEmpty = report.state === 'empty' || waiting.reports.get(host)?.wasEmpty === true
+      waiting.reports.set(host, { ...report, host, from, isElecting, wasEmpty })
       this.#decide(waiting)
     }
   }

@@ -14,6 +14,10 @@ export class Guards {
   readonly #byGroup = new Map<GroupId, GroupGuard>()
   /** Groups without a guard that were bootstrapped although a voter had not reported. */
   readonly #presumedNew = new Set<GroupId>()
+  /** Groups without a guard that were given other members. No store verifies the disk for them. */
+  readonly #unguarded = new Set<GroupId>()
+  /** How the empty replicas with other voters have started. */
+  readonly #starts = new Set<'bootstrap' | 'join'>()
   #wasEmpty = false
   #hasLostDisk = false
 
@@ -37,6 +41,19 @@ export class Guards {
   /** Whether a store judges the disks of peers, for which it needs a connection with them. */
   get verifiesDisks(): boolean {
     return this.#guards.size > 0
+  }
+
+  /**
+   * Whether peers can accept this disk in place of another. An empty disk qualifies, because its replicas ask before
+   * they vote. A disk that had data, or has only founded groups, may itself have been replaced.
+   */
+  get mayReplaceDisk(): boolean {
+    if (this.hasLostDisk || (this.verifiesDisks && this.#unguarded.size === 0)) return true
+    return this.#wasEmpty && (this.#starts.has('join') || !this.#starts.has('bootstrap'))
+  }
+
+  onStart(action: 'bootstrap' | 'join'): void {
+    this.#starts.add(action)
   }
 
   onPresumedNew(group: GroupId): void {
@@ -94,6 +111,7 @@ export class Guards {
     if (membersOf(membershipOf(members)).every((member) => member === id)) return members
     if (storage.mayLackGroups && !storage.groups().some((each) => each.id === group))
       return undefined
+    if (guard === undefined) this.#unguarded.add(group)
     return members
   }
 
@@ -101,6 +119,7 @@ export class Guards {
   leave(group: GroupId): void {
     this.#byGroup.delete(group)
     this.#presumedNew.delete(group)
+    this.#unguarded.delete(group)
   }
 
   ownerOf(group: GroupId): GroupGuard | undefined {

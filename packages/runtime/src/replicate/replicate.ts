@@ -44,6 +44,16 @@ export interface ReplicateOptions<State, Commands> extends Omit<
    */
   readonly voters: readonly NodeId[] | undefined
   /**
+   * Declares that this host has never voted in the group, on any disk.
+   *
+   * An empty replica then votes at once, without asking its peers. Use it for a first start that
+   * waits for a voter that you cannot start. A wrong declaration can lose acknowledged writes, so do
+   * not pass a constant `true`.
+   *
+   * @defaultValue `false`
+   */
+  readonly isNew?: boolean | undefined
+  /**
    * Policy for snapshots and log compaction.
    *
    * @defaultValue The defaults of {@link SnapshotPolicy}.
@@ -218,6 +228,7 @@ const OPTIONS = [
   'group',
   'consensus',
   'voters',
+  'isNew',
   'initial',
   'commands',
   'snapshots',
@@ -281,6 +292,7 @@ export async function replicate<State extends object, Commands extends StateFunc
     consensus,
     stateMachine,
     members: voters && { voters },
+    isNew: options.isNew === true,
     snapshots: snapshotPolicyOf(stateMachine, snapshots),
   })) as HostedReplica
   const closed = new AbortController()

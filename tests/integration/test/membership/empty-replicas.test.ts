@@ -5,7 +5,7 @@ import { createHost, replicate } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSockets } from '@quorate/transport-ws'
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
 
 describe.each([raft(), paxos()])('$name', (consensus) => {
@@ -48,6 +48,54 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     world.silent.add(await world.leader())
     expect(await add('c')).toBe(2)
     expect(world.counters['c']!.replica.consensus().membership.version).toBe(1)
+  })
+
+  test.each(['a', 'b'])('a first start while founder %s is down needs isNew', async (down) => {
+    await world.start(['a', 'b'])
+    await add('a')
+    await world.stop([down])
+    await world.start(['c'])
+    await expect(add('c')).rejects.toThrow('isNew: true')
+    await world.stop(['c'])
+    world.wipe(['c'])
+    const options = { group: 'g', consensus, voters: VOTERS, isNew: true, ...counter }
+    world.counters['c'] = await world.run(replicate(await world.host('c'), options))
+    expect(await add('c')).toBe(2)
+  })
+
+  test('two hosts of three create a group although one restarts during the first election', async () => {
+    await world.start(['a'])
+    await world.clock.advance(1_500)
+    await world.start(['b'])
+    await world.clock.advance(300)
+    await world.stop(['a'])
+    // The first host has stored its decision, and no longer knows whom it counted.
+    const options = { group: 'g', consensus, voters: VOTERS, isNew: true, ...counter }
+    await world.run(replicate(await world.host('a'), options))
+    expect(await add('b')).toBe(1)
+  })
+
+  test('only a disk that may be a replacement asks transports to accept a new storage ID', async () => {
+    const network = memoryNetwork({ clock: world.clock })
+    const start = async (id: string) => {
+      const transport = network.transport()
+      const spy = vi.spyOn(transport, 'start')
+      world.options = { transport }
+      await world.start([id])
+      return spy.mock.calls[0]![0]
+    }
+    const founders = [await start('a'), await start('b'), await start('c')]
+    await add('c')
+    expect(founders.map(({ rejoin }) => rejoin)).toEqual([false, false, false])
+    await world.stop(['c'])
+    expect((await start('c')).rejoin).toBe(false)
+    await world.stop(['c'])
+    world.wipe(['c'])
+    const replacement = await start('c')
+    await ready('c')
+    for (const id of VOTERS) await open(id, 'new')
+    await ready('c')
+    expect(replacement.rejoin).toBe(true)
   })
 
   test('a connected host that never responds only delays the first start', async () => {
@@ -95,6 +143,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await world.start(['b'])
       await world.clock.advance(6_000)
       expect(pending('b')?.state).toBe(writes > 0 ? 'joining' : 'waiting')
+      expect(pending('b')?.message).toContain('start the other voters')
       await world.start(['a'])
       expect(await add('b')).toBe(writes + 2)
     },
@@ -180,6 +229,15 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await expect(add('b')).rejects.toThrow('its disk was replaced')
       await startOn('new')
       expect(await add('c')).toBe(3)
+    })
+
+    test('is refused on the replaced disk by a peer that has seen only the new one', async () => {
+      await startOn('new')
+      await ready('b')
+      await world.stop(['a', 'c'])
+      await world.start(['c'])
+      await startOn('old')
+      await expect(add('b')).rejects.toThrow('another storage than before')
     })
 
     test('returns to the replaced disk after setPeer', async () => {
