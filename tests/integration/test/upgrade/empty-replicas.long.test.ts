@@ -4,7 +4,7 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { afterEach, describe, expect, test } from 'vitest'
 import { hasReleases, V0_4_0 } from '../../../../scripts/releases.mjs'
-import { ManualHosts, VOTERS } from '../support/manual-hosts.ts'
+import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
 import { buildRelease } from './released-build.ts'
 
 // The release is built from the history of the repository.
@@ -27,6 +27,17 @@ describe.skipIf(!hasReleases()).each([raft(), paxos()])('$name', (consensus) => 
     await world.start(VOTERS.slice(old))
     expect(await add('c')).toBe(1)
     await world.run(world.hosts['c']!.ready())
+  })
+
+  test('a new host beside one old host that has no leader starts with isNew', async () => {
+    world = new ManualHosts(consensus)
+    await startOld(['a'])
+    await world.start(['b'])
+    await expect(add('b')).rejects.toThrow('isNew: true')
+    await world.stop(['b'])
+    const options = { group: 'g', consensus, voters: VOTERS, isNew: true, ...counter }
+    world.counters['b'] = await world.run(world.release.replicate(await world.host('b'), options))
+    expect(await add('b')).toBe(1)
   })
 
   test('a wiped host does not elect an old host that lags', async () => {
