@@ -51,7 +51,7 @@ const WATCHED_PUSH: PropertyDescriptor = {
  * Stands in for `Object.getPrototypeOf` while objects are adopted. A deep merge or clone that compares the prototype with
  * `null` and `Object.prototype` would otherwise take them for class instances, and silently replace or share them.
  */
-function visiblePrototypeOf(value: unknown): unknown {
+export function visiblePrototypeOf(value: unknown): unknown {
   const prototype: unknown = getPrototypeOf(value)
   return prototype === WATCHER ? null : prototype
 }

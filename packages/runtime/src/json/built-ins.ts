@@ -1,21 +1,17 @@
 // Keeps callers' keys from changing the built-in objects that the whole host shares (prototype pollution).
 //
 // In `list[index][field] = value`, the index "constructor" leads to `Array`. No proxy can prevent that for a function's
-// own objects, and a library must not freeze the built-in objects of its user's process. They are therefore compared
-// after a function has run, and repaired. Comparing all of them costs as much as a small query, so a call compares
-// `Object.prototype` and the objects that its input names (ADR 101).
-import { isContainer } from './values.ts'
+// own objects, no filter of arguments knows what a function will decode, and a library must not freeze the built-in objects
+// of its user's process. They are therefore compared after the functions have run, and repaired (ADR 101).
+import { visiblePrototypeOf } from './assigned.ts'
+import type { Container } from './values.ts'
 
 // A repair must not call anything that may have been overwritten, such as a method of arrays or of `Object`. Nor may it
 // leave a loop early or destructure an array, which would call a `return` that was added to `Object.prototype`.
 const { defineProperty, deleteProperty, getOwnPropertyDescriptor, ownKeys } = Reflect
-const { get, getPrototypeOf, setPrototypeOf } = Reflect
-const { is, keys } = Object
-
-/** Beyond this many characters of input, comparing everything is cheaper than searching for names. */
-const SEARCH_LENGTH_MAX = 4_096
-/** What each value counts towards that length. It also bounds the depth of the search. */
-const VALUE_LENGTH = 16
+const { getPrototypeOf, setPrototypeOf } = Reflect
+const { is, keys, getPrototypeOf: nativePrototypeOf } = Object
+const FUNCTION = Function
 
 /** A built-in object, and how the application has left it, with its polyfills. */
 class BuiltIn {
@@ -25,26 +21,23 @@ class BuiltIn {
   #properties = new Map<string | symbol, PropertyDescriptor>()
   /** An assignment either adds an enumerable key, or changes one of the writable properties. */
   #enumerableCount = -1
-  #writable: { readonly key: string; readonly value: unknown }[] = []
-  #isWatched = false
+  #hasSameValues = (): boolean => false
+  /** Nine in ten objects are methods without members, which have a cheaper comparison. */
+  isBare = false
 
   constructor(object: object, name: string) {
     this.#object = object
     this.name = name
   }
 
-  /** Accepts the object as it is, and has it compared when the running function ends. */
-  watch(): void {
-    if (this.#isWatched) return
+  /** Accepts the object as it is. */
+  accept(): void {
     if (!this.#isUnchanged()) this.#save()
-    watched[watched.length] = this
-    this.#isWatched = true
   }
 
-  /** Undoes the changes since `watch`, except for polyfills. Returns whether there were any. */
+  /** Undoes the changes since `accept`, except for polyfills. Returns whether there were any. */
   repair(): boolean {
-    this.#isWatched = false
-    if (this.#isUnchanged()) return false
+    if (this.#enumerableCount < 0 || this.#isUnchanged()) return false
     const object = this.#object
     let hasChanged = getPrototypeOf(object) !== this.#prototype
     setPrototypeOf(object, this.#prototype)
@@ -53,7 +46,7 @@ class BuiltIn {
       const now = getOwnPropertyDescriptor(object, key)
       if (before && now && (!before.writable || is(before.value, now.value))) continue
       // Callers send only JSON, so a new function comes from the application.
-      const isPolyfill = typeof now?.value === 'function' && !catalog?.all.has(now.value)
+      const isPolyfill = typeof now?.value === 'function' && !catalog?.has(now.value)
       if (isPolyfill && object !== Object.prototype) continue
       hasChanged = true
       if (before === undefined) deleteProperty(object, key)
@@ -65,55 +58,50 @@ class BuiltIn {
   #save(): void {
     const object = this.#object
     this.#enumerableCount = -1
+    this.isBare = false
     this.#properties.clear()
-    this.#writable = []
+    const values = new Map<string, unknown>()
     for (const key of ownKeys(object)) {
       const property = getOwnPropertyDescriptor(object, key) as PropertyDescriptor
       // The descriptor would be invalid if it inherited a `get` that a function has added.
       setPrototypeOf(property, null)
+      if (property.value === visiblePrototypeOf) property.value = nativePrototypeOf
       this.#properties.set(key, property)
-      if (property.writable && typeof key === 'string')
-        this.#writable.push({ key, value: property.value })
+      if (property.writable && typeof key === 'string') values.set(key, property.value)
     }
     this.#prototype = getPrototypeOf(object)
+    this.isBare = values.size === 0 && !('prototype' in object) && isBareMethod(object)
+    if (!this.isBare) this.#hasSameValues = comparisonOf(object as Container, values)
     this.#enumerableCount = keys(object).length
   }
 
   #isUnchanged(): boolean {
     const object = this.#object
-    let isSame = keys(object).length === this.#enumerableCount
-    for (const { key, value } of this.#writable) isSame &&= is(get(object, key), value)
+    if (this.isBare) return isBareMethod(object)
+    const isSame = keys(object).length === this.#enumerableCount && this.#hasSameValues()
     return isSame && getPrototypeOf(object) === this.#prototype
   }
 }
 
 /** Everything that string keys lead to from a JSON value. */
-interface Catalog {
-  readonly all: ReadonlyMap<unknown, BuiltIn>
-  /** The inherited methods, by their names in lower case. */
-  readonly methods: ReadonlyMap<string, readonly BuiltIn[]>
-  /** Finds those names, and what can lead to any object: `constructor`, `__proto__`, or a letter in a URL or JSON escape. */
-  readonly names: RegExp
-}
-
-let catalog: Catalog | undefined
-/** Functions are synchronous, so only one is guarded at a time. */
-let watched: BuiltIn[] = []
-/** Positive while the input of a running function is searched. */
-let searchLength = 0
+let catalog: ReadonlyMap<unknown, BuiltIn> | undefined
+/** `unchecked` means that a function of the series has run without a comparison. */
+let series: 'none' | 'begun' | 'unchecked' = 'none'
 
 /**
- * Runs a function. A change of a built-in object replaces its result or error. If a time limit stops it, call
- * {@link repairBuiltIns}.
+ * Runs a function. A change of a built-in object replaces its result or error.
  *
- * @param input - what the caller has sent; without it, all built-in objects are compared
+ * @param isRepeatable - whether its series can run again, so that {@link endSeries} may compare the objects instead
  */
-export function guardingBuiltIns<T>(call: () => T, input?: readonly unknown[]): T {
+export function guardingBuiltIns<T>(call: () => T, isRepeatable: boolean = false): T {
+  if (series === 'unchecked') return call()
   catalog ??= newCatalog()
-  catalog.all.get(Object.prototype)?.watch()
-  searchLength = SEARCH_LENGTH_MAX
-  if (input === undefined) watchAll()
-  else noteInput(input)
+  const isDeferred = series === 'begun' && isRepeatable
+  for (const one of catalog.values()) if (!isDeferred || !one.isBare) one.accept()
+  if (isDeferred) {
+    series = 'unchecked'
+    return call()
+  }
   let result: T
   try {
     result = call()
@@ -125,51 +113,65 @@ export function guardingBuiltIns<T>(call: () => T, input?: readonly unknown[]): 
   return result
 }
 
-/** Watches the built-in objects that a value names. Call it before the running function gets the value. */
-export function noteInput(value: unknown): void {
-  if (searchLength <= 0 || catalog === undefined) return
-  searchLength -= VALUE_LENGTH + (typeof value === 'string' ? value.length : 0)
-  if (searchLength <= 0) watchAll()
-  else if (Array.isArray(value)) for (const item of value) noteInput(item)
-  else if (isContainer(value)) for (const key of keys(value)) noteInput([key, value[key]])
-  else if (typeof value === 'string')
-    for (const name of value.match(catalog.names) ?? []) {
-      const methods = catalog.methods.get(name.toLowerCase())
-      if (methods === undefined) return watchAll()
-      for (const method of methods) method.watch()
-    }
+/** Begins a batch of functions. A comparison after each of them would cost a tenth of the throughput. */
+export function beginSeries(): void {
+  series = 'begun'
 }
 
-/** Ends the guard of a function, and undoes its changes. If there were any, it returns the error for the function. */
-export function repairBuiltIns(): TypeError | undefined {
-  searchLength = 0
+/** Undoes the remaining changes, also those of a stopped function. Returns whether there were any. */
+export function endSeries(wasStopped: boolean): boolean {
+  const isDue = wasStopped || series === 'unchecked'
+  series = 'none'
+  return isDue && repairBuiltIns() !== undefined
+}
+
+/** Undoes the changes of a function. If there were any, it returns the error for the function. */
+function repairBuiltIns(): TypeError | undefined {
   let changed: string | undefined
-  for (const one of watched) if (one.repair()) changed ??= one.name
-  watched = []
+  for (const one of catalog?.values() ?? []) if (one.repair()) changed ??= one.name
   if (changed === undefined) return undefined
   return new TypeError(
     `a function must not change the built-in ${changed}; validate keys and array indexes that come from callers, who can send "__proto__" or "constructor"`,
   )
 }
 
-function watchAll(): void {
-  searchLength = 0
-  catalog?.all.forEach((one) => one.watch())
+/** Reading `constructor` tells V8 the shape of the method, from which it knows the prototype without a slow call. */
+function isBareMethod(method: object): boolean {
+  const isFunction =
+    method.constructor === FUNCTION && getPrototypeOf(method) === FUNCTION.prototype
+  return isFunction && keys(method).length === 0
 }
 
-function newCatalog(): Catalog {
-  const [all, methods] = [new Map<unknown, BuiltIn>(), new Map<string, BuiltIn[]>()]
-  const add = (object: object, name: string): BuiltIn =>
-    all.get(object) ?? (all.set(object, new BuiltIn(object, name)).get(object) as BuiltIn)
+/** A loop over the keys would take two thirds of the guard's time. Generated code names each key, and costs almost nothing. */
+function comparisonOf(object: Container, values: ReadonlyMap<string, unknown>): () => boolean {
+  const isSame = (now: unknown, saved: unknown): boolean =>
+    is(now, saved) || (now === visiblePrototypeOf && saved === nativePrototypeOf)
+  const terms = [...values.keys()].map(
+    (key, at) =>
+      `&& ((now = object[${JSON.stringify(key)}]) === saved[${at}] || isSame(now, saved[${at}]))`,
+  )
+  try {
+    const make = new FUNCTION('object', 'saved', 'isSame', `return (now) => true ${terms.join('')}`)
+    return make(object, [...values.values()], isSame) as () => boolean
+  } catch {
+    // A content security policy forbids generated code.
+    return () => {
+      let areSame = true
+      values.forEach((saved, key) => (areSame &&= isSame(object[key], saved)))
+      return areSame
+    }
+  }
+}
+
+function newCatalog(): Map<unknown, BuiltIn> {
+  const all = new Map<unknown, BuiltIn>()
   for (const type of [Object, Array, Function, String, Number, Boolean])
     for (const owner of [type, type.prototype as object]) {
-      const { name } = add(owner, owner === type ? type.name : `${type.name}.prototype`)
-      for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner))) {
-        if (typeof value !== 'function' || key === 'constructor' || /\W/.test(key)) continue
-        const [method, word] = [add(value as object, `${name}.${key}`), key.toLowerCase()]
-        if (owner !== type) methods.set(word, [...(methods.get(word) ?? []), method])
-      }
+      const name = owner === type ? type.name : `${type.name}.prototype`
+      all.set(owner, new BuiltIn(owner, name))
+      for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(owner)))
+        if (typeof value === 'function' && !all.has(value))
+          all.set(value, new BuiltIn(value as object, `${name}.${key}`))
     }
-  const names = String.raw`constructor|__proto__|(?:%|\\u00)[4-7]|\b(?:${[...methods.keys()].join('|')})\b`
-  return { all, methods, names: new RegExp(names, 'gi') }
+  return all
 }

@@ -7,7 +7,6 @@
 // A time limit or a stack overflow can end a function in the middle of a trap, and the function may catch the overflow.
 // So a trap records how to undo a write before it writes, and a record without its write has no effect.
 import { AssignedObjects } from './assigned.ts'
-import { noteInput } from './built-ins.ts'
 import { ROOT, effectsOf } from './effects.ts'
 import type { Effects, Position, Visited, Written } from './effects.ts'
 import { isInteger } from './key-index.ts'
@@ -130,8 +129,6 @@ export class Draft {
 
   #get(target: Container, key: string): unknown {
     const value = target[key]
-    // An earlier caller may have stored the name of a built-in object.
-    if (typeof value === 'string') noteInput(value)
     if (!isContainer(value) || this.#isAssigned(target, key)) return value
     // An untrusted index of "__proto__" must not reach the prototype of arrays.
     if (value === (Array.prototype as unknown)) return undefined
@@ -193,7 +190,6 @@ export class Draft {
   #descriptorOf(target: Container, key: string): PropertyDescriptor | undefined {
     const value = target[key]
     if (value === undefined) return undefined
-    noteInput(key)
     if (Array.isArray(target) && (key === 'length' || !Object.hasOwn(target, key)))
       return Reflect.getOwnPropertyDescriptor(target, key)
     if (!isContainer(value)) return { value, writable: true, enumerable: true, configurable: true }

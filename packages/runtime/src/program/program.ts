@@ -69,10 +69,7 @@ export function programOf(
 
 /** Calls a function and returns its response. Throws what the function throws. */
 export const invoke: typeof invokeUnguarded = (program, kind, call, state, context) =>
-  guardingBuiltIns(
-    () => invokeUnguarded(program, kind, call, state, context),
-    [call.args, call.key, call.user],
-  )
+  guardingBuiltIns(() => invokeUnguarded(program, kind, call, state, context), true)
 
 /** Does not guard the built-in objects, since a replayed command must have the same result in every release. */
 export function invokeUnguarded(

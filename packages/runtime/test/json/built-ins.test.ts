@@ -93,11 +93,12 @@ test('in a page of queries, only the one that changes a built-in object fails', 
     replica: {},
     runOf: () => ({ name: 'set', call: '' }),
   } as never)
-  const page = ['count.constructor.mark', 'own.mark'].map((path) =>
+  const page = ['count.constructor.mark', 'list.map.mark', 'own.mark'].map((path) =>
     JSON.stringify({ name: 'set', args: [path] }),
   )
   expect(await queries.runPage(page, {})).toEqual([
     expect.stringContaining('built-in Number'),
+    expect.stringContaining('built-in Array.prototype.map'),
     '{}',
   ])
   expect('mark' in Number).toBe(false)
@@ -142,7 +143,8 @@ test.for<[string, unknown, (state: Untyped, argument: Untyped) => string]>([
   ['a URL escape', 'count.%63onstructor.mark', (_state, path) => decodeURIComponent(path)],
   ['a JSON escape', '"count.\\u0063onstructor.mark"', (_state, path) => JSON.parse(path)],
   ['a long argument', PATH.padStart(5_000), (_state, path) => path.trim()],
-  ['base64, to Object.prototype', btoa('own.__proto__.mark'), (_state, path) => atob(path)],
+  ['pieces', PATH.split(''), (_state, letters) => letters.join('')],
+  ['base64', btoa(PATH), (_state, path) => atob(path)],
   ['a stored value', 0, ({ stored }) => stored.path],
   ['a stored key', 0, ({ stored }) => Object.keys(stored)[1]!],
 ])('a path that arrives in %s changes no built-in object', ([, argument, pathOf]) => {
@@ -157,7 +159,7 @@ test.for<[string, unknown, (state: Untyped, argument: Untyped) => string]>([
 test('a polyfill that a function installs on first use stays', ({ onTestFinished }) => {
   onTestFinished(() => void Reflect.deleteProperty(Number, 'lazy'))
   const use = (): number => ((Number as Untyped).lazy ??= () => 7)()
-  expect(guardingBuiltIns(use, ['constructor'])).toBe(7)
+  expect(guardingBuiltIns(use)).toBe(7)
   expect('lazy' in Number).toBe(true)
 })
 

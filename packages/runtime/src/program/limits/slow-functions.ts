@@ -4,7 +4,7 @@
 // let the others wait instead. They protect only availability: safety rests on the revision check of `machine.ts`.
 import type { GroupId, LogIndex, NodeId, WorkNotice } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
-import { repairBuiltIns } from '../../json/built-ins.ts'
+import { beginSeries, endSeries } from '../../json/built-ins.ts'
 import { noticesOf } from '../../rpc/notices.ts'
 import { ignore } from '../../time/waiting.ts'
 import { GRACE_MS, runWithin } from './time-limits.ts'
@@ -74,11 +74,13 @@ export class SlowFunctions {
   /**
    * Runs `work`, which calls `begin` before each function, and resolves with whether it has finished. A stop can land
    * between any two instructions, and skips `finally` blocks. Other code may run before `work`, but not before its `undo`.
+   * If one of its functions has changed a built-in object, `work` runs again to find out which.
    */
   run(
     limitMs: number,
     work: (begin: Begin) => void,
     undo: (hasFinished: boolean) => void = ignore,
+    isRepeat: boolean = false,
   ): Promise<boolean> {
     const { clock, logger } = this.#host
     let [last, beganMs] = [undefined as Run | undefined, 0]
@@ -86,6 +88,7 @@ export class SlowFunctions {
       let settle = (): void => resolve(true)
       const run = (begin: (label: string, limitMs?: number) => void): void => {
         beganMs = clock.now()
+        if (!isRepeat) beginSeries()
         try {
           work((next, lowerMs) => {
             // The stop of the previous function can still land in `begin`.
@@ -97,14 +100,15 @@ export class SlowFunctions {
         }
       }
       const end = (hasFinished: boolean): void => {
-        if (!hasFinished) repairBuiltIns()
+        const mustRepeat = endSeries(!hasFinished) && hasFinished
         if (!hasFinished && last !== undefined) this.#noteStop(last)
         try {
-          undo(hasFinished)
+          undo(hasFinished && !mustRepeat)
         } catch (error) {
           reject(error as Error)
         }
-        if (hasFinished) settle()
+        if (mustRepeat) resolve(this.run(limitMs, work, undo, true))
+        else if (hasFinished) settle()
         else resolve(false)
         const ms = Math.round(clock.now() - beganMs)
         if (last === undefined || (hasFinished && ms < BLOCKING_MS)) return

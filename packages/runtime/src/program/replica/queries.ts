@@ -68,6 +68,7 @@ export class Queries {
     do {
       if (!this.#isReadable && !(await this.whenReadable(options, () => true))) return undefined
       await slow.run(machine.program.limits.functionTimeoutMs, (begin) => {
+        responses.length = 0
         // The state may become unreadable before the watchdog starts the page.
         if (this.#isReadable) this.#fill(responses, queries, begin)
       })
