@@ -16,7 +16,7 @@ const layers = {
     'lanes',
     'snapshot health members bootstrap',
     'rpc',
-    'api metrics',
+    'api metrics switchable',
     'time',
   ],
   'storage-fs': [

@@ -1,4 +1,4 @@
-// What an algorithm provides for recovery from quorum loss: pure functions over the state of a stopped replica.
+// What an algorithm provides for recovery from quorum loss and for `switchable`: pure functions over the state of a stopped replica.
 import type { Epoch, LogIndex, NodeId } from './ids.ts'
 import type { Membership } from './membership.ts'
 import type { DurableState } from './storage.ts'
@@ -27,6 +27,18 @@ export interface ForcedCommit {
   readonly hardState: Uint8Array
 }
 
+/** A log that another algorithm has written, and whose entries are all committed. */
+export interface CommittedLog {
+  /** Index of the last entry, which may be in a snapshot. */
+  readonly index: LogIndex
+  /** The epoch at which the replica starts; at least that of the last entry. */
+  readonly epoch: Epoch
+  /** The membership before the first entry, if the replica knows it. */
+  readonly initial: Membership | undefined
+  /** Whether the replica started empty, and must be admitted before it counts towards a quorum. */
+  readonly isJoining: boolean
+}
+
 /** Reads and rewrites an algorithm's hard state offline. */
 export interface ConsensusRecovery {
   /**
@@ -44,4 +56,12 @@ export interface ConsensusRecovery {
    * @param initial The first membership, if the group has no hard state yet.
    */
   forceCommit(state: DurableState, index: LogIndex, initial: Membership): ForcedCommit
+  /**
+   * Creates the hard state of a replica that continues another algorithm's log, and has not voted yet.
+   *
+   * The replica must help to elect no leader whose epoch is below `log.epoch`. Provide this method only
+   * if every election needs a majority of the voters, and only a leader decides what is committed.
+   * Without it, `switchable` refuses the algorithm.
+   */
+  takeOver?(log: CommittedLog): Uint8Array
 }

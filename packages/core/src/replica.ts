@@ -227,4 +227,15 @@ export interface Replica extends Closeable, EventSource<ReplicaEvents> {
    * ```
    */
   refill(options?: CallOptions): Promise<LogIndex>
+  /**
+   * Changes the consensus algorithm of the running group, which must have been started with `switchable`.
+   *
+   * The call works on any member, and can be repeated. It resolves once the new algorithm has a
+   * leader. Every replica of `createHost` has this method.
+   *
+   * @throws `NOT_SUPPORTED` if a member cannot run the algorithm. Nothing has changed.
+   * @throws `TIMEOUT` if a member is down or not ready, which the message names. If a quorum was lost
+   *   during the call, the change may still complete.
+   */
+  changeConsensus?(algorithm: string, options?: CallOptions): Promise<void>
 }

@@ -1,4 +1,5 @@
-// Reads and rewrites the hard state of a stopped replica, for recovery from quorum loss.
+// Reads and rewrites the hard state of a stopped replica, for recovery from quorum loss and for a
+// change of algorithm.
 import type { ConsensusRecovery, DurableState, Epoch } from '@quorate/core'
 import { assert, decode, encode } from '@quorate/core'
 import { configHistory } from '@quorate/core/algorithm'
@@ -26,6 +27,14 @@ export const recovery: ConsensusRecovery = {
     const forced = { ...noHardState, term, commit, initial: hard.initial }
     return { epoch: term, hardState: encode(hardStateCodec, forced) }
   },
+  takeOver: ({ index, epoch, initial, isJoining }) =>
+    encode(hardStateCodec, {
+      ...noHardState,
+      term: epoch,
+      commit: index,
+      initial,
+      amnesiac: isJoining,
+    }),
 }
 
 /** The term of the last entry. If that entry is unreadable, only the snapshot may know it. */

@@ -85,6 +85,10 @@ export class PendingCore implements ConsensusCore {
     if (!this.isWaiting) this.#core.avoidLeading?.(avoid)
   }
 
+  changeAlgorithm(name: string | undefined): void {
+    if (!this.isWaiting) this.#core.changeAlgorithm?.(name)
+  }
+
   status(): ConsensusStatus {
     return this.#core.status()
   }

@@ -69,7 +69,7 @@ import type { Meters } from '../metrics/metrics.ts'
 import { createMeters } from '../metrics/metrics.ts'
 import { ON_OPEN } from '../replica/companion.ts'
 import type { OpenHook } from '../replica/companion.ts'
-import { openReplica } from '../replica/open-replica.ts'
+import { openLog, openReplica } from '../replica/open-replica.ts'
 import { messageSender } from './message-sender.ts'
 import { noticesOf } from '../rpc/notices.ts'
 import type { Outbox } from '../rpc/outbox.ts'
@@ -94,6 +94,7 @@ import { checkBootstrapQuorum } from '../bootstrap/quorum.ts'
 import { GroupStarts } from './group-starts.ts'
 import { PeerDisks } from './peer-disks.ts'
 import { untilReady } from './ready.ts'
+import { ConsensusChanges } from '../members/consensus-changes.ts'
 
 const OPTIONS: readonly (keyof HostOptions)[] = [
   'id',
@@ -310,6 +311,7 @@ class RunningHost implements StartedHost {
       storage: options.storage,
       drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', DRAIN_TIMEOUT_MS),
       closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', CLOSE_TIMEOUT_MS),
+      consensusChanges: new ConsensusChanges(forMembers),
       memberChanges: new MemberChanges(forMembers, this.#addresses),
       missingAddresses: (group, voters) =>
         this.#guards.ownerOf(group) === undefined ? this.#addresses.unknownAmong(voters) : [],
@@ -658,8 +660,7 @@ class RunningHost implements StartedHost {
   }
 
   async #openReplica(group: GroupId, options: ReplicaOptions): Promise<HostedReplica> {
-    const { name, format } = options.consensus
-    const log = this.#options.storage.group(group, { name, format })
+    const log = openLog(this.#options.storage, options)
     let replica: HostedReplica
     try {
       replica = await openReplica(this.#context, options, log, this.#guards.ownerOf(group))

@@ -44,7 +44,11 @@ interface Book {
   readonly adding?: NodeId | undefined
 }
 
-export type MemberReplica = Replica & Obstructed & { readonly consensusFactory: ConsensusFactory }
+export interface MemberReplica extends Replica, Obstructed {
+  readonly consensusFactory: ConsensusFactory
+  /** As `ConsensusCore.changeAlgorithm`. */
+  requestAlgorithm(name: string | undefined): void
+}
 
 /** What the address book needs of its host. */
 export interface AddressContext {

@@ -218,6 +218,11 @@ export class CoreDriver
     return this.#core.status()
   }
 
+  requestAlgorithm(name: string | undefined): void {
+    this.#core.changeAlgorithm?.(name)
+    this.wake()
+  }
+
   /**
    * Feeds one input to the core. An effect may cause another input synchronously, as when the state
    * machine applies entries at once. That input is queued, so that all effects of one step are

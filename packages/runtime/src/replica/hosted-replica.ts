@@ -4,6 +4,7 @@ import type {
   LogIndex,
   ConsensusCore,
   AbortOptions,
+  CallOptions,
   Clock,
   ConsensusFactory,
   GroupId,
@@ -39,6 +40,7 @@ import type { Ticker } from '../time/ticker.ts'
 import type { PendingGroup } from '../api/host.ts'
 import type { PendingCore } from '../bootstrap/pending-core.ts'
 import type { Refusals } from '../health/refusals.ts'
+import type { ConsensusChanges } from '../members/consensus-changes.ts'
 
 /** What a host lends to its replicas; one object for all of them. */
 export interface ReplicaContext {
@@ -92,6 +94,7 @@ export interface ReplicaContext {
   /** How long disk and state machine may take to finish after that, in milliseconds. */
   readonly closeTimeoutMs: number
   readonly memberChanges: MemberChanges
+  readonly consensusChanges: ConsensusChanges
   /** Those of a group's voters that this host has no address of. Stores manage the addresses for their own groups. */
   missingAddresses(group: GroupId, voters: readonly NodeId[]): readonly NodeId[]
   /** The members of a replica have changed. */
@@ -154,6 +157,9 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   readonly admission: PendingGroup | undefined
   /** Why its calls may fail although a majority runs: the refusals of its peers, or its pending admission. */
   readonly obstacle: string | undefined
+  changeConsensus(algorithm: string, options?: CallOptions): Promise<void>
+  /** As `ConsensusCore.changeAlgorithm`. */
+  requestAlgorithm(name: string | undefined): void
   /** Carries out the decision of its pending core. */
   begin(): void
   /** Describes a second group of the same name, which a peer has reported to this sole voter. */

@@ -2,6 +2,7 @@
 import type {
   ConsensusCore,
   DurableState,
+  HostStorage,
   Limits,
   Logger,
   LogIndex,
@@ -17,6 +18,21 @@ import type { ReplicaOptions } from '../api/host.ts'
 import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import { RunningReplica } from './replica.ts'
 import { PendingCore } from '../bootstrap/pending-core.ts'
+import { isMarked } from '../switchable/era.ts'
+
+/** Opens a group's log. Any storage refuses another algorithm, but only the runtime knows the remedy. */
+export function openLog(storage: HostStorage, { group, consensus }: ReplicaOptions): LogStorage {
+  const { name, format } = consensus
+  try {
+    return storage.group(group, { name, format })
+  } catch (cause) {
+    if (!isQuorateError(cause, 'STORAGE_ALGORITHM_MISMATCH')) throw cause
+    const stored = storage.groups().find(({ id }) => id === group)?.algorithm.name ?? name
+    if (stored === name) throw cause
+    const message = `group "${group}" was written by ${stored}, not ${name}; to change the algorithm and keep the data, start every host with switchable(${stored}(), ${name}()) and call changeConsensus('${name}')`
+    throw new QuorateError('STORAGE_ALGORITHM_MISMATCH', message, { cause, details: cause.details })
+  }
+}
 
 /** Recovers a replica from its log and starts it. */
 export async function openReplica(
@@ -28,6 +44,10 @@ export async function openReplica(
   const { stateMachine, consensus, members } = options
   const limits = coreLimitsOf(context.coreLimits, options)
   const recovered = await log.load({ tailBytesMax: limits.logWindowBytesMax })
+  if (consensus.algorithms === undefined && isMarked(recovered.hardState)) {
+    const message = `group "${options.group}" has changed its consensus algorithm; start it with consensus: switchable(${consensus.name}(), …)`
+    throw new QuorateError('STORAGE_ALGORITHM_MISMATCH', message)
+  }
   let appliedIndex = stateMachine.appliedIndex ?? 0
   const { snapshot } = recovered
   checkDurable(options.group, stateMachine, snapshot)

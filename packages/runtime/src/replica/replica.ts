@@ -503,6 +503,14 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return Math.max(1, deadline - clock.now())
   }
 
+  changeConsensus(algorithm: string, options: CallOptions = {}): Promise<void> {
+    return this.#context.consensusChanges.change(this, algorithm, options)
+  }
+
+  requestAlgorithm(name: string | undefined): void {
+    this.#driver.requestAlgorithm(name)
+  }
+
   async transferLeadership(to?: NodeId, options: TransferOptions = {}): Promise<void> {
     this.#checkOpen()
     if (to === undefined || to === this.id || !this.leads) return this.transfer(to, options)

@@ -34,7 +34,7 @@ export interface ReplicateOptions<State, Commands> extends Omit<
 > {
   /** The id of the consensus group. */
   readonly group: GroupId
-  /** Consensus algorithm, such as `raft()` or `paxos()`. Must be the same on every host. */
+  /** Consensus algorithm, such as `raft()`, `paxos()` or `switchable(raft(), paxos())`. Must be the same on every host. */
   readonly consensus: ConsensusFactory
   /**
    * The initial voters. Pass the same list at a first start, at a restart and on an empty disk.
@@ -218,9 +218,35 @@ export interface GroupMethods<State> {
   removeMember(id: NodeId, options?: CallOptions): Promise<boolean>
 }
 
+/** The change of algorithm of a {@link ReplicatedGroup}. */
+export interface ConsensusMethods {
+  /**
+   * Changes the consensus algorithm while the group runs, and keeps its data.
+   *
+   * Every member must be running, with the algorithm in its {@link switchable}. The call works on any
+   * member, and can be repeated. Commands and reads wait for one election.
+   *
+   * @param algorithm The name of the algorithm, such as `'raft'` or `'paxos'`.
+   * @throws `NOT_SUPPORTED` if a member cannot run the algorithm. Nothing has changed.
+   * @throws `TIMEOUT` if a member is down or not ready, which the message names. If a quorum was lost
+   *   during the call, the change may still complete.
+   *
+   * @example
+   * ```ts
+   * import type { ReplicatedGroup } from '@quorate/runtime'
+   *
+   * declare const group: ReplicatedGroup<object, {}>
+   *
+   * await group.changeConsensus('paxos')
+   * console.log(group.replica.consensus().algorithm) // paxos
+   * ```
+   */
+  changeConsensus(algorithm: string, options?: CallOptions): Promise<void>
+}
+
 /** The result of {@link replicate}. A command hides the member of {@link GroupMethods} that has its name. */
 export type ReplicatedGroup<State, Commands> = Replicated<State, Commands> &
-  Omit<GroupMethods<State>, keyof Commands>
+  Omit<GroupMethods<State> & ConsensusMethods, keyof Commands>
 
 /** How long `close` waits for commands in flight. */
 const DRAIN_MS = 1_000
@@ -372,7 +398,7 @@ function groupMethods<State>(
   clock: Clock,
   closed: AbortSignal,
   read: <T>(select: (state: State) => T, options: StateReadOptions) => Promise<T>,
-): GroupMethods<State> {
+): GroupMethods<State> & ConsensusMethods {
   const removal = new RemovalWatch(replica, clock)
   return {
     watch<T>(select: (state: State) => T, options: StateReadOptions = {}) {
@@ -394,6 +420,7 @@ function groupMethods<State>(
     addMember: (id, address, options = {}) =>
       replica.memberChanges.add(replica, id, address, options),
     removeMember: (id, options = {}) => replica.memberChanges.remove(replica, id, options),
+    changeConsensus: (algorithm, options) => replica.changeConsensus(algorithm, options),
     watchLeader(options = {}) {
       rejectUnknownOptions(options, ['signal'], 'watchLeader')
       return subscribe(replica, removal, closed, leadershipSource(replica), options)

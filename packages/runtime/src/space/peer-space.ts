@@ -5,6 +5,7 @@ import { majority, membersOf, QuorateError } from '@quorate/core'
 import { unwrapCommand } from '../lanes/envelope.ts'
 import type { Calls } from '../rpc/calls.ts'
 import { ignore } from '../time/waiting.ts'
+import { innerMessage } from '../switchable/messages.ts'
 
 /** The service that receives the notices. Release 0.1.0 refuses the call and sends none. */
 export const SPACE_SERVICE = 'quorate-space'
@@ -40,7 +41,7 @@ export function lowOnSpace(hosts: readonly NodeId[], quorum: boolean): QuorateEr
 /** Raft and Paxos send commands in `entries`. A message that cannot be inspected counts as growth. */
 function carriesGrowth(message: unknown, mayGrow: (command: Uint8Array) => boolean): boolean {
   try {
-    const { entries } = message as { readonly entries?: readonly Entry[] }
+    const { entries } = innerMessage(message) as { readonly entries?: readonly Entry[] }
     const grows = ({ kind, payload }: Entry): boolean =>
       kind === 'command' && mayGrow(unwrapCommand(undefined, payload).command)
     return entries?.some(grows) ?? true

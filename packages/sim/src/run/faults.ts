@@ -34,6 +34,7 @@ export type PartitionMode = 'halves' | 'isolate' | 'bridge' | 'one-way' | 'ring'
  * - `transfer`, `membership`, `snapshot`: an administrative command arrives at a bad time.
  * - `rot` (opt-in): entries are corrupted on fewer hosts than any quorum.
  * - `wipe` (opt-in): a host loses its disk.
+ * - `swap` (opt-in): the group changes to the next algorithm of its `switchable`.
  * - `second-process` (opt-in): another process opens a running host's `storage`.
  */
 export type Fault = { readonly atMs: number } & (
@@ -79,6 +80,7 @@ export type Fault = { readonly atMs: number } & (
       readonly entries: number
       readonly how: RotMode
     }
+  | { readonly kind: 'swap'; readonly group: GroupId }
   | { readonly kind: 'wipe'; readonly host: NodeId }
   | { readonly kind: 'second-process'; readonly host: FaultTarget }
   | { readonly kind: 'transfer'; readonly group: GroupId; readonly to: NodeId | undefined }
@@ -260,6 +262,8 @@ function drawFault(
           }
     case 'wipe':
       return { atMs, kind, host }
+    case 'swap':
+      return { atMs, kind, group }
     case 'transfer':
       return { atMs, kind, group, to: random.fraction() < 0.5 ? host : undefined }
     case 'membership': {

@@ -1,6 +1,6 @@
 // Carries out a plan: makes each fault happen when its time comes and ends it again. It never decides
 // anything by chance, so that a plan with an item less is the same run with a fault less.
-import type { MembershipTarget, NodeId, Replica } from '@quorate/core'
+import type { ConsensusFactory, MembershipTarget, NodeId, Replica } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import type { ChangeRecord } from './changes.ts'
 import type { Fault, FaultKind, FaultTarget } from './faults.ts'
@@ -102,6 +102,7 @@ export class Nemesis {
         return fault.from !== fault.to
       case 'blackout':
         return this.#blackout(fault)
+      case 'swap':
       case 'transfer':
       case 'membership':
       case 'snapshot':
@@ -122,6 +123,7 @@ export class Nemesis {
           | 'narrow'
           | 'reset'
           | 'blackout'
+          | 'swap'
           | 'transfer'
           | 'membership'
           | 'snapshot'
@@ -234,18 +236,18 @@ export class Nemesis {
     return true
   }
 
-  #order(fault: Fault & { readonly kind: 'transfer' | 'membership' | 'snapshot' }): boolean {
+  #order(
+    fault: Fault & { readonly kind: 'swap' | 'transfer' | 'membership' | 'snapshot' },
+  ): boolean {
     const host =
       fault.kind === 'snapshot' ? this.#target(fault.host) : this.#context.leaderOf(fault.group)
     const replica = host?.replica(fault.group)
     if (host === undefined || replica === undefined) return false
     host.enter(() => {
-      const done =
-        fault.kind === 'transfer'
-          ? replica.transferLeadership(fault.to, ORDER)
-          : fault.kind === 'membership'
-            ? this.#change(replica, fault)
-            : replica.takeSnapshot()
+      let done: Promise<unknown>
+      if (fault.kind === 'transfer') done = replica.transferLeadership(fault.to, ORDER)
+      else if (fault.kind === 'membership') done = this.#change(replica, fault)
+      else done = fault.kind === 'swap' ? swap(replica) : replica.takeSnapshot()
       done.then(
         () => {},
         (error: unknown) => {
@@ -275,6 +277,15 @@ export class Nemesis {
     if (target === 'leader') return leaderOf(groups[0] as string)
     return hosts.find(({ id }) => id === target)
   }
+}
+
+/** Changes a group of `switchable` to the algorithm after its current one. */
+async function swap(
+  replica: Replica & { readonly consensusFactory?: ConsensusFactory },
+): Promise<void> {
+  const names = replica.consensusFactory?.algorithms?.map(({ name }) => name) ?? []
+  const next = names[names.indexOf(replica.consensus().algorithm ?? '') + 1] ?? names[0]
+  if (next !== undefined) await replica.changeConsensus?.(next, ORDER)
 }
 
 /** Whether the link from the host at place `a` of the order to the one at `b` is cut. */

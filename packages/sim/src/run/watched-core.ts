@@ -27,13 +27,14 @@ export function watchedConsensus(
   consensus: ConsensusFactory,
   watcherOf: (init: ConsensusInit) => CoreWatcher,
 ): ConsensusFactory {
-  const { name, wireVersion, format, codec, electionTimeoutMs } = consensus
+  const { name, wireVersion, format, codec, electionTimeoutMs, algorithms } = consensus
   return {
     name,
     wireVersion,
     format,
     codec,
     electionTimeoutMs,
+    algorithms,
     ...(consensus.commitQuorum && { commitQuorum: consensus.commitQuorum.bind(consensus) }),
     create(init) {
       const watcher = watcherOf(init)
@@ -69,6 +70,10 @@ class WatchedCore implements ConsensusCore {
       this.#watcher.threw(this.#core, error)
       throw error
     }
+  }
+
+  changeAlgorithm(name: string | undefined): void {
+    this.#core.changeAlgorithm?.(name)
   }
 
   status(): ConsensusStatus {

@@ -40,12 +40,13 @@ export class ManualHosts {
   }
   delayMs = 0
   bytesSent = 0
-  readonly #consensus: ConsensusFactory
+  /** The algorithm of the counters that start from now on. */
+  consensus: ConsensusFactory
   readonly #network = memoryNetwork({ clock: this.clock })
   readonly #disks: Record<string, ReturnType<typeof memoryDisk>> = {}
 
   constructor(consensus: ConsensusFactory) {
-    this.#consensus = consensus
+    this.consensus = consensus
     onTestFailed(() => console.error(`SOAK_SEED=${SEED}`))
   }
 
@@ -62,7 +63,7 @@ export class ManualHosts {
   /** Starts hosts with a counter. Those that are not among the initial `voters` wait to be added. */
   async start(ids: readonly string[], voters: readonly string[] = VOTERS): Promise<void> {
     for (const id of ids) {
-      const options = { group: 'g', consensus: this.#consensus, ...counter }
+      const options = { group: 'g', consensus: this.consensus, ...counter }
       const host = await this.host(id, voters)
       this.counters[id] = await this.run(
         this.release.replicate(host, {

@@ -1,8 +1,9 @@
-// Reads and rewrites the hard state of a stopped replica, for recovery from quorum loss.
+// Reads and rewrites the hard state of a stopped replica, for recovery from quorum loss and for a
+// change of algorithm.
 import type { ConsensusRecovery, DurableState } from '@quorate/core'
 import { assert, decode, encode } from '@quorate/core'
 import { configHistory } from '@quorate/core/algorithm'
-import { hardStateCodec } from '../../state/hard-state.ts'
+import { NO_CONFIGURATION, hardStateCodec } from '../../state/hard-state.ts'
 import type { Ballot } from '../../wire/ballot.ts'
 import { ballotOf, roundOf } from '../../wire/ballot.ts'
 import { reaches } from '../../wire/floor.ts'
@@ -45,6 +46,16 @@ export const recovery: ConsensusRecovery = {
     })
     return { epoch: promised, hardState }
   },
+  takeOver: ({ index, epoch, initial, isJoining }) =>
+    encode(hardStateCodec, {
+      promised: epoch,
+      accepted: 0,
+      decided: index,
+      lostStateUpTo: isJoining ? NO_CONFIGURATION : 0,
+      floor: undefined,
+      relearn: undefined,
+      initial,
+    }),
 }
 
 function lastBallotOf({ epochs, snapshot }: DurableState): Ballot {

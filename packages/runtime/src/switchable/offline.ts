@@ -1,0 +1,37 @@
+// Recovery from quorum loss for a group that may have changed its algorithm.
+import type { ConsensusRecovery } from '@quorate/core'
+import { algorithmOf } from './era.ts'
+import type { Algorithms } from './era.ts'
+import { decodeHardState, encodeHardState } from './hard-state.ts'
+
+export function recoveryOf(algorithms: Algorithms): ConsensusRecovery {
+  return {
+    inspect(id, state) {
+      const { era, target, inner } = decodeHardState(algorithms, state.hardState)
+      const status = algorithmOf(algorithms, era.algorithm).recovery.inspect(id, {
+        ...state,
+        hardState: inner,
+      })
+      // A replica of a later era has every committed entry of earlier eras (rule 4).
+      const rank = [era.number, ...status.rank]
+      return {
+        ...status,
+        rank,
+        lacksEntries: status.lacksEntries || target?.needsSnapshot === true,
+      }
+    },
+    forceCommit(state, index, initial) {
+      const { era, seal, target, inner } = decodeHardState(algorithms, state.hardState)
+      const { epoch, hardState } = algorithmOf(algorithms, era.algorithm).recovery.forceCommit(
+        { ...state, hardState: inner },
+        index,
+        initial,
+      )
+      // Recovery abandons a swap in progress. Its seal stays in the log, and must not end the era on
+      // the replicas that join later. So another era of the same algorithm begins after it.
+      const abandoned = target?.era ?? seal
+      const next = abandoned ? { ...era, number: abandoned.number + 1, index, epoch } : era
+      return { epoch, hardState: encodeHardState(algorithms, { era: next }, hardState) }
+    },
+  }
+}
