@@ -77,6 +77,7 @@ const manual: DefaultTheme.SidebarItem[] = [
       'add-and-remove-hosts',
       'backup-and-restore',
       'import-and-export',
+      'records',
       'upgrades',
       'on-disk-state',
     ]),

@@ -61,6 +61,7 @@ export { serveEndUsers } from './store/end-users/serve-end-users.ts'
 export type { ServeEndUsersOptions } from './store/end-users/serve-end-users.ts'
 export { serveStores } from './store/remote/serve-stores.ts'
 export type { ServeStoresOptions } from './store/remote/serve-stores.ts'
+export type { StoreRecordAction } from './store/records/record-requests.ts'
 export type { StoreAction, StoreAdminAction } from './store/remote/store-session.ts'
 // Public signatures and emitted declarations refer to these types, which are marked `@internal`.
 export type { Defined, IfPerKey, InferNames, OneForm, SchemaLists } from './store/typing/options.ts'

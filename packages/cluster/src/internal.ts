@@ -184,6 +184,19 @@ export { SPEC, isStoreDefinition, nextSerial, specOf } from './store/spec.ts'
 export { TIMER_ROWS_MAX, parseTimerMessage } from './store/timers/protocol.ts'
 export type { TimerAdmin, TimerPage, TimerRef, TimerRow } from './store/timers/protocol.ts'
 
+// Records of custom stores, for operators.
+export { checkedDocument } from '@quorate/runtime/internal'
+export type { RecordDocument } from '@quorate/runtime/internal'
+export { recordsOfBackup } from './store/records/backup-records.ts'
+export {
+  RECORD_BYTES_MAX,
+  RECORD_PAGE_BYTES,
+  RECORD_REQUEST_BYTES_MAX,
+  RECORD_WRITES_MAX,
+} from './store/records/protocol.ts'
+export type { RecordAdmin } from './store/records/protocol.ts'
+export { parseRecordRequest, recordActionOf } from './store/records/record-requests.ts'
+
 // Schemas: views validate their values as custom stores validate their arguments.
 export { issuePath, validateSync } from './standard-schema.ts'
 export type { Validation } from './standard-schema.ts'

@@ -10,6 +10,15 @@ export { ProgramReplica } from './program/replica/program-replica.ts'
 export { programOf, refuseInternal } from './program/program.ts'
 export type { Functions, Program } from './program/program.ts'
 export { AGAIN, linesOf, requestBatcher } from './program/calls/request-batcher.ts'
+export { planWrites } from './program/store/records/record-admin.ts'
+export type { WriteOutcome, WriteResult } from './program/store/records/record-admin.ts'
+export {
+  checkedDocument,
+  documentForCopy,
+  documentForEdit,
+} from './program/store/records/record-document.ts'
+export type { RecordDocument } from './program/store/records/record-document.ts'
+export { SnapshotRecords } from './program/store/records/snapshot-records.ts'
 export { Repartition } from './program/store/records/repartition.ts'
 export { snapshotPolicyOf } from './program/replica/upgrade.ts'
 export {

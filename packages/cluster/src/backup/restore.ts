@@ -96,6 +96,13 @@ export function selectSections(
 ): readonly SectionContents[] {
   for (const warning of contents.header.warnings ?? []) job.warn(warning)
   job.checkSkip(['keys', ...contents.sections.keys()], 'restore')
+  const stores = [...contents.sections].flatMap(([name, { counts }]) =>
+    name.startsWith('store-') && (counts['records'] ?? 0) > 0 ? name.slice('store-'.length) : [],
+  )
+  if (job.prefix !== undefined && stores.length > 0)
+    job.warn(
+      `the prefix selects no records of custom stores: restore those with "quorate restore --stores ${stores.join()} --prefix"`,
+    )
   return [...contents.sections]
     .filter(([name]) => job.includes(name))
     .map(([name, { counts }]) => ({ name, counts }))

@@ -79,7 +79,7 @@ export function defineStore<
   PerKey = unknown,
   CommandName extends PropertyKey = never,
   QueryName extends PropertyKey = never,
-  Internal extends keyof Commands = never,
+  Internal extends keyof Commands | QueryName = never,
   Tasks = unknown,
   Schemas extends SchemaLists = SchemaLists,
 >(
@@ -136,7 +136,7 @@ function versionedProgram(options: AnyOptions): Program {
     throw invalid('pass perKey for a state per key, or initial for a state per shard, not both')
   const base =
     perKey === undefined ? programOf(options) : programOf({ ...options, initial: perKey }, 'perKey')
-  checkInternal(internal, base.commands)
+  checkInternal(internal, { ...base.commands, ...base.queries })
   if (Object.keys(options.tasks ?? {}).length > 0)
     throw invalid('tasks must be the result of taskTypes(); pass the functions to withTasks')
   checkInteger('version of defineStore', version, 1)
@@ -159,12 +159,13 @@ function versionedProgram(options: AnyOptions): Program {
   }
 }
 
-/** A misspelt name would leave the command open to remote callers. */
-function checkInternal(internal: unknown, commands: Functions): void {
-  if (!Array.isArray(internal)) throw invalid('internal must be an array of command names')
+/** A misspelt name would leave the function open to remote callers. */
+function checkInternal(internal: unknown, functions: Functions): void {
+  if (!Array.isArray(internal))
+    throw invalid('internal must be an array of command and query names')
   for (const name of internal)
-    if (typeof name !== 'string' || !Object.hasOwn(commands, name))
-      throw invalid(`internal must list only commands, got "${String(name)}"`)
+    if (typeof name !== 'string' || !Object.hasOwn(functions, name))
+      throw invalid(`internal must list only queries and commands, got "${String(name)}"`)
 }
 
 /** A forgotten or deleted migration would silently relabel an old state, such as that of a backup. */

@@ -137,7 +137,7 @@ export interface DefineStoreOptions<State, Commands, Queries> {
  *
  * @typeParam Commands - the functions that change the state of a shard, by name
  * @typeParam Queries - the functions that read the state of a shard, by name
- * @typeParam Internal - the names of the internal commands
+ * @typeParam Internal - the names of the internal commands and queries
  * @typeParam Tasks - the signatures that `taskTypes` declares
  */
 export interface StoreDefinition<

@@ -9,6 +9,7 @@ import { DefinitionCheck } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
 import { listStoreKeys } from './keys/store-keys.ts'
 import { subscriptionMemory } from './queries/subscription-memory.ts'
+import { storeRecords } from './records/store-records.ts'
 import { StoreGateway } from './remote/gateway.ts'
 import { specOf } from './spec.ts'
 import type { StoreSpec } from './spec.ts'
@@ -140,7 +141,13 @@ export class CustomStore extends ShardCalls {
     }
     const access: StoreAccess = { cluster, spec, shards: this.shards, exists, send: channel.send }
     const timers = new StoreTimers(access)
-    this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), timers)
+    const checkSizes = async (sizes: readonly number[], within: CallOptions): Promise<void> =>
+      this.#monitor.checkRestore((await this.#set(within)).id, sizes)
+    const records = storeRecords({ ...access, checkSizes })
+    this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), {
+      timers,
+      records,
+    })
     this.spec = spec
     this.#clock = clock
     this.#hashing = protocolOf(spec).storedHashing(this.gateway.hashing)
@@ -167,8 +174,7 @@ export class CustomStore extends ShardCalls {
       ...access,
       kind,
       hashing: this.#hashing,
-      checkSizes: async (sizes, within) =>
-        this.#monitor.checkRestore((await this.#set(within)).id, sizes),
+      checkSizes,
     })
     this.#unregister = registerBackupSection(cluster.host, section)
     try {

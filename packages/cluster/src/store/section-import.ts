@@ -83,7 +83,10 @@ function feed(repartition: Repartition, record: Uint8Array): void {
 }
 
 /** After a failure, it waits for the rest of the group, so that no page is staged after its upload was discarded. */
-async function inGroups<T>(items: readonly T[], run: (item: T) => Promise<void>): Promise<void> {
+export async function inGroups<T>(
+  items: readonly T[],
+  run: (item: T) => Promise<void>,
+): Promise<void> {
   for (let from = 0; from < items.length; from += PARALLEL_SHARDS) {
     const running = items.slice(from, from + PARALLEL_SHARDS).map(run)
     await Promise.allSettled(running)

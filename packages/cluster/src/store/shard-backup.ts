@@ -42,8 +42,9 @@ export function shardBackup(
       // The replica may have restarted since `describe`.
       await replica.readBarrier('quorum', options)
       while (program.machine.applying !== undefined) await program.machine.applying
+      const records = program.machine.records.size
       yield* sliced(inTurns(host.clock, program.machine.snapshot()), PAGE_BYTES)
-      return { counts: {} }
+      return { counts: { records } }
     },
     check: refuse,
     import: refuse,

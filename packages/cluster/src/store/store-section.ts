@@ -5,6 +5,7 @@ import { inTurns } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
 import type { Discarded } from '../backup/api.ts'
 import { Discards } from '../backup/discards.ts'
+import { transformed } from '../backup/records.ts'
 import { remoteSection } from '../backup/remote-section.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { encodeWithData } from '../protocol/admin.ts'
@@ -67,6 +68,8 @@ export class StoreSection implements BackupSection {
   async *export(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
     const shards = await this.#existingShards(options)
     let bytes = 0
+    /** `NaN` if the count is unknown, since a host of release 0.4.0 reports none. */
+    let records = 0
     const sizes: number[] = []
     const { hashing, spec } = this.#store
     const manifest = { version: 1, storeVersion: 1, shards, sizes, hashing }
@@ -75,7 +78,9 @@ export class StoreSection implements BackupSection {
       yield tagged(RECORDS.layout, toJson({ shards, hashing }))
     }
     for (let shard = 0; shard < shards; shard++) {
-      bytes += yield* this.#exportShard(shard, options)
+      const exported = yield* this.#exportShard(shard, options)
+      bytes += exported.bytes
+      records += exported.records
       // Asked afterwards, because a migration may have come just before the snapshot.
       const { version, bytes: size = 0 } = await this.#describe(shard, options)
       sizes.push(size)
@@ -83,10 +88,14 @@ export class StoreSection implements BackupSection {
       manifest.version = Math.max(manifest.version, 2)
       manifest.storeVersion = Math.max(manifest.storeVersion, version)
     }
-    return { counts: { shards, bytes }, manifest }
+    const isCounted = protocolOf(spec).hasRecords && !Number.isNaN(records)
+    return { counts: { ...(isCounted && { records }), shards, bytes }, manifest }
   }
 
-  async *#exportShard(shard: ShardId, options: CallOptions): AsyncGenerator<Uint8Array, number> {
+  async *#exportShard(
+    shard: ShardId,
+    options: CallOptions,
+  ): AsyncGenerator<Uint8Array, Record<'bytes' | 'records', number>> {
     for (let attempt = 1; ; attempt++) {
       const { host } = await this.#describe(shard, options)
       const replica = remoteSection(
@@ -97,12 +106,14 @@ export class StoreSection implements BackupSection {
       let bytes = 0
       yield tagged(RECORDS.begin)
       try {
-        for await (const chunk of replica.export(options)) {
-          bytes += chunk.length
-          yield tagged(RECORDS.data, chunk)
-        }
+        const { counts } = yield* transformed(replica.export(options), async function* (chunks) {
+          for await (const chunk of chunks) {
+            bytes += chunk.length
+            yield tagged(RECORDS.data, chunk)
+          }
+        })
         yield tagged(RECORDS.end)
-        return bytes
+        return { bytes, records: counts['records'] ?? Number.NaN }
       } catch (error) {
         if (!isQuorateError(error) || !REPLICA_LOST.has(error.code) || attempt === ATTEMPTS_MAX)
           throw error

@@ -16,6 +16,7 @@ import type { KeyRange } from './keys/key-range.ts'
 import { ShardKeys } from './keys/shard-keys.ts'
 import { StateDigests } from './state-digests.ts'
 import { RevisionWaits } from './queries/revision-waits.ts'
+import { answerRecords } from './records/shard-records.ts'
 import { RestorableMachine } from './restorable-machine.ts'
 import { shardBackup } from './shard-backup.ts'
 import type { StoreSpec } from './spec.ts'
@@ -102,6 +103,8 @@ export async function openStoreShard(
         case TAGS.keys:
           await replica.readBarrier('quorum', within)
           return toJson(await keys.list(fromJson(body) as KeyRange))
+        case TAGS.recordAdmin:
+          return answerRecords({ replica, program, keys }, body, within)
         case TAGS.program:
           return program.answer(body)
         case TAGS.listTimers:

@@ -18,6 +18,7 @@ export const TAGS = {
   keys: 18,
   listTimers: 32,
   cancelTimer: 33,
+  recordAdmin: 40,
   backup: 255,
 } as const
 

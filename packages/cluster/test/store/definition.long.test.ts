@@ -43,7 +43,7 @@ test.each<[string, object]>([
   ['both a command and a query', { queries: { add() {} } }],
   ['state per shard, not both', { perKey: {} }],
   ['perKey must be an object', { initial: undefined, perKey: 0 }],
-  ['only commands, got "ad"', { internal: ['ad'] }],
+  ['only queries and commands, got "ad"', { internal: ['ad'] }],
   ['shards of defineStore', { shards: 0 }],
   ['"migration"', { migration: {} }],
 ])('defineStore refuses a mistake with: %s', (message, mistake) => {

@@ -97,7 +97,7 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: USE,
-    commands: { 'stores [options]': 'list, call and watch custom stores, and manage their timers' },
+    commands: { 'stores [options]': 'call custom stores, and manage their records and timers' },
     load: () => import('./stores/stores.ts').then(({ addStores }) => addStores),
   },
   {

@@ -4,6 +4,7 @@ import type {
   PerKeyClientFor,
   PerKeyDefinition,
   PublicCommands,
+  PublicQueries,
   RemoteClientOf,
   RemoteStore,
   StoreDefinition,
@@ -68,7 +69,7 @@ export function connect(
  *
  * @typeParam Commands The commands of the store, by name.
  * @typeParam Queries The queries of the store, by name.
- * @typeParam Internal The names of the internal commands.
+ * @typeParam Internal The names of the internal commands and queries.
  * @param definition The result of `defineStore` that the hosts run.
  * @param addresses Client addresses of one or more hosts.
  * @param options Credentials, TLS options and the timeout for connecting.
@@ -82,7 +83,10 @@ export function connectStore<Commands, Queries, Internal>(
   definition: PerKeyDefinition<Commands, Queries, Internal>,
   addresses: string | readonly string[],
   options?: StoreClientOptions,
-): Promise<PerKeyClientFor<PublicCommands<Commands, Internal>, Queries> & ClosableClient>
+): Promise<
+  PerKeyClientFor<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>> &
+    ClosableClient
+>
 /**
  * Connects by the store's name, so that a page imports only the type of the definition.
  *
@@ -100,7 +104,7 @@ export function connectStore<Commands, Queries, Internal = unknown>(
   definition: StoreDefinition<Commands, Queries, Internal>,
   addresses: string | readonly string[],
   options?: StoreClientOptions,
-): Promise<RemoteStore<PublicCommands<Commands, Internal>, Queries>>
+): Promise<RemoteStore<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>>>
 export function connectStore<Commands, Queries>(
   definition: StoreDefinition<Commands, Queries> | string,
   addresses: string | readonly string[],

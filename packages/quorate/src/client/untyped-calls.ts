@@ -54,7 +54,7 @@ export function checkCall(
   const names = [...store.commands, ...store.queries]
   if (!names.includes(name))
     throw invalid(
-      `store "${store.name}" has no function ${JSON.stringify(name.slice(0, 64))}, only ${names.join(', ')}; internal commands cannot be called remotely`,
+      `store "${store.name}" has no function ${JSON.stringify(name.slice(0, 64))}, only ${names.join(', ')}; internal commands and queries cannot be called remotely`,
     )
   if (store.commands.includes(name) && (readOnly !== undefined || shard === 'all'))
     throw invalid(

@@ -7,6 +7,7 @@ import { List } from '../ui/list.tsx'
 import { Empty } from '../ui/parts.tsx'
 import { shownKey } from '../ui/tuples.tsx'
 import { KeyEditor } from './key-editor.tsx'
+import { keyValues } from './key-values.ts'
 import type { PageProps } from './page.ts'
 
 export function Keys({ cluster, demo, revision, onChange }: PageProps): JSX.Element {
@@ -52,7 +53,7 @@ export function Keys({ cluster, demo, revision, onChange }: PageProps): JSX.Elem
       {open && (
         <KeyEditor
           name={open.key}
-          view={cluster.view}
+          source={keyValues(cluster.view)}
           onChange={onChange}
           close={() => setOpen(undefined)}
         />

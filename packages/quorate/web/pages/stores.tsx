@@ -7,12 +7,15 @@ import { figure, size } from '../ui/format.ts'
 import type { Tone } from '../ui/parts.tsx'
 import { Alert, Badge, Card, Empty, Pager, Table } from '../ui/parts.tsx'
 import type { PageProps } from './page.ts'
+import { Records } from './records.tsx'
 import { Timers } from './timers.tsx'
 
 const PAGE_SHARDS = 16
 
 export function Stores({ cluster: { view }, demo, revision, onChange }: PageProps): JSX.Element {
   const [selected] = useParameter('timers')
+  const [browsed] = useParameter('records')
+  if (browsed !== '') return <Records store={browsed} revision={revision} onChange={onChange} />
   if (selected !== '') return <Timers store={selected} revision={revision} onChange={onChange} />
   if (view.stores.length === 0)
     return (
@@ -69,6 +72,9 @@ function Store({ store }: { store: StoreView }): JSX.Element {
     'Queries/s': rates && figure(rates.queries),
     'Errors/s': rates && figure(rates.errors),
     'Pending tasks': figure(tasks.reduce((sum, [, { pending }]) => sum + pending, 0)),
+    ...(store.records && {
+      Records: <a href={`#/stores?records=${name}`}>Browse {figure(store.records.total)}</a>,
+    }),
     Timers: <a href={`#/stores?timers=${name}`}>List timers and tasks</a>,
   }
   const first = page * PAGE_SHARDS

@@ -1,4 +1,4 @@
-// A list from the host with prefix search, paging and live updates: keys, topics, blobs, locks or timers.
+// A list from the host with prefix search, paging and live updates: keys, topics, blobs, locks, timers or records.
 import type { ComponentChildren, JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { flatPrefix } from '@quorate/core'
@@ -16,7 +16,7 @@ const TYPING_MS = 200
 const REFRESH_MS_MIN = 2_000
 
 interface ListProps<Row> extends Omit<TableProps<Row>, 'rows'> {
-  readonly name: 'keys' | 'topics' | 'blobs' | 'locks' | 'timers'
+  readonly name: 'keys' | 'topics' | 'blobs' | 'locks' | 'timers' | 'records'
   /** Further parameters of the request, each after an `&`. */
   readonly filter?: string
   /** Whether the prefix can be a tuple. */
@@ -100,6 +100,7 @@ export function List<Row>({
             error.code === 'UNAUTHORIZED' &&
             !(error instanceof SignInRequired) &&
             name !== 'timers' &&
+            name !== 'records' &&
             ' Search for a prefix that you may read.'}
         </Alert>
       )}

@@ -22,7 +22,7 @@ export interface Program {
   readonly initial: Container
   /** The option that has defined the state. It selects the machine's `StateForm`. */
   readonly form: 'initial' | 'perKey'
-  /** The commands that remote callers must not reach. */
+  /** The commands and queries that remote callers must not reach. */
   readonly internal: readonly string[]
   readonly commands: Functions
   readonly queries: Functions
@@ -80,7 +80,7 @@ export function invokeUnguarded(
   context: object,
 ): string {
   const { name, args } = call
-  if (kind === 'command' && call.isFromHost !== true) refuseInternal(program, name)
+  if (kind !== 'timer' && call.isFromHost !== true) refuseInternal(program, name)
   const list = kind === 'query' ? 'queries' : 'commands'
   const functions = program[list]
   if (!Object.hasOwn(functions, name)) {
@@ -119,9 +119,12 @@ export function runMigration(
     )
 }
 
-/** @throws QuorateError `UNAUTHORIZED` if the command is internal */
-export function refuseInternal(program: Pick<Program, 'internal'>, name: string): void {
+/** @throws QuorateError `UNAUTHORIZED` if the command or query is internal */
+export function refuseInternal(program: Pick<Program, 'internal' | 'queries'>, name: string): void {
   if (!program.internal.includes(name)) return
-  const message = `"${name}" is an internal command: only timers, tasks and a host's own client can call it`
+  const rule = Object.hasOwn(program.queries, name)
+    ? 'query: only tasks'
+    : 'command: only timers, tasks'
+  const message = `"${name}" is an internal ${rule} and a host's own client can call it`
   throw new QuorateError('UNAUTHORIZED', message)
 }

@@ -146,6 +146,35 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await act('Stop traffic')).toBeUndefined()
   })
 
+  it('creates, edits and deletes a record, and shows a concurrent change', async () => {
+    const state = page.getByRole('textbox', { name: 'State' })
+    const stores = (verb: string, ...rest: string[]) =>
+      runCommand('stores', verb, 'sample-shows', '<b>', ...rest, '--data', join(folder, 'data'))
+    await visit(page, 'Stores')
+    await page.getByRole('link', { name: 'Browse' }).click()
+    await click('New record')
+    await page.getByRole('textbox', { name: 'Key' }).fill('<b>')
+    await state.fill('null')
+    await click('Save')
+    await see('must be a JSON object')
+    await state.fill('{}')
+    await click('Save')
+    await click('<b>')
+    await state.fill('{"by":"console"}')
+    await stores('put', '{"state":{"by":"shell"}}', '--overwrite')
+    await click('Save')
+    await see('"by": "shell"')
+    expect(await violationsOf(page)).toEqual([])
+    await click('Keep my edit')
+    await click('Save')
+    await click('<b>')
+    expect((await stores('get')).out).toContain('{"by":"console"}')
+    await click('Delete')
+    await click('Confirm delete')
+    await page.getByRole('dialog').waitFor({ state: 'detached' })
+    expect((await stores('get')).code).toBe(3)
+  })
+
   it('saves a blob under the last segment of its name', async () => {
     await visit(page, 'Blobs')
     const [download] = await Promise.all([

@@ -10,6 +10,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { hasReleases, V0_3_0 } from '../../../../scripts/releases.mjs'
 import { freePorts, runCommand } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
+import { moveLeader } from './store-leader.ts'
 
 const CALL = { timeoutMs: 60_000 }
 const POLL = { timeout: 60_000 }
@@ -43,18 +44,6 @@ async function openHost(library: typeof current, options: object, send?: () => u
     host,
   })
   return { store, orders, shard: store.use(orders).shard(0, CALL) }
-}
-
-/** Resolves with whether the host leads the shard of the custom store already. */
-async function moveLeader(
-  stores: readonly Awaited<ReturnType<typeof openStore>>[],
-  id: string,
-): Promise<boolean> {
-  const leader = stores
-    .flatMap((store) => store.host.replicas())
-    .find((one) => /^kv-s\d+-0$/.test(one.group) && one.consensus().role === 'leader')
-  if (leader?.id !== id) await leader?.transferLeadership(id)
-  return leader?.id === id
 }
 
 test.skipIf(!hasReleases())(

@@ -30,6 +30,8 @@ import type {
 import { hashRing } from '@quorate/ring'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import type { StoreDefinition } from '../definition.ts'
+import type { RecordAdmin } from '../records/protocol.ts'
+import { remoteRecords } from '../records/remote-records.ts'
 import { specOf } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ClientSpec, StoreClient } from '../store-client.ts'
@@ -41,6 +43,7 @@ import type {
   PerKeyClientFor,
   PerKeyDefinition,
   PublicCommands,
+  PublicQueries,
   RemoteClientOf,
 } from '../typing/clients.ts'
 import { checkSize } from './protocol.ts'
@@ -114,7 +117,7 @@ const OPTIONS: OptionNames<RemoteStoreOptions> = {
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
- * @typeParam Internal - the names of the internal commands
+ * @typeParam Internal - the names of the internal commands and queries
  * @param definition The result of `defineStore`.
  * @param addresses The client addresses of one or more hosts.
  * @throws `NOT_SUPPORTED` if none of the given hosts runs the store.
@@ -144,7 +147,10 @@ export function connectStore<Commands, Queries, Internal>(
   definition: PerKeyDefinition<Commands, Queries, Internal>,
   addresses: string | readonly string[],
   options: RemoteStoreOptions,
-): Promise<PerKeyClientFor<PublicCommands<Commands, Internal>, Queries> & ClosableClient>
+): Promise<
+  PerKeyClientFor<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>> &
+    ClosableClient
+>
 /**
  * Connects by the store's name, so that a page imports only the type of the definition.
  *
@@ -162,7 +168,7 @@ export function connectStore<Commands, Queries, Internal = unknown>(
   definition: StoreDefinition<Commands, Queries, Internal>,
   addresses: string | readonly string[],
   options: RemoteStoreOptions,
-): Promise<RemoteStore<PublicCommands<Commands, Internal>, Queries>>
+): Promise<RemoteStore<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>>>
 export async function connectStore<Commands, Queries>(
   definition: StoreDefinition<Commands, Queries> | string,
   addresses: string | readonly string[],
@@ -198,6 +204,7 @@ export async function connectByName(
   readonly client: RemoteCalls
   readonly description: StoreDescription
   readonly timers: TimerAdmin
+  readonly records: RecordAdmin
 }> {
   const hosts = remoteHosts(addresses, options, name)
   const welcome = await hosts.connect(options)
@@ -226,7 +233,12 @@ export async function connectByName(
     hosts.expected = { shards, hashing }
   }
   const spec = { program, partitioner: partitioner ?? { shards, shardOf: () => Number.NaN } }
-  return { client: new RemoteCalls(spec, hosts, welcome), description, timers: remoteTimers(hosts) }
+  return {
+    client: new RemoteCalls(spec, hosts, welcome),
+    description,
+    timers: remoteTimers(hosts),
+    records: remoteRecords(hosts),
+  }
 }
 
 /** A {@link RemoteStore} without types. */

@@ -17,6 +17,7 @@ import { ShardSubscriptions } from '../queries/shard-subscriptions.ts'
 import type { SubscriptionMemory } from '../queries/subscription-memory.ts'
 import { valueJsonOf, watchResults } from '../queries/watch-results.ts'
 import type { Subscriber, Watched } from '../queries/watch-results.ts'
+import type { RecordAdmin } from '../records/protocol.ts'
 import type { StoreSpec } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ShardChannel } from '../store-client.ts'
@@ -49,6 +50,7 @@ export class StoreGateway {
   readonly description: StoreDescription
   readonly hashing: number
   readonly timers: TimerAdmin
+  readonly records: RecordAdmin
   readonly #channel: ShardChannel
   readonly #memory: SubscriptionMemory
   readonly #readers = new Map<ShardId, Readers>()
@@ -60,7 +62,7 @@ export class StoreGateway {
     spec: StoreSpec,
     channel: ShardChannel,
     memory: SubscriptionMemory,
-    timers: TimerAdmin,
+    { timers, records }: Pick<StoreGateway, 'timers' | 'records'>,
   ) {
     const { name, partitioner, program } = spec
     this.spec = spec
@@ -69,11 +71,12 @@ export class StoreGateway {
       version: program.version,
       shards: partitioner.shards,
       commands: Object.keys(program.commands).filter((one) => !program.internal.includes(one)),
-      queries: Object.keys(program.queries),
+      queries: Object.keys(program.queries).filter((one) => !program.internal.includes(one)),
       ...protocolOf(spec).mark,
     }
     this.hashing = fingerprint(partitioner)
     this.timers = timers
+    this.records = records
     this.#channel = channel
     this.#memory = memory
   }
@@ -151,7 +154,7 @@ export class StoreGateway {
 
   /** Subscribes for a caller in this process. Its responses can have a stack, so it shares no run with remote callers. */
   subscribeEmbedded(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
-    const checked = `${this.#checkedQuery(undefined, shard, query).slice(0, -1)},"isFromHost":true}`
+    const checked = `${this.#checkedQuery(undefined, shard, query, true).slice(0, -1)},"isFromHost":true}`
     return this.#readersOf(shard).subscriptions.subscribe(checked, undefined, subscriber)
   }
 
@@ -207,9 +210,11 @@ export class StoreGateway {
   }
 
   /** Numbers such as 1e20 grow when they are encoded again. */
-  #checkedQuery(user: User, shard: ShardId, query: string): string {
+  #checkedQuery(user: User, shard: ShardId, query: string, isFromHost = false): string {
     this.#check(shard, query.length)
-    const checked = checkedQuery(query, user)
+    const checked = checkedQuery(query, user, ({ name = '' }) => {
+      if (!isFromHost) refuseInternal(this.spec.program, name)
+    })
     this.#check(shard, encodeUtf8(checked).length)
     return checked
   }

@@ -18,6 +18,8 @@ const KINDS = [
   'list-timers',
   'cancel-timer',
   'keys',
+  'read-records',
+  'write-records',
 ] as const
 const TIMEOUT_MAX_MS = 60_000
 

@@ -98,7 +98,10 @@ export class RemoteHosts {
 
   /** Sends a request with retries. Commands are not sent again once they may have run: their session does that. */
   call(request: Omit<StoreRequest, 'timeoutMs'>, options: CallOptions): Promise<Uint8Array> {
-    const write = request.kind === 'commands' || request.kind === 'cancel-timer'
+    const write =
+      request.kind === 'commands' ||
+      request.kind === 'cancel-timer' ||
+      request.kind === 'write-records'
     return this.#calls.run(
       {
         route: { shard: request.shard, epoch: 0, leader: '', members: [''] },

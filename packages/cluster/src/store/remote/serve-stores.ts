@@ -15,6 +15,7 @@ import { ConnectionServer } from '../../rpc/server/connection-server.ts'
 import type { ServerLimits } from '../../rpc/server/session.ts'
 import { StreamServer } from '../../streams/stream-server.ts'
 import type { HostedStore } from '../hosted-store.ts'
+import type { StoreRecordAction } from '../records/record-requests.ts'
 import type { StoreClient } from '../store-client.ts'
 import type { PerKeyClient } from '../typing/clients.ts'
 import { gatewayOf } from './gateway.ts'
@@ -76,6 +77,16 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
   readonly authorizeAdmin?:
     | ((action: StoreAdminAction, connection: Connection) => MaybePromise<void>)
     | undefined
+  /**
+   * Authorizes an operator's request to read or write stored records, as by `quorate stores get`.
+   *
+   * These requests bypass the store's functions. To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
+   *
+   * @defaultValue These requests are refused.
+   */
+  readonly authorizeRecords?:
+    | ((action: StoreRecordAction, connection: Connection) => MaybePromise<void>)
+    | undefined
 }
 
 const OPTIONS: OptionNames<ServeStoresOptions> = {
@@ -86,6 +97,7 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
   authorize: true,
   authorizeCalls: true,
   authorizeAdmin: true,
+  authorizeRecords: true,
 }
 
 /**
@@ -166,6 +178,7 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
     authorize = () => {},
     authorizeCalls = true,
     authorizeAdmin = refuseAdmin,
+    authorizeRecords = refuseRecords,
   } = options
   requirePart(
     `the cluster of ${of}`,
@@ -178,9 +191,10 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
     !Array.isArray(stores) ||
     typeof advertise !== 'string' ||
     typeof authorize !== 'function' ||
-    typeof authorizeAdmin !== 'function'
+    typeof authorizeAdmin !== 'function' ||
+    typeof authorizeRecords !== 'function'
   ) {
-    const message = `${of}: stores must be an array, advertise a string, and authorize and authorizeAdmin functions`
+    const message = `${of}: stores must be an array, advertise a string, and authorize, authorizeAdmin and authorizeRecords functions`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   if (typeof authorizeCalls !== 'boolean') {
@@ -192,6 +206,7 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
   return {
     host,
     authorizeAdmin,
+    authorizeRecords,
     authorize: (action, connection) =>
       authorizeCalls || action.name === undefined ? authorize(action, connection) : undefined,
     gateways: new Map(stores.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
@@ -235,5 +250,10 @@ function addressBook(cluster: Cluster): () => Promise<HostAddresses> {
 
 function refuseAdmin(): never {
   const message = 'this server does not list or cancel timers: pass authorizeAdmin to serveStores'
+  throw new QuorateError('UNAUTHORIZED', message)
+}
+
+function refuseRecords(): never {
+  const message = 'this server gives no access to records: pass authorizeRecords to serveStores'
   throw new QuorateError('UNAUTHORIZED', message)
 }

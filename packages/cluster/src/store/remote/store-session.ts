@@ -9,6 +9,8 @@ import type { FrameBuilder } from '../../rpc/frames.ts'
 import type { ServedClient } from '../../rpc/server/served-client.ts'
 import type { ServedCall, Session } from '../../rpc/server/session.ts'
 import type { StreamServer } from '../../streams/stream-server.ts'
+import { parseRecordRequest, recordActionOf } from '../records/record-requests.ts'
+import type { StoreRecordAction } from '../records/record-requests.ts'
 import { parseTimerMessage } from '../timers/protocol.ts'
 import { callBudgetOf } from './call-budget.ts'
 import type { StoreGateway } from './gateway.ts'
@@ -61,7 +63,18 @@ const OPERATIONS: Readonly<
   query: 'query',
   keys: 'query',
   stream: 'watch',
+  // `authorizeRecords` follows once the request is parsed.
+  'read-records': 'describe',
+  'write-records': 'describe',
 }
+
+/** These requests can run again if their response must wait. */
+const READS: ReadonlySet<StoreRequest['kind']> = new Set([
+  'query',
+  'keys',
+  'list-timers',
+  'read-records',
+])
 
 /** What the connections of a server share. */
 export interface ServerContext {
@@ -71,6 +84,7 @@ export interface ServerContext {
   readonly frames: FrameBuilder
   authorize(action: StoreAction, connection: Connection): MaybePromise<void>
   authorizeAdmin(action: StoreAdminAction, connection: Connection): MaybePromise<void>
+  authorizeRecords(action: StoreRecordAction, connection: Connection): MaybePromise<void>
   addresses(): Promise<HostAddresses>
   clusterIds(): readonly string[]
   policyOf?(client: ServedClient<StoreCall>): SessionPolicy
@@ -154,9 +168,8 @@ export class StoreSession implements Session<StoreCall> {
   #run(call: StoreCall, request: StoreRequest): void {
     this.#handle(request).then(
       (body) => {
-        const isRead =
-          request.kind === 'query' || request.kind === 'keys' || request.kind === 'list-timers'
-        if (isRead && this.#client.isBacklogged) this.#client.postpone(call, body.length)
+        if (READS.has(request.kind) && this.#client.isBacklogged)
+          this.#client.postpone(call, body.length)
         else this.#finish(call, okReply(0, body))
       },
       (error: unknown) => this.fail(call, error),
@@ -188,7 +201,10 @@ export class StoreSession implements Session<StoreCall> {
       timeoutMs: Math.ceil(0.9 * timeoutMs),
       disconnection: () => this.#closed.signal,
     }
-    return callBudgetOf(this.#server.host).run(call, (leftMs) =>
+    const budget = callBudgetOf(this.#server.host)
+    if (kind === 'read-records' || kind === 'write-records')
+      return budget.run(call, (leftMs) => this.#accessRecords(gateway, payload, leftMs))
+    return budget.run(call, (leftMs) =>
       kind === 'commands' || kind === 'query' || kind === 'keys'
         ? this.#call(gateway, { kind, shard, payload, timeoutMs: leftMs })
         : this.#administer(gateway, kind, payload, leftMs),
@@ -222,6 +238,16 @@ export class StoreSession implements Session<StoreCall> {
     checkSize(payload.length, this.#server.host.limits.commandBytesMax)
     const method = kind === 'list-timers' ? 'list' : 'cancel'
     return encodeUtf8(JSON.stringify(await timers[method](parseTimerMessage(payload), timeoutMs)))
+  }
+
+  async #accessRecords(
+    { spec, records }: StoreGateway,
+    payload: Uint8Array,
+    timeoutMs: number,
+  ): Promise<Uint8Array> {
+    const request = parseRecordRequest(payload)
+    await this.#server.authorizeRecords(recordActionOf(spec.name, request), this.#client.connection)
+    return encodeUtf8(JSON.stringify(await records(request, timeoutMs)))
   }
 
   #welcome(): StoreWelcome {

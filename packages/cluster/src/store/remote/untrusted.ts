@@ -44,10 +44,16 @@ export function checkedCommands(
   })
 }
 
-/** A query. Equal queries of a user have the same text after their call ID. */
-export function checkedQuery(query: string, user: string | undefined): string {
+/** A query. Equal queries of a user have the same text after their call ID. `inspect` throws to refuse it. */
+export function checkedQuery(
+  query: string,
+  user: string | undefined,
+  inspect?: (target: Target) => void,
+): string {
   const { call, ...fields } = parse(query)
-  return JSON.stringify({ call: isId(call) ? call : undefined, ...invocationOf(fields), user })
+  const invocation = invocationOf(fields)
+  inspect?.(invocation)
+  return JSON.stringify({ call: isId(call) ? call : undefined, ...invocation, user })
 }
 
 /** The request for a page of keys. */

@@ -100,7 +100,8 @@ export class LocalStore {
   }
 
   #query(user: string | undefined, shard: ShardId, query: string): string {
-    const checked = user === undefined ? query : checkedQuery(query, user)
+    const checked =
+      user === undefined ? `${query.slice(0, -1)},"isFromHost":true}` : checkedQuery(query, user)
     return this.programOf(shard).machine.answer(JSON.parse(checked) as never)
   }
 

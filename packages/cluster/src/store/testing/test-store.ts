@@ -38,7 +38,7 @@ export interface TestStoreOptions<Definition extends StoreDefinition> {
  * @typeParam Definition - the type of a result of `defineStore`
  */
 export interface TestControls<Definition extends StoreDefinition> {
-  /** Returns the client of a remote caller with this `this.user`. Internal commands are refused. */
+  /** Returns the client of a remote caller with this `this.user`. Internal commands and queries are refused. */
   as(user: string): ClientOf<Definition>
   /** The result of `this.now()`, in milliseconds since 1970. */
   now(): number

@@ -14,7 +14,7 @@ export type { StoreKeysOptions, StoreKeysPage }
  *
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
- * @typeParam Internal - the names of the internal commands
+ * @typeParam Internal - the names of the internal commands and queries
  * @typeParam Tasks - the signatures that `taskTypes` declares
  */
 export interface PerKeyDefinition<
@@ -73,7 +73,7 @@ export interface ClosableClient extends AsyncDisposable {
 }
 
 /**
- * The client of a definition on a host, with the internal commands: `HostClientOf<typeof orders>`.
+ * The client of a definition on a host, with the internal commands and queries: `HostClientOf<typeof orders>`.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
@@ -85,22 +85,34 @@ export type HostClientOf<Definition extends StoreDefinition> = Definition extend
  * The commands that remote clients may call.
  *
  * @typeParam Commands - the commands of the store, by name
- * @typeParam Internal - the names of the internal commands
+ * @typeParam Internal - the names of the internal commands and queries
  */
 export type PublicCommands<Commands, Internal> = string extends Internal
   ? Commands
   : Omit<Commands, Internal & PropertyKey>
 
 /**
- * Any client of a definition, without the internal commands: `ClientOf<typeof orders>`.
+ * The queries that remote clients may call.
+ *
+ * @typeParam Queries - the queries of the store, by name
+ * @typeParam Internal - the names of the internal commands and queries
+ */
+export type PublicQueries<Queries, Internal> = string extends Internal
+  ? Queries
+  : [Internal & keyof Queries] extends [never]
+    ? Queries
+    : Omit<Queries, Internal & PropertyKey>
+
+/**
+ * Any client of a definition, without the internal commands and queries: `ClientOf<typeof orders>`.
  *
  * @typeParam Definition - the type of a result of `defineStore`
  */
 export type ClientOf<Definition extends StoreDefinition> =
   Definition extends StoreDefinition<infer Commands, infer Queries, infer Internal>
     ? Definition extends PerKeyDefinition
-      ? PerKeyClient<PublicCommands<Commands, Internal>, Queries>
-      : StoreClient<PublicCommands<Commands, Internal>, Queries>
+      ? PerKeyClient<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>>
+      : StoreClient<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>>
     : never
 
 /**

@@ -102,7 +102,7 @@ export interface StoreDeclaration<
         IfPerKey<PerKey, NoInfer<FunctionRules<Queries, Schemas>>> &
         ThisType<IfPerKey<PerKey, KeyQueryContext, ShardQueryContext>>)
     | undefined
-  /** Commands that only timers, tasks and hosts may call. Remote clients are refused. */
+  /** Commands and queries that only timers, tasks and hosts may call. Remote clients are refused. */
   readonly internal?: readonly Internal[] | undefined
   /** The result of `taskTypes`, by which the compiler checks tasks. Their implementations go to `withTasks`. */
   readonly tasks?: (TaskTypes<Tasks> & NoInfer<TaskRules<Tasks>>) | undefined

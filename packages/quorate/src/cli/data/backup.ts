@@ -1,5 +1,6 @@
 // backup: copies a whole cluster to one file. It also declares restore, which shares its options.
 import type { Command } from 'commander'
+import { Option } from 'commander'
 import type { BackupProgress } from '@quorate/kv'
 import { confirmReplacing } from '../../output/confirm.ts'
 import { createProgress } from '../../output/progress.ts'
@@ -46,6 +47,14 @@ and gets its name once it is complete, so a failed backup leaves an older file i
       'replace existing items of the same name; topics and custom stores lose all newer data',
     )
     .option('--prefix <prefix>', 'restore only the keys with this prefix, and no other section')
+    .addOption(
+      new Option(
+        '--stores <names>',
+        'restore only records of these custom stores; --prefix selects their keys',
+      )
+        .argParser(addNames)
+        .conflicts('skip'),
+    )
     .option(
       '--dry-run',
       'list what would be restored and discarded; without a cluster, verify the file',

@@ -1,13 +1,19 @@
 // export: keys and values as readable lines of JSON, which import restores.
 import type { Command } from 'commander'
+import { kindsWithData } from '@quorate/cluster/internal'
+import { isQuorateError } from '@quorate/core'
+import type { KvClient } from '@quorate/kv'
 import { entryAsJson, scanned } from '../../json/scanned.ts'
 import { confirmReplacing } from '../../output/confirm.ts'
 import { createProgress } from '../../output/progress.ts'
-import { counted, jsonLine, printResult } from '../../output/report.ts'
+import { counted, jsonLine, printNote, printResult } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withClient, withConnection } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
+
+/** The keys are already exported, so the check for other data does not wait long. */
+const CHECK_MS = 5_000
 
 export function addExport(program: Command): void {
   withClient(
@@ -22,7 +28,8 @@ export function addExport(program: Command): void {
     .addHelpText(
       'after',
       `
-Import restores keys, values and remaining TTLs from the file. For a copy of a whole store use backup.`,
+Import restores keys, values and remaining TTLs from the file. It has no users, topics, blob contents or
+custom stores: use "stores export" for the records of a custom store, and backup for a whole cluster.`,
     )
     .action((file: string, options: ClientOptions & { prefix?: string }) => exportTo(file, options))
 }
@@ -32,7 +39,7 @@ async function exportTo(file: string, options: ClientOptions & { prefix?: string
   await confirmReplacing(options, file)
   const progress = createProgress(options.json !== true)
   let count = 0
-  await withConnection(options, async (client) => {
+  const warnings = await withConnection(options, async (client) => {
     const lines = async function* (signal: AbortSignal): AsyncGenerator<string> {
       const range = prefix === undefined ? {} : { prefix }
       for await (const entry of scanned(client, { ...range, lifetimes: true, timeoutMs, signal })) {
@@ -42,8 +49,41 @@ async function exportTo(file: string, options: ClientOptions & { prefix?: string
       }
     }
     await writeWhole(file, lines)
+    return omissionsOf(client)
   }).finally(() => progress.end())
   // Standard output has the lines.
   if (file !== '-')
-    printResult(options, { keys: count, file }, () => `${counted(count, 'key')} in ${file}`)
+    printResult(
+      options,
+      { keys: count, file, ...(warnings.length > 0 && { warnings }) },
+      () => `${counted(count, 'key')} in ${file}`,
+    )
+  if (file === '-' || options.json !== true) printNote(warnings.map((one) => `warning: ${one}`))
+}
+
+/** A warning for each kind of data that the cluster has beside its keys. */
+async function omissionsOf(client: KvClient): Promise<readonly string[]> {
+  try {
+    const map = await client.admin.placement({ timeoutMs: CHECK_MS })
+    const stores = (map.sets ?? []).filter(
+      ({ kind, settings, deletedFrom }) =>
+        kind.startsWith('store-') && deletedFrom === undefined && 'perKey' in Object(settings),
+    )
+    const others = kindsWithData(map).filter((kind) => !stores.some((set) => set.kind === kind))
+    if (map.users !== undefined) others.push('users')
+    return [
+      ...stores.map(
+        ({ name }) =>
+          `the export leaves out the records of store ${name}: use "quorate stores export ${name} FILE"`,
+      ),
+      ...(others.length > 0
+        ? [`the export leaves out ${others.join(', ')}: use "quorate backup"`]
+        : []),
+    ]
+  } catch (error) {
+    if (!isQuorateError(error)) throw error
+    // A store without a shard map has only keys.
+    if (error.code === 'NOT_SUPPORTED') return []
+    return [`the export has only keys, and could not check for other data: ${error.message}`]
+  }
 }

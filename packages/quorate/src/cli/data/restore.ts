@@ -5,24 +5,21 @@ import { inspectBackup } from '@quorate/kv'
 import type { BackupProgress, BackupSource } from '@quorate/kv'
 import { withRereadable } from '../../import/files/rereadable.ts'
 import { confirm } from '../../output/confirm.ts'
-import type { ConfirmOptions } from '../../output/confirm.ts'
 import { createProgress, timeLeft } from '../../output/progress.ts'
 import { printNote, printResult } from '../../output/report.ts'
 import { CommandEnd, exitOf } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
-import type { ClientOptions } from '../options/options.ts'
 import { withConnection } from '../options/options.ts'
 import { amount, discardListing, listing, printWarnings } from './backup-listing.ts'
+import { restoreRecords } from './restore-records.ts'
+import type { RecordRestoreFlags } from './restore-records.ts'
 
 const CHUNK_BYTES = 65_536
 /** The data directory may name a cluster that has stopped, and a dry run does not need one. */
 const LOCAL_CONNECT_MS = 3_000
 
-interface RestoreFlags extends ClientOptions, ConfirmOptions {
+interface RestoreFlags extends RecordRestoreFlags {
   readonly skip?: readonly string[]
-  readonly prefix?: string
-  readonly overwrite?: true
-  readonly dryRun?: true
 }
 
 /** Runs the command. */
@@ -45,15 +42,18 @@ export async function restoreFrom(file: string, options: RestoreFlags): Promise<
     await withRereadable(file, signal, async ({ path, size }) => {
       // Both passes read this file, even if a new backup takes its name meanwhile.
       const handle = await open(path)
+      const verb = options.stores === undefined ? 'checked' : 'read'
       const source: BackupSource = () =>
-        chunksOf(handle, size, isWriting ? 'restored' : 'checked', options)
+        chunksOf(handle, size, isWriting ? 'restored' : verb, options)
       try {
-        await (options.dryRun === true ? dryRun(source, options, signal) : restore(source))
+        if (options.stores !== undefined) await restoreRecords(source, file, options, signal)
+        else await (options.dryRun === true ? dryRun(source, options, signal) : restore(source))
       } finally {
         await handle.close()
       }
     })
   } catch (error) {
+    if (exitOf(error) === 'interrupted') throw error
     throw signal.aborted ? new CommandEnd('interrupted', howToRepeat(isWriting)) : error
   } finally {
     forget()

@@ -18,7 +18,9 @@ import { untilInterrupted } from '../../process/until-stopped.ts'
 import { connected, integer, refuseUnknown, withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
+import { addExportAndImport } from './export-import.ts'
 import { addKeys } from './keys.ts'
+import { addRecords } from './records.ts'
 import { addTimers, withStoreClient } from './timers.ts'
 
 interface CallFlags extends ClientOptions {
@@ -39,7 +41,7 @@ export function addStores(program: Command): void {
   const stores = withClient(
     program
       .command('stores')
-      .description('list, call and watch custom stores, and manage their timers'),
+      .description('call custom stores, and manage their records and timers'),
   )
     .allowExcessArguments()
     .action((options: ClientOptions, command: Command) => {
@@ -57,6 +59,8 @@ export function addStores(program: Command): void {
     .option('--count <count>', 'exit after this many results', integer(1, Number.MAX_SAFE_INTEGER))
     .action((...given: Given) => withStore(given, 'watch', watch))
   addKeys(stores)
+  addRecords(stores)
+  addExportAndImport(stores)
   addTimers(stores)
 }
 

@@ -10,6 +10,7 @@ import { readOverview } from '../../membership/overview.ts'
 import { checkAdmin } from '../auth/access.ts'
 import type { Call } from '../http/call.ts'
 import type { HttpContext } from '../http/http.ts'
+import { listRecords } from '../http/records.ts'
 import { listTimers } from '../http/timers.ts'
 import type { Activity } from '../monitor/activity.ts'
 import { peersOf } from '../monitor/availability.ts'
@@ -81,6 +82,7 @@ export function openConsole(
     topics: paced((call) => listTopics(call, topics)),
     blobs: paced(listBlobs),
     timers: paced(listTimers),
+    records: paced(listRecords),
     locks: paced(listLocks),
   }
   return {

@@ -87,6 +87,8 @@ export interface StoreView {
   readonly unavailable: readonly number[]
   readonly underReplicated: readonly number[]
   readonly problems: readonly string[]
+  /** Only in a store with `perKey`. */
+  readonly records?: { readonly total: number } | undefined
   /** By command. */
   readonly failedTimers?: Readonly<Record<string, number>> | undefined
   /** By name. */

@@ -21,6 +21,7 @@ import { createApi } from './api.ts'
 import { Bodies } from './body.ts'
 import { failAsEvent } from './event-stream.ts'
 import { checkOrigin } from './origin.ts'
+import { accessRecords } from './records.ts'
 import { ResponseMemory } from './response-memory.ts'
 import { cancelTimer } from './timers.ts'
 import { rawUrl } from './url-bytes.ts'
@@ -41,6 +42,12 @@ const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
   '/dashboard.js': ['dashboard.js', 'text/javascript; charset=utf-8'],
   '/v1/openapi.json': ['openapi.json', 'application/json'],
 }
+
+/** The console's POST routes. */
+const CONSOLE_ACTIONS = new Map<string, (call: Call) => Promise<object>>([
+  ['/api/timers/cancel', cancelTimer],
+  ['/api/records', accessRecords],
+])
 
 /** What the last known users may read without a quorum, besides the metrics. */
 const DIAGNOSIS: ReadonlySet<string> = new Set([
@@ -185,9 +192,9 @@ class HttpSide {
     const file = Object.hasOwn(FILES, path) ? FILES[path] : undefined
     if (file !== undefined && reads) return sendFile(response, ...file)
     if (path === '/api/cluster' && reads) return sendJson(response, 200, await view())
-    const cancels = path === '/api/timers/cancel' && request.method === 'POST'
-    const route = cancels ? cancelTimer : this.#context.consoleRoutes?.get(path)
-    if (route !== undefined && (reads || cancels)) {
+    const action = request.method === 'POST' ? CONSOLE_ACTIONS.get(path) : undefined
+    const route = reads ? this.#context.consoleRoutes?.get(path) : action
+    if (route !== undefined) {
       const rest = { bodies: this.#bodies, key: new Uint8Array(0), signInTtlMs: undefined }
       return sendJson(response, 200, await route({ ...scope, request, response, query, ...rest }))
     }

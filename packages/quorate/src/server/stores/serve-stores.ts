@@ -1,7 +1,13 @@
 // Serves the custom stores of a host on its client port, with the same certificates and users as its keys.
 import type { IncomingMessage } from 'node:http'
 import { serveStores } from '@quorate/cluster'
-import type { Cluster, HostedStore, StoreAction, StoreAdminAction } from '@quorate/cluster'
+import type {
+  Cluster,
+  HostedStore,
+  StoreAction,
+  StoreAdminAction,
+  StoreRecordAction,
+} from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
 import type { Closeable, Connection } from '@quorate/core'
 import { webSocketListener } from '@quorate/transport-ws'
@@ -10,7 +16,7 @@ import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
 import { isExpiry } from '../permissions/expired.ts'
 import { ConnectionAccess } from '../permissions/connection-access.ts'
 import type { AccessContext } from '../permissions/connection-access.ts'
-import { storeNeeds } from './store-needs.ts'
+import { auditedRecords, storeNeeds } from './store-needs.ts'
 
 /** The identity of a page that has failed to sign in. It cannot see status 401, so its handshake is refused instead. */
 const refusedPage = (refusal: string): string => JSON.stringify({ refusal, user: '', address: '' })
@@ -49,14 +55,15 @@ export async function serveCustomStores(
     }
   }
   const authorize = async (
-    action: StoreAction | StoreAdminAction,
+    action: StoreAction | StoreAdminAction | StoreRecordAction,
     connection: Connection,
   ): Promise<void> => {
     if (connection.identity?.startsWith('{"refusal":') === true) {
       const { refusal } = JSON.parse(connection.identity) as { refusal: string }
       throw new QuorateError('UNAUTHORIZED', refusal)
     }
-    const audited = action.operation === 'cancel-timer' ? action.store : undefined
+    const ofTimers = action.operation === 'cancel-timer' ? action.store : undefined
+    const audited = 'keys' in action ? auditedRecords(action) : ofTimers
     await access.check(connection, `store-${action.operation}`, storeNeeds(action), audited)
   }
   const listener = access.watch(
@@ -73,6 +80,7 @@ export async function serveCustomStores(
       authorizeCalls: false,
       authorize,
       authorizeAdmin: authorize,
+      authorizeRecords: authorize,
     }),
   )
 }

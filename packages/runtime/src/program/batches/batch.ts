@@ -7,6 +7,8 @@ import { EXPIRED, MIGRATED, NOT_MIGRATED, valueResponse } from '../calls/message
 import type { BatchRequest, CallRequest, OpenRequest } from '../calls/messages.ts'
 import { ENDED_FLOOR } from '../state/sessions.ts'
 import { withStack } from '../calls/stacks.ts'
+import { writeRecords } from '../store/records/record-admin.ts'
+import type { WriteRequest } from '../store/records/record-admin.ts'
 import { runTaskRequest } from '../store/tasks/task-request.ts'
 import type { TaskRequest } from '../store/tasks/task-steps.ts'
 import { cancelByOperator, fireTimer } from '../store/timers/timer-firing.ts'
@@ -44,10 +46,11 @@ export class Batch {
    *
    * @param failure - what its function throws instead of running
    */
-  run(request: BatchRequest | TaskRequest, failure?: Error): string {
+  run(request: BatchRequest | TaskRequest | WriteRequest, failure?: Error): string {
     this.#runner.failure = failure
     if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
+    if (request.type === 'write') return JSON.stringify(writeRecords(this.#runner, request))
     if (request.type === 'migrate')
       return this.#runner.migrate(request.key) ? MIGRATED : NOT_MIGRATED
     return request.type === 'open' ? this.#open(request) : this.#call(request)

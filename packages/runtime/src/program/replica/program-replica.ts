@@ -22,6 +22,7 @@ import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } f
 import type { Report, Survey } from './peers.ts'
 import { catchUp, declare } from '../batches/proposer.ts'
 import { Queries } from './queries.ts'
+import type { WriteRequest } from '../store/records/record-admin.ts'
 import { RecordSweep } from '../store/records/record-sweep.ts'
 import { encodeResults, linesOf } from '../calls/request-batcher.ts'
 import { slowFunctionsOf } from '../limits/slow-functions.ts'
@@ -42,6 +43,7 @@ export class ProgramReplica {
   readonly #executor: Executor
   readonly #migrator: Migrator
   readonly #queries: Queries
+  readonly #sweep: RecordSweep
   readonly #jobs: readonly BackgroundJob[]
   readonly #listeners = new Set<() => void>()
   #leader: NodeId | undefined
@@ -71,6 +73,7 @@ export class ProgramReplica {
     this.#migrator = new Migrator(context)
     this.#executor = new Executor(context, this.#migrator)
     const sweep = new RecordSweep(context, (requests, options) => this.submit(requests, options))
+    this.#sweep = sweep
     this.#jobs = [
       new BackgroundJob(host.clock, sweep),
       this.#job(...abandonedClaims(context)),
@@ -143,9 +146,26 @@ export class ProgramReplica {
    * @throws QuorateError `OUTCOME_UNKNOWN` if a request may have run; any other code if none has
    */
   async submit(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    this.#checkSize(requests)
+    return this.#submit(requests, options)
+  }
+
+  /** Like {@link ProgramReplica.submit}, for an operator's write. A record can be larger than any command. */
+  async writeRecords(request: WriteRequest, options: CallOptions): Promise<Uint8Array> {
+    try {
+      return await this.#submit(encodeUtf8(JSON.stringify(request)), options)
+    } finally {
+      // The sweep may have passed these keys already.
+      if (request.documents.some(({ version = Infinity }) => version < this.machine.version)) {
+        this.#sweep.restart()
+        for (const job of this.#jobs) job.update()
+      }
+    }
+  }
+
+  async #submit(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
-    this.#checkSize(requests)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
     if ((machine.version || 1) === machine.program.version) return this.#execute(requests, options)

@@ -1,0 +1,64 @@
+// Validates a remote operator's request about records, and describes it for the permission check and the audit log.
+import { QuorateError, decodeUtf8, isInteger } from '@quorate/core'
+import { KEY_BYTES_MAX, checkedDocument, isCallKey } from '@quorate/runtime/internal'
+import { checkSize } from '../remote/protocol.ts'
+import { RECORD_REQUEST_BYTES_MAX, RECORD_WRITES_MAX } from './protocol.ts'
+import type { RecordRequest } from './protocol.ts'
+
+/** An operator's direct access to the records of a custom store, as passed to `authorizeRecords`. */
+export interface StoreRecordAction {
+  /** Writing includes deleting. The dry run of an import is a read. */
+  readonly operation: 'read-records' | 'write-records'
+  /** The name of the store. */
+  readonly store: string
+  /** The keys that the request names. An export names none. */
+  readonly keys: readonly string[]
+  /** The key prefix of an export; empty if it reads the whole store. */
+  readonly prefix?: string | undefined
+}
+
+/** @throws QuorateError `INVALID_ARGUMENT` or `LIMIT_EXCEEDED` */
+export function parseRecordRequest(bytes: Uint8Array): RecordRequest {
+  checkSize(bytes.length, RECORD_REQUEST_BYTES_MAX)
+  const { op, key, shard, prefix, after, forEdit, documents, overwrite, growths } = parse(bytes)
+  if (op === 'get') return { op, key: checkedKey(key) }
+  if (op === 'scan' && isInteger(shard, 0)) {
+    const from = after === undefined ? undefined : checkedKey(after)
+    return { op, shard, prefix: checkedKey(prefix), after: from, forEdit: forEdit === true }
+  }
+  if (op === 'fit' && Array.isArray(growths) && growths.every(Number.isSafeInteger))
+    return { op, growths: growths as number[] }
+  if ((op !== 'plan' && op !== 'write') || !Array.isArray(documents))
+    throw invalid("the request about records is not valid: use the CLI of the host's release")
+  if (documents.length > RECORD_WRITES_MAX)
+    throw invalid(`a request must have at most ${RECORD_WRITES_MAX} records`)
+  const checked = documents.map(checkedDocument)
+  if (new Set(checked.map((document) => document.key)).size < checked.length)
+    throw invalid('the records of a request must have distinct keys')
+  return { op, documents: checked, overwrite: overwrite === true }
+}
+
+export function recordActionOf(store: string, request: RecordRequest): StoreRecordAction {
+  const operation = request.op === 'write' ? 'write-records' : 'read-records'
+  if (request.op === 'scan') return { operation, store, keys: [], prefix: request.prefix }
+  if (request.op === 'fit') return { operation, store, keys: [] }
+  const named = request.op === 'get' ? [request] : request.documents
+  return { operation, store, keys: named.map(({ key }) => key) }
+}
+
+function parse(bytes: Uint8Array): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(decodeUtf8(bytes))) as Record<string, unknown>
+  } catch {
+    throw invalid('a request about records must be a JSON object')
+  }
+}
+
+function checkedKey(key: unknown): string {
+  if (isCallKey(key)) return key
+  throw invalid(`a key or prefix must be a string of at most ${KEY_BYTES_MAX} bytes`)
+}
+
+function invalid(message: string): QuorateError {
+  return new QuorateError('INVALID_ARGUMENT', message)
+}

@@ -1,0 +1,66 @@
+// Reads and writes the stored records of one shard for an operator. Reads run no function of the store, so any version of
+// the state will do.
+import { decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { CallOptions, Replica } from '@quorate/core'
+import { EXPIRED, documentForCopy, documentForEdit, planWrites } from '@quorate/runtime/internal'
+import type { ProgramMachine, ProgramReplica } from '@quorate/runtime/internal'
+import { fromJson, toJson } from '../../backup/section-protocol.ts'
+import { PAGE_KEYS_MAX } from '../keys/key-range.ts'
+import type { StoreKeysPage } from '../keys/key-range.ts'
+import type { ShardKeys } from '../keys/shard-keys.ts'
+import { RECORD_BYTES_MAX, RECORD_PAGE_BYTES, recordsNotSupported } from './protocol.ts'
+import type { RecordRequest } from './protocol.ts'
+
+interface Shard {
+  readonly replica: Replica
+  readonly program: ProgramReplica
+  readonly keys: ShardKeys
+}
+
+/** Responds to `get` and `scan` with a page, to `plan` and `write` with a `WriteResult`, and to `fit` with the shard's size. */
+export async function answerRecords(
+  { replica, program, keys }: Shard,
+  body: Uint8Array,
+  options: CallOptions,
+): Promise<Uint8Array> {
+  const request = fromJson(body) as RecordRequest
+  const { machine } = program
+  if (request.op === 'write') {
+    const response = await program.writeRecords({ ...request, type: 'write' }, options)
+    if (decodeUtf8(response) === EXPIRED) throw recordsNotSupported()
+    return response
+  }
+  await replica.readBarrier('quorum', options)
+  const listed =
+    request.op === 'scan'
+      ? await keys.list({ prefix: request.prefix, after: request.after, limit: PAGE_KEYS_MAX })
+      : { keys: [] }
+  while (machine.applying !== undefined) await machine.applying
+  if (request.op === 'scan') return pageOf(machine, listed, request.forEdit)
+  if (request.op === 'get') return pageOf(machine, { keys: [request.key] }, true)
+  if (request.op === 'fit') return toJson(machine.tree.bytes)
+  return toJson(planWrites(machine, { ...request, type: 'write' }))
+}
+
+/** The JSON of a `RecordPage` with the first of the listed keys. */
+function pageOf({ records }: ProgramMachine, listed: StoreKeysPage, forEdit: boolean): Uint8Array {
+  const texts: string[] = []
+  const oversized: string[] = []
+  let { next } = listed
+  let length = 0
+  for (const key of listed.keys) {
+    const record = records.get(key)
+    if (record?.state === undefined) continue
+    const text = JSON.stringify((forEdit ? documentForEdit : documentForCopy)(key, record))
+    if (3 * text.length > RECORD_BYTES_MAX && encodeUtf8(text).length > RECORD_BYTES_MAX)
+      oversized.push(key)
+    else texts.push(text)
+    length += text.length
+    if (length <= RECORD_PAGE_BYTES) continue
+    next = key
+    break
+  }
+  return encodeUtf8(
+    `{"documents":[${texts.join()}],${JSON.stringify({ oversized, next }).slice(1)}`,
+  )
+}

@@ -1,0 +1,107 @@
+// Passes an operator's checked request about records from any host to the shards. It leaves permissions to its callers.
+import { QuorateError, checkInteger } from '@quorate/core'
+import type { CallOptions, ShardId } from '@quorate/core'
+import { ProgramMachine, planWrites } from '@quorate/runtime/internal'
+import type { RecordDocument, WriteOutcome, WriteResult } from '@quorate/runtime/internal'
+import { fromJson, toJson } from '../../backup/section-protocol.ts'
+import { protocolOf } from '../form-protocol.ts'
+import { inGroups } from '../section-import.ts'
+import type { BackedUpStore } from '../store-section.ts'
+import type { StoreAccess } from '../store-shard.ts'
+import { TAGS, tagged } from '../tags.ts'
+import { RECORD_BYTES_MAX } from './protocol.ts'
+import type { RecordAdmin, RecordPage, RecordRequest, RecordResponses } from './protocol.ts'
+
+type Store = StoreAccess & Pick<BackedUpStore, 'checkSizes'>
+type Writes = Extract<RecordRequest, { readonly documents: unknown }>
+
+export function storeRecords(store: Store): RecordAdmin {
+  return (request, timeoutMs) => new RecordCall(store, timeoutMs).run(request) as Promise<never>
+}
+
+/** One request, whose steps share a deadline. */
+class RecordCall {
+  readonly #store: Store
+  readonly #untilMs: number
+
+  constructor(store: Store, timeoutMs: number) {
+    this.#store = store
+    this.#untilMs = store.cluster.host.clock.now() + timeoutMs
+  }
+
+  async run(request: RecordRequest): Promise<object> {
+    const { spec } = this.#store
+    if (!protocolOf(spec).hasRecords) {
+      const message = `only a store with perKey has records; read store "${spec.name}" with a query, and copy it with a backup`
+      throw new QuorateError('NOT_SUPPORTED', message)
+    }
+    if (request.op === 'get') return this.#get(request.key)
+    if (request.op === 'scan') return this.#page(request.shard, request)
+    return request.op === 'fit' ? this.#fit(request.growths) : this.#write(request)
+  }
+
+  async #get(key: string): Promise<RecordResponses['get']> {
+    const shard = this.#store.spec.partitioner.shardOf(key)
+    const { documents, oversized } = await this.#page(shard, { op: 'get', key })
+    if (oversized.length === 0) return { document: documents[0] }
+    const message = `the record has more than ${RECORD_BYTES_MAX} bytes of JSON; read its parts with a query`
+    throw new QuorateError('LIMIT_EXCEEDED', message)
+  }
+
+  async #page(shard: ShardId, request: RecordRequest): Promise<RecordPage> {
+    checkInteger('the shard', shard, 0, this.#store.shards - 1, 'INVALID_ARGUMENT')
+    if (await this.#store.exists(this.#left())) return this.#ask(shard, request)
+    return { documents: [], oversized: [] }
+  }
+
+  async #fit(growths: readonly number[]): Promise<object> {
+    const sizes = Array.from({ length: this.#store.shards }, () => 0)
+    await inGroups([...sizes.keys()], async (shard) => {
+      const bytes = await this.#ask<number>(shard, { op: 'fit', growths: [] })
+      sizes[shard] = bytes + (growths[shard] ?? 0)
+    })
+    await this.#store.checkSizes(sizes, this.#left())
+    return {}
+  }
+
+  async #write(request: Writes): Promise<RecordResponses['write']> {
+    const { spec, cluster, exists } = this.#store
+    const byShard = new Map<ShardId, Map<number, RecordDocument>>()
+    for (const [at, document] of request.documents.entries()) {
+      const shard = spec.partitioner.shardOf(document.key)
+      byShard.set(
+        shard,
+        (byShard.get(shard) ?? new Map<number, RecordDocument>()).set(at, document),
+      )
+    }
+    // A file that turns out to be invalid must not create the store, which would fix its number of shards.
+    const isUnused = request.op === 'plan' && !(await exists(this.#left()))
+    const empty = isUnused ? new ProgramMachine(spec.program, cluster.host.clock) : undefined
+    const outcomes: WriteOutcome[] = []
+    const growths: [ShardId, number][] = []
+    await inGroups([...byShard], async ([shard, documents]) => {
+      const part = { ...request, documents: [...documents.values()] }
+      const result =
+        empty === undefined
+          ? await this.#ask<WriteResult>(shard, part)
+          : planWrites(empty, { ...part, type: 'write' })
+      for (const [index, at] of [...documents.keys()].entries())
+        outcomes[at] = result.outcomes[index] as WriteOutcome
+      growths.push([shard, result.growth])
+    })
+    return { outcomes, growths }
+  }
+
+  async #ask<Response>(shard: ShardId, request: RecordRequest): Promise<Response> {
+    // A retry could replace what a command has written in the meantime.
+    const options = { ...this.#left(), once: request.op === 'write' }
+    const message = tagged(TAGS.recordAdmin, toJson(request))
+    return fromJson(await this.#store.send(shard, message, options)) as Response
+  }
+
+  #left(): CallOptions {
+    return {
+      timeoutMs: Math.max(1, Math.ceil(this.#untilMs - this.#store.cluster.host.clock.now())),
+    }
+  }
+}

@@ -1,0 +1,105 @@
+// stores export and stores import: the records of a custom store as NDJSON.
+import type { Command } from 'commander'
+import { RECORD_BYTES_MAX } from '@quorate/cluster/internal'
+import { openSource } from '../../import/files/open-source.ts'
+import { withRereadable } from '../../import/files/rereadable.ts'
+import { confirmReplacing } from '../../output/confirm.ts'
+import { shownKey } from '../../output/keys.ts'
+import { createProgress, timeLeft } from '../../output/progress.ts'
+import { counted, jsonLine, printNote, printResult } from '../../output/report.ts'
+import { writeWhole } from '../../output/whole-file.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { untilInterrupted } from '../../process/until-stopped.ts'
+import { withClient } from '../options/options.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { withTuples } from '../options/tuples.ts'
+import { recordsInFile } from './record-file.ts'
+import type { PlacedRecord } from './record-file.ts'
+import { totalsLine, transferRecords } from './record-transfer.ts'
+import type { TransferFlags } from './record-transfer.ts'
+import { withStoreClient } from './timers.ts'
+
+const TIMEOUT_MS = 60_000
+
+interface ExportFlags extends ClientOptions {
+  readonly prefix?: string
+  readonly forEdit?: true
+}
+
+interface ImportFlags extends TransferFlags {
+  readonly encoding?: string
+}
+
+export function addExportAndImport(stores: Command): void {
+  withTuples(withClient(stores.command('export'), TIMEOUT_MS), '--prefix')
+    .description('write the records of a store, with their timers and tasks, to an NDJSON file')
+    .argument('<store>')
+    .argument('<file>', 'the file; "-" is standard output')
+    .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--for-edit', 'write etags instead of timers, so that an import detects later changes')
+    .option('--yes', 'replace an existing file without asking')
+    .action(exportTo)
+  withClient(stores.command('import'), TIMEOUT_MS)
+    .description('check a whole file of records, and then write them into a store')
+    .argument('<store>')
+    .argument('<file>', 'NDJSON or a JSON array, also with gzip; "-" is standard input')
+    .option('--overwrite', 'let records without an etag replace existing records')
+    .option('--dry-run', 'check the file and count the changes, but write no record')
+    .option('--encoding <label>', 'such as windows-1252 (default: as the file declares, or UTF-8)')
+    .option('--yes', 'replace records without asking')
+    .action(importFrom)
+}
+
+async function exportTo(store: string, file: string, flags: ExportFlags): Promise<void> {
+  const scan = { op: 'scan', prefix: flags.prefix ?? '', forEdit: flags.forEdit === true } as const
+  await confirmReplacing(flags, file)
+  const progress = createProgress(flags.json !== true)
+  const startedMs = performance.now()
+  const oversized: string[] = []
+  let count = 0
+  const status = (part: number): string =>
+    `${count.toLocaleString('en')} records${timeLeft(part, (performance.now() - startedMs) / 1_000)}`
+  await withStoreClient(store, flags, ({ records, description: { shards } }) =>
+    writeWhole(file, async function* () {
+      let after: string | undefined
+      for (let shard = 0; shard < shards; shard += after === undefined ? 1 : 0) {
+        const page = await records({ ...scan, shard, after }, flags.timeout)
+        after = page.next
+        count += page.documents.length
+        oversized.push(...page.oversized)
+        progress.update(() => status(shard / shards))
+        yield page.documents.map((document) => `${jsonLine(document)}\n`).join('')
+      }
+    }),
+  ).finally(() => progress.end())
+  if (oversized.length > 0) {
+    const message = `the export has ${counted(count, 'record')}, but lacks those with more than ${RECORD_BYTES_MAX} bytes of JSON, which only a backup can copy: ${oversized.map(shownKey).join(', ')}`
+    throw new CommandEnd('failed', message)
+  }
+  // Standard output has the lines.
+  if (file !== '-')
+    printResult(
+      flags,
+      { store, records: count, file },
+      () => `${counted(count, 'record')} in ${file}`,
+    )
+}
+
+async function importFrom(store: string, file: string, flags: ImportFlags): Promise<void> {
+  const { signal, forget } = untilInterrupted()
+  const name = file === '-' ? 'standard input' : file
+  const done = await withRereadable(file, signal, ({ path }) => {
+    async function* read(isFirst: boolean): AsyncGenerator<PlacedRecord> {
+      const source = await openSource(path)
+      const options = { encoding: flags.encoding, ...(isFirst && { onNote: printNote }) }
+      try {
+        yield* recordsInFile({ name, bytes: source.bytes }, options)
+      } finally {
+        source.stop()
+      }
+    }
+    return transferRecords([{ store, read }], { file, flags, signal })
+  }).finally(forget)
+  for (const totals of done)
+    printResult(flags, { ...totals, dryRun: flags.dryRun }, () => totalsLine(totals, flags))
+}

@@ -1,0 +1,72 @@
+// Validates the timers, tasks and failures of a record that comes from a file. Every replica indexes them while it
+// applies the record, so a malformed member would stop the whole shard.
+import { isInteger } from '@quorate/core'
+import { isContainer } from '../../../json/values.ts'
+import type { Container } from '../../../json/values.ts'
+import { FAILURES_ID } from '../timers/stored-timers.ts'
+
+type Check = (value: unknown) => boolean
+
+const isText: Check = (value) => typeof value === 'string'
+const isTime: Check = (value) => Number.isFinite(value)
+const isCount: Check = (value) => isInteger(value, 0)
+
+function optional(check: Check): Check {
+  return (value) => value === undefined || check(value)
+}
+
+/** Unknown fields are refused, because a field can make a member another type. */
+function hasShape(value: unknown, fields: Readonly<Record<string, Check>>): boolean {
+  return (
+    isContainer(value) &&
+    Object.keys(value).every((name) => Object.hasOwn(fields, name)) &&
+    Object.entries(fields).every(([name, check]) => check(value[name]))
+  )
+}
+
+const maybeText: Check = (value) => value === undefined || isText(value)
+const isArguments: Check = (args) => isContainer(args) && isCount(args['length'])
+const COMMON = { at: isTime, name: isText, user: maybeText, key: maybeText }
+
+function isTaskState(task: unknown): boolean {
+  return hasShape(task, {
+    idempotencyKey: isText,
+    done: maybeText,
+    failed: maybeText,
+    attempts: isCount,
+    timeoutMs: isCount,
+    at: isTime,
+    started: isCount,
+    failures: optional(isCount),
+    expiries: optional(isCount),
+    lease: maybeText,
+    error: maybeText,
+  })
+}
+
+function isTimerOrTask(member: unknown): boolean {
+  return hasShape(member, {
+    ...COMMON,
+    args: isArguments,
+    identity: maybeText,
+    isOutcome: optional((value) => value === true),
+    task: optional(isTaskState),
+  })
+}
+
+function isFailureLog(member: unknown): boolean {
+  const isFailure: Check = (failure) =>
+    hasShape(failure, { ...COMMON, kind: optional((kind) => kind === 'task'), error: isText })
+  return hasShape(member, {
+    ...COMMON,
+    args: isArguments,
+    failures: (failures) => isContainer(failures) && Object.values(failures).every(isFailure),
+  })
+}
+
+/** The id of the first member that is not valid. */
+export function invalidTimer(timers: Container): string | undefined {
+  return Object.keys(timers).find(
+    (id) => !(id === FAILURES_ID ? isFailureLog : isTimerOrTask)(timers[id]),
+  )
+}

@@ -1,0 +1,140 @@
+// An operator's writes of whole records. They run no function of the application, and so also reach unmigrated records.
+// They are part of an ordinary batch, whose revision check makes each comparison atomic with its write.
+import { footprint } from '../../../json/values.ts'
+import type { CommandRunner } from '../../batches/command-runner.ts'
+import type { ProgramMachine } from '../../state/machine.ts'
+import { isTask } from '../timers/stored-timers.ts'
+import { etagOf } from './record-document.ts'
+import type { RecordDocument } from './record-document.ts'
+import { deleteRecord } from './record-writes.ts'
+import { needsMigration } from './record.ts'
+import type { StoredRecord } from './record.ts'
+
+/** Checked documents of one shard, with distinct keys. It is never logged. Release 0.4.0 responds with `EXPIRED`. */
+export interface WriteRequest {
+  readonly type: 'write'
+  readonly documents: readonly RecordDocument[]
+  /** Whether a document without `etag` may replace or delete a record. */
+  readonly overwrite: boolean
+}
+
+/** Why a document was not written. */
+interface Refusal {
+  readonly code: 'CONFLICT' | 'INVALID_ARGUMENT'
+  readonly message: string
+}
+
+export type WriteOutcome = 'created' | 'replaced' | 'deleted' | 'unchanged' | Refusal
+
+export interface WriteResult {
+  /** In the order of the documents. */
+  readonly outcomes: readonly WriteOutcome[]
+  /** The change of the shard's size, in bytes. */
+  readonly growth: number
+}
+
+type Plan = readonly [outcome: WriteOutcome, after?: StoredRecord]
+
+/** Writes the documents that are not refused. Throws, and writes none, if they do not fit the quota. */
+export function writeRecords(runner: CommandRunner, request: WriteRequest): WriteResult {
+  let result: WriteResult = { outcomes: [], growth: 0 }
+  runner.atomically(true, () => {
+    result = planWrites(runner.machine, request, (key, after) =>
+      after === undefined ? deleteRecord(runner, key) : runner.writes.putRecord(key, after),
+    )
+  })
+  return result
+}
+
+/** Decides on each document, and passes the changes to `write`. Without `write`, it is a dry run. */
+export function planWrites(
+  machine: ProgramMachine,
+  { documents, overwrite }: WriteRequest,
+  write?: (key: string, after: StoredRecord | undefined) => void,
+): WriteResult {
+  const { state, records } = machine
+  const seenTasks = new Set<string>()
+  let growth = 0
+  const outcomes = documents.map((document): WriteOutcome => {
+    const { key } = document
+    const message = mismatchOf(machine, document) ?? sharedTaskOf(machine, document, seenTasks)
+    if (message !== undefined) return { code: 'INVALID_ARGUMENT', message }
+    const [outcome, after] = planOf(machine, document, overwrite)
+    if (typeof outcome !== 'string' || outcome === 'unchanged') return outcome
+    growth += footprint(state, key, after) - footprint(state, key, records.get(key))
+    write?.(key, after)
+    return outcome
+  })
+  return { outcomes, growth }
+}
+
+function planOf(machine: ProgramMachine, document: RecordDocument, overwrite: boolean): Plan {
+  const { key, etag, state, version = versionOf(machine) } = document
+  const stored = machine.records.get(key)
+  if (stored?.state === undefined) {
+    if (state === null) return ['unchanged']
+    if (etag !== undefined) return conflict('the record was deleted after it was read')
+    // The tasks of a deleted key go on.
+    const timers = unlessEmpty({ ...document.timers, ...stored?.timers })
+    return ['created', { ...stored, version, state, timers, removed: document.removed }]
+  }
+  const { timers, removed } = document.timers === undefined ? { ...stored, ...document } : document
+  const after =
+    state === null
+      ? undefined
+      : { ...stored, version, state, timers: unlessEmpty(timers), removed, failure: undefined }
+  // This comes before the conditions, so that a write can be repeated after its response was lost.
+  if (after !== undefined && contentOf(after) === contentOf(stored)) return ['unchanged']
+  if (etag === undefined && !overwrite) return conflict('the key already has a different record')
+  if (etag !== undefined && etag !== etagOf(stored))
+    return conflict('the record was changed after it was read')
+  return after === undefined ? ['deleted'] : ['replaced', after]
+}
+
+/** Why the functions of the store could not use the document. */
+function mismatchOf(machine: ProgramMachine, document: RecordDocument): string | undefined {
+  const current = versionOf(machine)
+  const { key, state, version = current } = document
+  const stored = machine.records.get(key)
+  if (state === null) return undefined
+  if (version > current)
+    return `the record has version ${version}, but the store has version ${current}; deploy version ${version} first`
+  if (document.version === undefined && needsMigration(stored, current))
+    return `the stored record has not been migrated; add "version":${stored?.version} if the new state needs the migration, or "version":${current} if it does not`
+  const isArray = Array.isArray(machine.program.initial)
+  if (version === machine.program.version && Array.isArray(state) !== isArray)
+    return `"state" must be ${isArray ? 'an array' : 'an object'}, like perKey`
+  return undefined
+}
+
+/** A shard finds a task by its idempotency key, so two records must not have copies of one task. */
+function sharedTaskOf(
+  { tasks }: ProgramMachine,
+  { key, timers = {} }: RecordDocument,
+  seen: Set<string>,
+): string | undefined {
+  for (const { task } of Object.values(timers).filter(isTask)) {
+    const { idempotencyKey } = task
+    if (seen.has(idempotencyKey) || (tasks.get(idempotencyKey)?.key ?? key) !== key)
+      return 'another key has the same task; leave out "timers" when you copy a record to a new key'
+    seen.add(idempotencyKey)
+  }
+  return undefined
+}
+
+/** An unused shard will get the version of the program. */
+function versionOf({ version, program }: ProgramMachine): number {
+  return version || program.version
+}
+
+function contentOf({ version, state, timers = {}, removed = [] }: StoredRecord): string {
+  return JSON.stringify([version, state, timers, removed])
+}
+
+function unlessEmpty(timers: StoredRecord['timers']): StoredRecord['timers'] {
+  return Object.keys(timers ?? {}).length === 0 ? undefined : timers
+}
+
+function conflict(message: string): Plan {
+  return [{ code: 'CONFLICT', message }]
+}

@@ -1,0 +1,89 @@
+// A record as operators read and write it, in files, the CLI and the console (ADR 107).
+import { QuorateError, encodeUtf8, isInteger } from '@quorate/core'
+import { STATE_DEPTH_MAX, TOO_DEEP, isContainer } from '../../../json/values.ts'
+import type { Container } from '../../../json/values.ts'
+import { KEY_BYTES_MAX, isCallKey } from '../../state/placement.ts'
+import { sha256 } from '../tasks/sha256.ts'
+import type { StoredTimers } from '../timers/stored-timers.ts'
+import { invalidTimer } from './imported-timers.ts'
+import type { StoredRecord } from './record.ts'
+
+/** A document is either a copy, which has `timers`, or is meant for an edit, and has `etag`. */
+export interface RecordDocument {
+  readonly key: string
+  /** The version of the program that `state` belongs to. Default: that of the shard. */
+  readonly version?: number | undefined
+  /** A write succeeds only if the record still has the version and state that this tag identifies. */
+  readonly etag?: string | undefined
+  /** Writing `null` deletes the key. */
+  readonly state: Container | null
+  /** A write without it keeps the timers and tasks of the key. */
+  readonly timers?: StoredTimers | undefined
+  readonly removed?: StoredRecord['removed']
+  /** Why the record could not be migrated. A write ignores it. */
+  readonly failure?: string | undefined
+}
+
+const FIELDS = ['key', 'state', 'version', 'etag', 'timers', 'removed', 'failure']
+
+/** Timers are left out, since a running task renews its lease faster than anyone can edit. */
+export function etagOf({ version, state }: StoredRecord): string {
+  return sha256(encodeUtf8(JSON.stringify([version, state]))).slice(0, 32)
+}
+
+/** The document shares its objects with the record. */
+export function documentForEdit(key: string, record: StoredRecord): RecordDocument {
+  const { version, state = null, failure } = record
+  return { key, version, etag: etagOf(record), state, failure: failure?.error }
+}
+
+/** The document shares its objects with the record. */
+export function documentForCopy(key: string, record: StoredRecord): RecordDocument {
+  const { version, state = null, timers = {}, removed } = record
+  return { key, version, state, timers, removed }
+}
+
+/**
+ * Validates parsed JSON. Replicas trust their records, so every document must pass here before it is written.
+ *
+ * @throws QuorateError `INVALID_ARGUMENT`
+ */
+export function checkedDocument(given: unknown): RecordDocument {
+  const problem = isContainer(given) ? problemOf(given) : 'a record must be a JSON object'
+  if (problem === undefined) return given as RecordDocument
+  throw new QuorateError('INVALID_ARGUMENT', problem)
+}
+
+function problemOf(document: Container): string | undefined {
+  const { key, state, version = 1, etag, timers, removed = [] } = document
+  const unknown = Object.keys(document).find((field) => !FIELDS.includes(field))
+  if (unknown !== undefined)
+    return `a record has no field ${JSON.stringify(unknown.slice(0, 64))}; put your data into "state", as in {"key":"a","state":{"count":1}}`
+  if (!isCallKey(key)) return `"key" must be a string of at most ${KEY_BYTES_MAX} bytes`
+  if (typeof state !== 'object') return '"state" must be a JSON object or array'
+  if (!isInteger(version, 1)) return '"version" must be an integer of at least 1'
+  if (etag !== undefined && typeof etag !== 'string') return '"etag" must be a string'
+  if (!Array.isArray(removed) || !removed.every(isPathText))
+    return '"removed" must be as it was exported, or be left out'
+  if (isDeeper(state, STATE_DEPTH_MAX) || isDeeper(timers, STATE_DEPTH_MAX)) return TOO_DEEP
+  if (timers === undefined) return undefined
+  if (etag !== undefined) return '"etag" does not cover "timers"; leave out one of them'
+  if (!isContainer(timers) || Array.isArray(timers)) return '"timers" must be a JSON object'
+  const id = invalidTimer(timers)
+  if (id === undefined) return undefined
+  return `the timer ${JSON.stringify(id.slice(0, 64))} must be as it was exported, or be left out`
+}
+
+function isPathText(text: unknown): boolean {
+  try {
+    const path: unknown = typeof text === 'string' && JSON.parse(text)
+    return Array.isArray(path) && path.every((part) => typeof part === 'string')
+  } catch {
+    return false
+  }
+}
+
+function isDeeper(value: unknown, levels: number): boolean {
+  if (!isContainer(value)) return false
+  return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1))
+}
