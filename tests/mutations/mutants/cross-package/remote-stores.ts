@@ -33,8 +33,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'remote-stores-reader-writes',
     file: 'packages/quorate/src/server/stores/store-needs.ts',
-    find: "? 'write' :",
-    replace: "? 'read' :",
+    find: "keyNeed('write',",
+    replace: "keyNeed('read',",
     breaks: 'A command needs write.',
     killedBy: [
       { file: 'packages/quorate/test/server/stores.test.ts', name: 'commands need write' },
