@@ -5,9 +5,8 @@
 // lacks. C's log still names C as the only voter. A core on that log would elect itself, and overwrite
 // both entries.
 import { noEffects } from '@quorate/core'
-import type { CallId, Effects, Entry, NodeId, SnapshotMeta } from '@quorate/core'
+import type { CallId, Effects, Entry, LogIndex, NodeId, SnapshotMeta } from '@quorate/core'
 import { storeCommitted } from './enter.ts'
-import type { Target } from './hard-state.ts'
 import type { Entries, Fetch, Offer } from './messages.ts'
 import type { SwitchState, Transition } from './state.ts'
 import { epochAt } from './stored-log.ts'
@@ -23,14 +22,10 @@ export function sendFetch(r: SwitchState, transition: Transition): Effects {
   const donor = transition.donors.shift() as NodeId
   transition.donors.push(donor)
   transition.askAt = r.now + r.timeoutMs
-  const { era } = r.target as Target
-  const needsSnapshot = r.lacksEntries
-  // The state machine may be ahead of a damaged log, but not beyond the seal.
-  const first = needsSnapshot ? era.index : r.log.lastIndex + 1
   return r.send(donor, {
     swapType: 'fetch',
-    first,
-    needsSnapshot,
+    first: firstMissing(r, transition),
+    needsSnapshot: r.lacksEntries,
     failedId: transition.failedId ?? '',
   })
 }
@@ -69,19 +64,20 @@ export function handleEntries(
   from: NodeId,
   { prevIndex, entries }: Entries,
 ): Effects {
-  const { era } = r.target as Target
-  const follows =
-    prevIndex === r.log.lastIndex && (entries[0]?.epoch ?? -1) >= (epochAt(r.log, prevIndex) ?? 0)
-  if (
-    !follows ||
-    prevIndex + entries.length > era.index ||
-    transition.fetching !== undefined ||
-    r.lacksEntries
-  )
-    return noEffects
+  const lastIndex = prevIndex + entries.length
+  if (transition.fetching !== undefined || r.lacksEntries) return noEffects
+  if (prevIndex !== transition.committed.index || lastIndex > r.latest.index) return noEffects
   r.mark('swap/catch-up/entries')
   continueWith(r, transition, from)
-  return { ...noEffects, persist: storeCommitted(r, { append: entries }), statusChanged: true }
+  // Only a conflict removes entries. A quorum may have counted the others.
+  const at = entries.findIndex(({ index, epoch }) => epochAt(r.log, index) !== epoch)
+  const append = at < 0 ? [] : entries.slice(at)
+  const truncateFrom = at >= 0 && prevIndex + at < r.log.lastIndex ? prevIndex + at + 1 : undefined
+  return {
+    ...noEffects,
+    persist: storeCommitted(r, lastIndex, { truncateFrom, append }),
+    statusChanged: true,
+  }
 }
 
 export function handleOffer(
@@ -90,8 +86,8 @@ export function handleOffer(
   from: NodeId,
   { snapshot }: Offer,
 ): Effects {
-  const first = r.lacksEntries ? r.latest.index : r.log.lastIndex + 1
-  if (snapshot.index < first || transition.fetching !== undefined) return noEffects
+  if (snapshot.index < firstMissing(r, transition) || transition.fetching !== undefined)
+    return noEffects
   transition.fetching = snapshot
   return { ...noEffects, fetchSnapshot: { snapshot, from: [from] } }
 }
@@ -107,7 +103,16 @@ export function snapshotFetched(
   transition.fetching = undefined
   transition.askAt = r.now
   r.applying = snapshot.index
-  const persist = storeCommitted(r, { snapshot, compactTo: snapshot.index, append: [] })
+  const { index } = transition.committed
+  const keepsRest =
+    snapshot.index < r.latest.index && epochAt(r.log, snapshot.index) === snapshot.epoch
+  const truncateFrom = keepsRest || index === r.log.lastIndex ? undefined : index + 1
+  const persist = storeCommitted(r, snapshot.index, {
+    truncateFrom,
+    snapshot,
+    compactTo: snapshot.index,
+    append: [],
+  })
   return { ...noEffects, persist, install: snapshot, statusChanged: true }
 }
 
@@ -116,6 +121,11 @@ export function snapshotFetchFailed(transition: Transition, snapshot: SnapshotMe
   transition.fetching = undefined
   transition.failedId = snapshot.id
   return noEffects
+}
+
+/** The state machine may be ahead of a damaged log, but not beyond the seal. */
+function firstMissing(r: SwitchState, { committed }: Transition): LogIndex {
+  return r.lacksEntries ? r.latest.index : committed.index + 1
 }
 
 function continueWith(r: SwitchState, transition: Transition, donor: NodeId): void {

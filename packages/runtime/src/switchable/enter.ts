@@ -3,6 +3,7 @@ import { assert, membersOf, noEffects } from '@quorate/core'
 import type {
   ConsensusCore,
   Effects,
+  LogIndex,
   Membership,
   NodeId,
   Rejection,
@@ -19,11 +20,11 @@ import type { Write } from './stored-log.ts'
 const HEAD_START = 0.25
 
 /**
- * Stops the core because `era` has begun, and removes the entries that are not known to be committed.
+ * Stops the core because `era` has begun.
  *
  * Example: the seal is entry 4 of epoch 2. B has that entry, so its log matches the leader's up to
  * there. C's entry 4 has epoch 1, and C knows only that entry 2 is committed. B keeps four entries and
- * enters the era at once. C keeps two, and fetches the rest.
+ * enters the era at once. C first fetches entries 3 and 4.
  *
  * @param informant The peer that has announced the era; `undefined` if this replica has committed the seal.
  */
@@ -36,27 +37,25 @@ export function leaveEra(
   const status = statusOf(r)
   const needsSnapshot = r.lacksEntries
   const hasSeal = !needsSnapshot && epochAt(r.log, era.index) === era.epoch
-  const lastKept = hasSeal ? era.index : Math.min(status.commitIndex, era.index - 1)
+  const index = hasSeal ? era.index : Math.min(status.commitIndex, era.index - 1)
   const peers = membersOf(status.membership).filter((id) => id !== r.init.id && id !== informant)
   // Rule 5. Suppose that A has committed the seal in term 2 and crashed, and B and C have elected C in
   // term 3 of the old era. The new era needs the vote of B or C, so its leader has at least epoch 4.
   const epoch = status.epoch + 1
+  // Rule 6: a lost disk may have held a vote of the new era.
+  const isJoining = status.isJoining === true
+  const committed = { index, epoch, isJoining, initial: r.initial ?? initial }
   r.transition = {
     hasLed: informant === undefined,
-    // Rule 6: a lost disk may have held a vote of the new era.
-    isJoining: status.isJoining === true,
-    initial: r.initial ?? initial,
-    epoch,
+    committed,
     donors: informant === undefined ? [...peers] : [informant, ...peers],
     askAt: r.now,
   }
-  r.target = { era, epoch, needsSnapshot }
+  r.target = { era, committed, needsSnapshot }
   r.core = r.seal = r.request = undefined
   r.mark(hasSeal ? 'swap/enter/with-seal' : 'swap/enter/without-seal')
-  const persist = storeCommitted(r, {
-    truncateFrom: lastKept < r.log.lastIndex ? lastKept + 1 : undefined,
-    append: [],
-  })
+  const truncateFrom = hasSeal && index < r.log.lastIndex ? index + 1 : undefined
+  const persist = storeCommitted(r, index, { truncateFrom, append: [] })
   const send = informant === undefined ? peers.map((to) => r.envelope(to, r.announcement())) : []
   return { ...noEffects, persist, send, rejected: endCalls(r), statusChanged: true }
 }
@@ -82,20 +81,23 @@ function endCalls(r: SwitchState): Rejection[] {
 }
 
 /**
- * Makes a write after which the whole log is committed. If the log then reaches the seal, the same
+ * Makes a write after which the log is committed up to `index`. If that includes the seal, the same
  * batch enters the era (rule 4). A crash therefore never pairs one algorithm's log with another's hard state.
  */
-export function storeCommitted(r: SwitchState, write: Write): WriteBatch {
+export function storeCommitted(r: SwitchState, index: LogIndex, write: Write): WriteBatch {
   const { log, target, transition } = r
   assert(target !== undefined && transition !== undefined, 'the replica is between two eras')
   applyWrite(log, write)
-  if (log.lastIndex >= target.era.index) {
+  const epoch = Math.max(transition.committed.epoch, epochAt(log, index) ?? 0)
+  const committed = (transition.committed = { ...transition.committed, index, epoch })
+  if (index < target.era.index) r.target = { ...target, committed }
+  else {
+    assert(index === log.lastIndex, 'no entry of the old era follows the seal')
     r.era = target.era
-    r.target = undefined
+    r.target = log.hardState = undefined
   }
-  transition.epoch = Math.max(transition.epoch, epochAt(log, log.lastIndex) ?? 0)
-  const { epoch, initial, isJoining } = transition
-  log.hardState = r.algorithm.recovery.takeOver({ index: log.lastIndex, epoch, initial, isJoining })
+  // A replica that has never written has no hard state of the old era either.
+  log.hardState ??= r.algorithm.recovery.takeOver(committed)
   return r.batchOf(write)
 }
 
@@ -113,7 +115,7 @@ export function canStart(r: SwitchState): boolean {
  * Starts the new core as if it had restarted a while ago. A restarted core refuses votes for an
  * election timeout, in case it has granted a lease. This one has granted none (rule 2).
  */
-export function startCore(r: SwitchState, { hasLed, isJoining, donors }: Transition): void {
+export function startCore(r: SwitchState, { hasLed, committed, donors }: Transition): void {
   const create = (agoMs: number): ConsensusCore =>
     r.algorithm.create({
       ...r.init,
@@ -132,5 +134,5 @@ export function startCore(r: SwitchState, { hasLed, isJoining, donors }: Transit
   r.baseSeq = r.seq
   r.transition = undefined
   // A hibernating leader would not contact a replica that is waiting for its admission.
-  if (isJoining) for (const peer of donors) r.held.push({ type: 'peerReachable', peer })
+  if (committed.isJoining) for (const peer of donors) r.held.push({ type: 'peerReachable', peer })
 }

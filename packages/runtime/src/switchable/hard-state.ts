@@ -1,14 +1,14 @@
 // The stored state of a replica: its era, around the hard state of that era's algorithm.
-import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
-import type { Epoch } from '@quorate/core'
+import { ByteReader, ByteWriter, QuorateError, membershipCodec } from '@quorate/core'
+import type { CommittedLog } from '@quorate/core'
 import { MARK, algorithmOf, eraCodec, isMarked } from './era.ts'
 import type { Algorithms, Era } from './era.ts'
 
 /** A later era that has begun, and whose seal this replica lacks. */
 export interface Target {
   readonly era: Era
-  /** The least epoch with which the replica enters that era. */
-  readonly epoch: Epoch
+  /** The prefix of the log that is known to be committed, and what the next algorithm takes over with it. */
+  readonly committed: CommittedLog
   /** Whether the log was damaged or incomplete, so that further entries would not help. */
   readonly needsSnapshot: boolean
 }
@@ -42,7 +42,11 @@ export function encodeHardState(
   if (target !== undefined) {
     writer.uint8(target.needsSnapshot ? NEEDS_SNAPSHOT : NEEDS_ENTRIES)
     eraCodec.write(writer, target.era)
-    writer.varint(target.epoch)
+    const { index, epoch, isJoining, initial } = target.committed
+    writer.varint(index)
+    writer.varint(epoch)
+    writer.uint8(Number(isJoining))
+    if (initial !== undefined) membershipCodec.write(writer, initial)
   } else if (seal !== undefined) {
     writer.uint8(SEALED)
     eraCodec.write(writer, seal)
@@ -72,9 +76,15 @@ export function decodeHardState(
   const next = eraCodec.read(reader)
   algorithmOf(algorithms, next.algorithm)
   if (stage === SEALED) return { era, inner, seal: next }
+  const committed = {
+    index: reader.varint(),
+    epoch: reader.varint(),
+    isJoining: reader.uint8() > 0,
+    initial: reader.remaining > 0 ? membershipCodec.read(reader) : undefined,
+  }
   return {
     era,
     inner,
-    target: { era: next, epoch: reader.varint(), needsSnapshot: stage === NEEDS_SNAPSHOT },
+    target: { era: next, committed, needsSnapshot: stage === NEEDS_SNAPSHOT },
   }
 }

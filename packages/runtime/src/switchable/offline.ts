@@ -17,6 +17,7 @@ export function recoveryOf(algorithms: Algorithms): ConsensusRecovery {
       return {
         ...status,
         rank,
+        isJoining: target?.committed.isJoining ?? status.isJoining,
         lacksEntries: status.lacksEntries || target?.needsSnapshot === true,
       }
     },

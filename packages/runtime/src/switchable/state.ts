@@ -10,7 +10,7 @@ import type {
   ConsensusInit,
   Effects,
   Envelope,
-  Epoch,
+  CommittedLog,
   ErrorCode,
   Input,
   LogIndex,
@@ -57,9 +57,7 @@ export interface Round {
 export interface Transition {
   /** Whether the replica led the previous era. */
   readonly hasLed: boolean
-  readonly isJoining: boolean
-  readonly initial: Membership | undefined
-  epoch: Epoch
+  committed: CommittedLog
   /** Hosts that may have the seal, in the order in which to ask them. */
   readonly donors: NodeId[]
   askAt: number
@@ -117,13 +115,11 @@ export class SwitchState {
         recovered: { ...init.recovered, hardState: inner },
       })
     else {
-      const { isJoining, memberships } = this.inspect() as StoredReplicaStatus
+      const { memberships } = this.inspect() as StoredReplicaStatus
       const donors = memberships[1].voters.filter((id) => id !== init.id)
       this.transition = {
         hasLed: false,
-        isJoining,
-        initial: this.initial,
-        epoch: target.epoch,
+        committed: target.committed,
         donors,
         askAt: init.now,
       }
@@ -146,6 +142,7 @@ export class SwitchState {
 
   /** The group's first membership. A replica that has joined later may not know it. */
   get initial(): Membership | undefined {
+    if (this.transition !== undefined) return this.transition.committed.initial
     const first =
       this.inspect({ ...EMPTY_LOG, hardState: this.log.hardState })?.memberships[0] ??
       this.init.bootstrap
@@ -156,7 +153,7 @@ export class SwitchState {
   get lacksEntries(): boolean {
     const { faulty, snapshot } = this.log
     if (faulty.some(({ last }) => last > (snapshot?.index ?? 0))) return true
-    return this.target?.needsSnapshot === true || this.inspect()?.lacksEntries === true
+    return this.target?.needsSnapshot ?? this.inspect()?.lacksEntries === true
   }
 
   inspect(log: StoredLog = this.log): StoredReplicaStatus | undefined {

@@ -1,4 +1,4 @@
-// The status of a replica. Between two cores, it follows from the stored log, all of which is committed.
+// The status of a replica. Between two cores, it follows from the stored log.
 import { isVoter } from '@quorate/core'
 import type { ConsensusStatus, LogIndex, Membership, SnapshotPosition } from '@quorate/core'
 import { configHistory } from '@quorate/core/algorithm'
@@ -7,7 +7,7 @@ import { epochAt } from './stored-log.ts'
 
 export function statusOf(r: SwitchState): ConsensusStatus {
   if (r.core !== undefined) return r.core.status()
-  const { epoch, isJoining } = r.transition as Transition
+  const { index: commitIndex, epoch, isJoining } = (r.transition as Transition).committed
   const { firstIndex, lastIndex } = r.log
   const { id } = r.init
   const membership = membershipAt(r, lastIndex)
@@ -17,7 +17,7 @@ export function statusOf(r: SwitchState): ConsensusStatus {
     role,
     leader: undefined,
     epoch,
-    commitIndex: lastIndex,
+    commitIndex,
     appliedIndex: r.applied,
     firstIndex,
     lastIndex,
@@ -35,5 +35,5 @@ export function appliedPosition(r: SwitchState): SnapshotPosition {
 }
 
 function membershipAt(r: SwitchState, index: LogIndex): Membership {
-  return configHistory(r.log, r.transition?.initial, r.log.lastIndex).at(index).membership
+  return configHistory(r.log, r.initial, r.log.lastIndex).at(index).membership
 }
