@@ -1,0 +1,56 @@
+// Every order of the events of a swap in a small group, from the moment at which the seal is appended.
+import type { ConsensusFactory } from '@quorate/core'
+import { explore } from '@quorate/sim'
+import type { ExploreOptions } from '@quorate/sim'
+import { describe, expect, test } from 'vitest'
+import { explorablePaxos } from '../../../../packages/paxos/test/support/explorable.ts'
+import { explorableRaft } from '../../../../packages/raft/test/support/explorable.ts'
+import { explorableSwitchable } from '../../../../packages/runtime/test/support/explorable.ts'
+import { sampledCases } from '../simulation/sample.ts'
+import { electA, requestSwap, statusOf } from './cores.ts'
+
+const BOUNDS: readonly [string, Partial<ExploreOptions<unknown>>][] = [
+  [
+    'two voters, a crash and a timeout',
+    { members: { voters: ['a', 'b'] }, persistAtOnce: true, crashes: 1, timeouts: 1 },
+  ],
+  [
+    'two voters, separate writes and a read',
+    { members: { voters: ['a', 'b'] }, reads: 1, timeouts: 1 },
+  ],
+  [
+    'three voters, a crash and a timeout',
+    { persistAtOnce: true, crashes: 1, timeouts: 1, messagesMax: 4 },
+  ],
+]
+
+describe.each<[string, ConsensusFactory, ConsensusFactory]>([
+  ['paxos', explorableRaft(), explorablePaxos()],
+  ['raft', explorablePaxos(), explorableRaft()],
+])('a swap to %s', (to, first, second) => {
+  test.for(sampledCases(BOUNDS))(
+    'is safe in every order with %s',
+    { timeout: 600_000 },
+    ([name, bounds]) => {
+      let sealIndex = 0
+      const result = explore({
+        consensus: explorableSwitchable(first, second),
+        members: { voters: ['a', 'b', 'c'] },
+        timeouts: 0,
+        proposals: 1,
+        epochMax: Infinity,
+        statesMax: 400_000,
+        prepare(cores) {
+          electA(cores)
+          requestSwap(cores, to)
+          expect(statusOf(cores, 'a').algorithmChange?.stage).toBe('switching')
+          sealIndex = statusOf(cores, 'a').lastIndex
+        },
+        ...bounds,
+      })
+      console.log(`to ${to}, ${name}: ${result.states} states`)
+      expect(result.counterexample).toBeUndefined()
+      expect([result.complete, result.committedMax > sealIndex]).toEqual([true, true])
+    },
+  )
+})
