@@ -4,8 +4,8 @@ import { openStore, withTasks, type StoreOptions } from 'quorate'
 import { lists, rooms } from './rooms.ts'
 
 const hostedRooms = withTasks(rooms, {
-  list(user: string, isMember: boolean, edit: number) {
-    return this.use(lists).key(user).set(this.key, isMember, edit)
+  list(user: string, change: number) {
+    return this.use(lists).key(user, { idempotencyKey: this.idempotencyKey }).add(this.key, change)
   },
 })
 
@@ -15,6 +15,7 @@ export function openChat(port: number, origins: string[], key: Uint8Array, optio
     const { sub, exp } = (await jwtVerify(token, key).catch(() => undefined))?.payload ?? {}
     return sub && exp ? { user: sub, expiresAt: exp * 1000 } : undefined
   }
-  const endUsers = { port, origins, authenticate, stores: [rooms, lists] }
+  const limits = { bytesPerShardMax: 1_000_000 }
+  const endUsers = { port, origins, authenticate, limits, stores: [rooms, lists] }
   return openStore({ ...options, stores: [hostedRooms, lists], endUsers })
 }

@@ -3,8 +3,8 @@ import { ApplicationError, defineStore, type KeyCommandContext } from 'quorate'
 import { z } from 'zod'
 
 type Message = { from: string; text: string; at: number }
-/** `members` has the time until which each member is muted. `edits` counts the changes of membership. */
-type Room = { owner: string; members: Record<string, number>; edits: number; messages: Message[] }
+/** `members` has the time until which each member is muted. */
+type Room = { owner: string; members: Record<string, number>; messages: Message[] }
 
 function refuse(code: 'FORBIDDEN' | 'TAKEN' | 'MUTED'): never {
   throw new ApplicationError(code.toLowerCase(), { code })
@@ -14,9 +14,10 @@ const asMember = (room: Room, user = '') => (user in room.members ? room : refus
 const asOwner = (room: Room, user?: string) => (user === room.owner ? room : refuse('FORBIDDEN'))
 
 function setMember(context: KeyCommandContext, room: Room, user: string, isMember: boolean): void {
-  if (isMember) room.members[user] ??= 0
+  if (isMember === user in room.members) return
+  if (isMember) room.members[user] = 0
   else delete room.members[user]
-  context.task('list', [user, isMember, ++room.edits], { attempts: Infinity })
+  context.task('list', [user, isMember ? 1 : -1], { attempts: Infinity })
 }
 
 const id = z.string().min(1).max(64)
@@ -25,7 +26,7 @@ const line = z.string().min(1).max(2000)
 
 export const rooms = defineStore({
   name: 'rooms',
-  perKey: { owner: '', members: {}, edits: 0, messages: [] } as Room,
+  perKey: { owner: '', members: {}, messages: [] } as Room,
   schemas: { invite: [id], kick: [id], mute: [id, count], post: [line], page: [count.nullable()] },
   internal: ['load'],
   commands: {
@@ -61,20 +62,21 @@ export const rooms = defineStore({
   },
 })
 
-/** The rooms of each user. Tasks can repeat and overtake each other, so the room's latest edit wins. */
+/** The rooms of each user. Joining adds 1 and leaving subtracts 1, so the order of the tasks does not matter. */
 export const lists = defineStore({
   name: 'lists',
-  perKey: {} as Record<string, { isMember: boolean; edit: number }>,
-  internal: ['set'],
+  perKey: {} as Record<string, number>,
+  internal: ['add'],
   commands: {
-    set(list, room: string, isMember: boolean, edit: number) {
-      if (edit > (list[room]?.edit ?? 0)) list[room] = { isMember, edit }
+    add(list, room: string, change: number) {
+      list[room] = (list[room] ?? 0) + change
+      if (list[room] === 0) delete list[room]
     },
   },
   queries: {
     rooms(list) {
       if (this.key !== this.user) refuse('FORBIDDEN')
-      return Object.keys(list).filter((room) => list[room]?.isMember)
+      return Object.keys(list).filter((room) => list[room]! > 0)
     },
   },
 })

@@ -33,9 +33,9 @@ it('only members read and post, and only the owner invites, mutes and kicks', as
 
 it('a list is private, and ignores an invitation that arrives after the kick', async () => {
   const store = testStore(lists)
-  await store.key('bob').set('__proto__', true, 1)
-  await store.key('bob').set('lobby', false, 3)
-  await store.key('bob').set('lobby', true, 2)
+  await store.key('bob').add('__proto__', 1)
+  await store.key('bob').add('lobby', -1)
+  await store.key('bob').add('lobby', 1)
   expect(await store.as('bob').key('bob').rooms()).toEqual(['__proto__'])
   await expect(store.as('eve').key('bob').rooms()).rejects.toMatchObject(FORBIDDEN)
 })

@@ -14,6 +14,7 @@ const { values } = parseArgs({
     'row-bytes': { type: 'string', default: '1000' },
     port: { type: 'string', default: '27861' },
     baseline: { type: 'string' },
+    only: { type: 'string', multiple: true },
     host: { type: 'string' },
   },
 })
@@ -39,15 +40,18 @@ async function measure({ start, order }: Hosts<Orders>): Promise<void> {
   record(`custom-store-${rowBytes}`, { rates, rows, rowBytes, snapshot, migration })
 }
 
-/** Alternates slices between the clusters of two builds. The first 20 pairs are a warm-up. */
+/** Alternates slices between the clusters of two builds. The first 20 pairs are a warm-up. `--only` selects rows, and records nothing. */
 async function compare(own: Hosts<Orders>, baseline: Hosts<Orders>): Promise<void> {
   for (const { order } of [own, baseline]) for (const id of HOSTS) await order(id, 'follow', 0)
   const rates: object[] = []
   for (const [calls, callers] of [
     ['commands', 64],
+    ['commandsToOneKey', 64],
+    ['commandsToManyKeys', 64],
     ['commands', 1],
     ['queries', 1],
   ] as const) {
+    if (values.only?.includes(calls) === false) continue
     const rateOf = ({ order }: Hosts<Orders>) => order('a', calls, callers) as Promise<number>
     const pairs: (readonly [number, number])[] = []
     while (pairs.length < 65) pairs.push([await rateOf(own), await rateOf(baseline)])
@@ -56,7 +60,7 @@ async function compare(own: Hosts<Orders>, baseline: Hosts<Orders>): Promise<voi
     rates.push({ calls, callers, perSecond: round(median(warm.map(([ours]) => ours))), ratio })
   }
   console.log(rates)
-  record('custom-store-baseline', { rates })
+  if (values.only === undefined) record('custom-store-baseline', { rates })
 }
 
 const [port, library] = [

@@ -85,3 +85,4 @@ export type {
   QueryState,
   Unchecked,
 } from './store/typing/values.ts'
+export type { StoreCallOptions } from './store/command-options.ts'

@@ -27,6 +27,7 @@ export type {
   PerKeyClient,
   PerKeyDefinition,
   RemoteClientOf,
+  StoreCallOptions,
   StoreClient,
   StoreDefinition,
   TaskError,

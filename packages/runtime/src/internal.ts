@@ -5,7 +5,13 @@ export type { ProgramEnvironment } from './program/replica/context.ts'
 export { LocalProgram } from './program/store/local-program.ts'
 export type { LocalContext } from './program/store/local-program.ts'
 export { ProgramMachine } from './program/state/machine.ts'
-export { EXPIRED, POSTPONED, errorResponse, isErrorResponse } from './program/calls/messages.ts'
+export {
+  EXPIRED,
+  POSTPONED,
+  errorResponse,
+  isBugResponse,
+  isErrorResponse,
+} from './program/calls/messages.ts'
 export { ProgramReplica } from './program/replica/program-replica.ts'
 export { programOf, refuseInternal } from './program/program.ts'
 export type { Functions, Program } from './program/program.ts'
@@ -36,8 +42,9 @@ export type { Attempt } from './program/store/tasks/local-tasks.ts'
 export type { TaskSettings } from './program/store/tasks/task-attempt.ts'
 export { TaskRunner } from './program/store/tasks/task-runner.ts'
 export { Exclusive } from './time/exclusive.ts'
+export { retry } from './time/retry.ts'
 export { withEarlyReturn, within } from './time/waiting.ts'
-export type { CancelRequest } from './program/calls/messages.ts'
+export type { CancelRequest, Response } from './program/calls/messages.ts'
 export { textBytes } from './json/values.ts'
 export { KEY_BYTES_MAX, isCallKey } from './program/state/placement.ts'
 export { noticesOf } from './rpc/notices.ts'

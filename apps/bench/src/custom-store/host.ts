@@ -41,13 +41,15 @@ const scoresOf = ({ defineStore }: typeof Quorate, version: number) =>
 /** What the parent process can ask of a host. */
 export class Orders {
   readonly #store: Store
+  readonly #client
   readonly #shard
   #keys = 0
   #longestCallMs = 0
 
   constructor(store: Store, scores: ReturnType<typeof scoresOf>) {
     this.#store = store
-    this.#shard = store.use(scores).shard(0, SLOW)
+    this.#client = store.use(scores)
+    this.#shard = this.#client.shard(0, SLOW)
   }
 
   /** Alternates slices of commands and of increments. The first four pairs are a warm-up. */
@@ -64,6 +66,14 @@ export class Orders {
 
   commands(callers: number): Promise<number> {
     return this.#rate(callers, (key) => this.#shard.add(key), 200)
+  }
+
+  commandsToOneKey(callers: number): Promise<number> {
+    return this.#rate(callers, (key) => this.#client.key('one', SLOW).add(key), 200)
+  }
+
+  commandsToManyKeys(callers: number): Promise<number> {
+    return this.#rate(callers, (key) => this.#client.key(key, SLOW).add(key), 200)
   }
 
   queries(callers: number): Promise<number> {

@@ -13,8 +13,8 @@ import { VERSION_IS, versionIn } from './feature-level.ts'
 import type { FeatureLevel } from './feature-level.ts'
 import type { Suspicion } from './suspicion.ts'
 
-/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. */
-const CLUSTER_FEATURES: readonly string[] = ['resizing', 'sets', 'zones']
+/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. `store-callers`: see ADR 105. */
+const CLUSTER_FEATURES: readonly string[] = ['resizing', 'sets', 'zones', 'store-callers']
 
 const TIMEOUT_MAX_MS = 1_000
 /** No call waits for an early request, so a distant host has time to answer it. */
@@ -82,6 +82,11 @@ export class HostFeatures {
   versionOf(host: NodeId): string | undefined {
     const features = this.#known.get(host)
     return features ? versionIn(features) : this.#context.level?.versionOf(host)
+  }
+
+  /** Whether the features of a host are known. */
+  knows(host: NodeId): boolean {
+    return this.#known.has(host)
   }
 
   /** Whether all of some hosts are known to have a feature; asks none. */

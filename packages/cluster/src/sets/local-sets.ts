@@ -4,6 +4,7 @@ import { createEmitter } from '@quorate/core'
 import type { Emitter, GroupId, NodeId, ShardId } from '@quorate/core'
 import type { ClusterService } from '../api/cluster.ts'
 import type { OpenShard, ShardKind, ShardSet } from '../api/sets.ts'
+import type { HostWithout } from '../hosts/features.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { groupsOf, holdersOf, indexInSet, placementOf, setOf, setShards } from '../map/shards.ts'
 import { memoized } from '../memoized.ts'
@@ -62,6 +63,19 @@ export class LocalSets {
   /** Whether this host has read the map from a quorum since it started. */
   get isConfirmed(): boolean {
     return this.#isConfirmed
+  }
+
+  /**
+   * A host that is not known to have a feature, preferably one of an older release; asks none.
+   */
+  hostWithout(feature: string): HostWithout | undefined {
+    const { features, host: local } = this.#store
+    const { hosts, version } = this.#placement
+    if (version === 0) return { host: local.id, isSilent: true }
+    const without = Object.keys(hosts)
+      .filter((id) => id !== local.id && !features.allHave(feature, [id]))
+      .map((host) => ({ host, isSilent: !features.knows(host) }))
+    return without.find(({ isSilent }) => !isSilent) ?? without[0]
   }
 
   /** Follows a map; returns whether it has another version. */

@@ -19,6 +19,8 @@ import { StoreSizes } from './store-sizes.ts'
 const POLL_MS = { active: 1_000, idle: 10_000, timeout: 500 }
 /** The last commands may exceed a limit by this part of it, so that a host that refuses is also reported as full. */
 const EXCESS_RATIO = 1 / 32
+/** End users get only this part of a limit, so that other callers can still write, and clean up. */
+const END_USER_RATIO = 0.9
 const HEAP_REMEDY =
   'delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
 
@@ -109,11 +111,11 @@ export class StoreQuota {
    *
    * @throws QuorateError `NO_SPACE`
    */
-  admit(shard: ShardId, bytes: number): void {
+  admit(shard: ShardId, bytes: number, isEndUser: boolean = false): void {
     this.#store.host.checkDiskSpace?.(this.#sizes.votersOf(shard))
     const pending = this.#reservedBytes - (this.#reserved.get(shard) ?? 0) + bytes
     for (const host of this.#sizes.votersOf(shard)) {
-      const space = this.#spaceOn(host)
+      const space = this.#spaceOn(host, isEndUser ? END_USER_RATIO : 1)
       const { used, limit } = space
       // The caller runs under a time limit, which must not stop a request halfway.
       if (this.#polledMs === -Infinity || this.#unpolledBytes > limit * EXCESS_RATIO)

@@ -5,6 +5,7 @@ import { TaskRunner, within as waitFor } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
+import { CallerSupport } from './caller-support.ts'
 import { DefinitionCheck } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
 import { listStoreKeys } from './keys/store-keys.ts'
@@ -126,12 +127,15 @@ export class CustomStore extends ShardCalls {
 
   constructor(cluster: Cluster, spec: StoreSpec, options: HostStoreOptions) {
     const { id, clock, random, limits } = cluster.host
+    const support = new CallerSupport(cluster)
     const channel: ShardChannel = {
       clock,
       random: random.fork(`store/${id}/${spec.name}`),
       commandBytesMax: limits.commandBytesMax,
       send: (shard, request, within) => this.send(shard, request, within),
       subscribe: (...given) => this.gateway.subscribeEmbedded(...given),
+      checkIdempotency: support.check,
+      countsUserBytes: () => support.isAvailable(),
       listKeys: (...given) => listStoreKeys(access, ...given),
     }
     super(spec, { ...channel, isFromHost: true })

@@ -23,6 +23,8 @@ export interface ShardDescription {
   readonly bytes?: number | undefined
   /** The version of the state, if its snapshot has format 2. */
   readonly version?: number | undefined
+  /** Whether its snapshot has the tables of callers. */
+  readonly hasCallers?: boolean | undefined
   /** Whether all hosts read snapshots of format 2. */
   readonly readsFormat2?: boolean | undefined
 }
@@ -59,6 +61,7 @@ export function shardBackup(
       hasData: machine.hasData,
       bytes: program.machine.tree.bytes,
       version: program.machine.ledger?.version,
+      hasCallers: program.machine.callers.exist,
       readsFormat2: (await program.blockingHost()) === undefined,
     } satisfies ShardDescription)
   }

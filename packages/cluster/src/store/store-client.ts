@@ -18,6 +18,8 @@ import {
   requestBatcher,
 } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
+import { checkedIdempotencyKey } from './command-options.ts'
+import type { StoreCallOptions } from './command-options.ts'
 import { checkedRange, noKeysError } from './keys/key-range.ts'
 import type { KeyRange, StoreKeysOptions, StoreKeysPage } from './keys/key-range.ts'
 import { watchResults } from './queries/watch-results.ts'
@@ -29,6 +31,7 @@ import { protocolOf } from './form-protocol.ts'
 /** How long `close` waits for calls in flight. */
 const DRAIN_MS = 1_000
 const RECENT_KEYS_MAX = 256
+const STORE_CALL_OPTIONS = ['timeoutMs', 'signal', 'idempotencyKey']
 
 /**
  * Queries that run on every shard, and resolve with the results in the order of the shards.
@@ -78,7 +81,8 @@ export interface StoreWatches<Queries> {
 /**
  * Calls a custom store.
  *
- * Commands take effect exactly once, and queries are linearizable within a shard. A call rejects
+ * Commands take effect exactly once, and those of one client to one key in call order. Queries are
+ * linearizable within a shard. A call rejects
  * with what its function throws, or with `OUTCOME_UNKNOWN` if a command may have taken effect.
  *
  * @typeParam Commands - the commands of the store, by name
@@ -100,9 +104,9 @@ export interface StoreClient<Commands, Queries> {
    * await seats.key('12A', { timeoutMs: 2000 }).release('12A')
    * ```
    */
-  key(key: Key | readonly KeyPart[], options?: CallOptions): Calls<Commands & Queries>
+  key(key: Key | readonly KeyPart[], options?: StoreCallOptions): Calls<Commands & Queries>
   /** Returns the commands and queries of a shard, selected by number. */
-  shard(shard: ShardId, options?: CallOptions): Calls<Commands & Queries>
+  shard(shard: ShardId, options?: StoreCallOptions): Calls<Commands & Queries>
   /**
    * Returns queries that run on every shard.
    *
@@ -147,6 +151,12 @@ export interface ShardChannel {
   readonly commandBytesMax: number
   /** Marks calls as a host's own, which get stacks and may be internal commands. Gateways drop the mark. */
   readonly isFromHost?: boolean
+  /** The user as whom a remote client is signed in. */
+  readonly user?: () => string | undefined
+  /** On a host: throws unless all hosts support idempotency keys. */
+  readonly checkIdempotency?: () => void
+  /** On a host: whether all hosts support a limit on the bytes of a user. */
+  readonly countsUserBytes?: () => boolean
   /** Sends a tagged request to the leader of a shard. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
@@ -193,7 +203,7 @@ export class ShardCalls {
     ])
   }
 
-  key(key: Key | readonly KeyPart[], options?: CallOptions): UntypedCalls {
+  key(key: Key | readonly KeyPart[], options?: StoreCallOptions): UntypedCalls {
     const flat = flatKey(key)
     const known = options === undefined ? this.#recentKeys.get(flat) : undefined
     if (known !== undefined) return known
@@ -205,7 +215,7 @@ export class ShardCalls {
     return calls
   }
 
-  shard(shard: ShardId, options?: CallOptions): UntypedCalls {
+  shard(shard: ShardId, options?: StoreCallOptions): UntypedCalls {
     if (options !== undefined) return this.at(shard, undefined, options)
     return (this.#defaults[this.#checked(shard)] ??= this.at(shard, undefined))
   }
@@ -235,9 +245,12 @@ export class ShardCalls {
   }
 
   /** The commands and queries of a key whose shard the caller knows, or of a shard without a key. */
-  at(shard: ShardId, key: string | undefined, options?: CallOptions): UntypedCalls {
+  at(shard: ShardId, key: string | undefined, options?: StoreCallOptions): UntypedCalls {
     const queryKey = protocolOf(this.#spec).queryKey(key)
-    if (options !== undefined) rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
+    const names = this.#spec.program.hasContext ? STORE_CALL_OPTIONS : ['timeoutMs', 'signal']
+    if (options !== undefined) rejectUnknownOptions(options, names, 'a call')
+    const { idempotencyKey, ...within } = options ?? {}
+    if (idempotencyKey !== undefined) checkedIdempotencyKey(idempotencyKey)
     const session = this.#sessionOf(this.#checked(shard))
     // This runs for most calls, and copying an object is much faster than adding its members one by one.
     const calls: Record<string, unknown> = { ...this.#methods }
@@ -245,7 +258,7 @@ export class ShardCalls {
       const method = calls[name] as 'call' | 'query'
       const sent = method === 'call' ? key : queryKey
       calls[name] = async (...args: unknown[]) =>
-        this.#active.run(() => session[method](name, args, options, sent))
+        this.#active.run(() => session[method](name, args, within, sent, idempotencyKey))
     }
     return calls as UntypedCalls
   }
@@ -313,6 +326,8 @@ export class ShardCalls {
         random: random.fork(`${shard}`),
         initial: hasContext ? {} : initial,
         isFromHost,
+        user: this.#channel.user,
+        checkIdempotency: this.#channel.checkIdempotency,
         send: requestBatcher(
           (requests, count, options) =>
             send(shard, tagged(count > 1 || hasContext ? TAGS.commands : TAGS.command, requests), {

@@ -66,9 +66,9 @@ export class StoreMonitor {
         if (hasFailed) this.#counts.errors++
         this.countRun(kind, hasFailed)
       },
-      checkGrowth: (bytes) => {
+      checkGrowth: (bytes, isEndUser) => {
         try {
-          this.#sets.quota.admit(shardNumber(set.id, shard), bytes)
+          this.#sets.quota.admit(shardNumber(set.id, shard), bytes, isEndUser)
         } catch (error) {
           this.#meters.refusals.add(1)
           throw error

@@ -10,6 +10,7 @@ import { remoteSection } from '../backup/remote-section.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { encodeWithData } from '../protocol/admin.ts'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from '../backup/section.ts'
+import { CallerSupport } from './caller-support.ts'
 import type { RestoreStep } from './restorable-machine.ts'
 import {
   RECORDS,
@@ -24,6 +25,8 @@ import { protocolOf } from './form-protocol.ts'
 import type { StoreAccess } from './store-shard.ts'
 
 const PER_KEY_FORMAT = 3
+/** Added to the format if a shard has the tables of callers, so that release 0.4.0 refuses the backup. */
+const WITH_CALLERS = 2
 const ATTEMPTS_MAX = 5
 const REPLICA_LOST = new Set([
   'UNAVAILABLE',
@@ -71,6 +74,7 @@ export class StoreSection implements BackupSection {
     /** `NaN` if the count is unknown, since a host of release 0.4.0 reports none. */
     let records = 0
     const sizes: number[] = []
+    let needsCallers = false
     const { hashing, spec } = this.#store
     const manifest = { version: 1, storeVersion: 1, shards, sizes, hashing }
     if (protocolOf(spec).hasRecords && shards > 0) {
@@ -82,12 +86,14 @@ export class StoreSection implements BackupSection {
       bytes += exported.bytes
       records += exported.records
       // Asked afterwards, because a migration may have come just before the snapshot.
-      const { version, bytes: size = 0 } = await this.#describe(shard, options)
+      const { version, hasCallers, bytes: size = 0 } = await this.#describe(shard, options)
       sizes.push(size)
+      needsCallers ||= hasCallers === true
       if (version === undefined) continue
       manifest.version = Math.max(manifest.version, 2)
       manifest.storeVersion = Math.max(manifest.storeVersion, version)
     }
+    if (needsCallers) manifest.version += WITH_CALLERS
     const isCounted = protocolOf(spec).hasRecords && !Number.isNaN(records)
     return { counts: { ...(isCounted && { records }), shards, bytes }, manifest }
   }
@@ -126,12 +132,13 @@ export class StoreSection implements BackupSection {
     { overwrite, ...options }: SectionRestoreOptions,
   ): Promise<void> {
     const {
-      version,
+      version: format = 0,
       storeVersion = 1,
       shards,
       hashing,
       sizes,
     } = (manifest ?? {}) as Partial<Manifest>
+    const version = format > PER_KEY_FORMAT ? format - WITH_CALLERS : format
     if (version !== 1 && version !== 2 && version !== PER_KEY_FORMAT) {
       throw new QuorateError(
         'STORAGE_VERSION_MISMATCH',
@@ -156,6 +163,7 @@ export class StoreSection implements BackupSection {
       const message = `${this.name} was backed up by release 0.3.0 or later: upgrade and start all hosts`
       throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
     }
+    if (format !== version) await new CallerSupport(this.#store.cluster).confirm(options)
     if ((await this.#shardsWithData(options)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)
     // The sizes of other shards depend on the keys, so `previewImport` checks them.

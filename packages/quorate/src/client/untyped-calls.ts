@@ -1,4 +1,5 @@
 // Calls a custom store by the names of its functions, for HTTP and the CLI.
+import type { StoreCallOptions } from '@quorate/cluster'
 import { markedForm, protocolOf } from '@quorate/cluster/internal'
 import type { ShardCalls, StoreDescription } from '@quorate/cluster/internal'
 import { QuorateError, exactJson } from '@quorate/core'
@@ -73,7 +74,7 @@ export function checkCall(
 export async function callNamed(
   client: ShardCalls,
   { name, args, shard, key }: NamedCall,
-  options: CallOptions,
+  options: StoreCallOptions,
 ): Promise<unknown> {
   return (shard === 'all' ? client.all(options) : client.at(shard, key, options))[name]?.(...args)
 }

@@ -279,3 +279,14 @@ it('an HTTP subscription to all shards has null for undefined', async () => {
   expect((await reader.read()).value).toBe('event: value\ndata: {"value":[null,"nobody"]}\n\n')
   await reader.cancel()
 })
+
+it('a POST with an Idempotency-Key runs once for each user', async () => {
+  const [ada, bob] = [await user('ada', 'write'), await user('bob', 'write')]
+  const hold = (token: string, key: string, body = '["1A"]') =>
+    http('/seats/hold?key=1A', body, { ...bearer(token), 'idempotency-key': key })
+  for (const key of ['one', 'one', '"one"'])
+    expect(await hold(ada, key)).toEqual([200, { value: 'ada' }])
+  expect(await hold(ada, 'one', '["2A"]')).toMatchObject([409, { error: { code: 'CONFLICT' } }])
+  expect(await hold(bob, 'one')).toMatchObject([422, { error: { cause: { code: 'TAKEN' } } }])
+  expect((await hold(ada, 'x'.repeat(2_000)))[0]).toBe(400)
+})

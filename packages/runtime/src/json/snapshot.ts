@@ -88,13 +88,15 @@ export class ItemReader {
   }
 }
 
-/** The tree that {@link encodeTree} has written. */
+/** The tree that {@link encodeTree} has written. A container of the root that is listed again gets further members. */
 export async function decodeTree(chunks: AsyncIterable<Uint8Array>): Promise<Tree> {
   const [tree, reader] = [new Tree(), new ItemReader()]
   const parents: unknown[] = [tree.root]
   for await (const chunk of chunks)
     for (const [depth, key, value] of reader.read(chunk))
-      tree.put(parents[depth] as Container, key, (parents[depth + 1] = withoutPrototypes(value)))
+      if (depth === 0 && isContainer(value) && key in tree.root) parents[1] = tree.root[key]
+      else
+        tree.put(parents[depth] as Container, key, (parents[depth + 1] = withoutPrototypes(value)))
   reader.end()
   return tree
 }

@@ -6,6 +6,7 @@ import type {
   StandaloneCluster,
   StoreClient,
   StoreDefinition,
+  TaskContext,
 } from '@quorate/cluster'
 import type { Answer } from './answer-parent.ts'
 import { callByName } from './releases.ts'
@@ -22,6 +23,10 @@ export interface Job {
   readonly outcomes: string[]
   /** The key of a second task, which the outcome starts through two timers. */
   followUpKey?: string
+  /** How often the command has taken effect that every attempt calls with the task's idempotency key. */
+  visits: number
+  /** The numbers of the commands that the job's caller has made without waiting, as they were applied. */
+  readonly steps: number[]
 }
 
 type State = Record<string, Record<string, Job>>
@@ -51,8 +56,11 @@ export function taskRelease(
           done: 'done',
           failed: 'failed',
         })
-        state[field]![id] = { plan, idempotencyKey, outcomes: [] }
+        state[field]![id] = { plan, idempotencyKey, outcomes: [], visits: 0, steps: [] }
       },
+      // A restore may have removed the job.
+      step: (state: State, id: string, step: number) => state[field]![id]?.steps.push(step),
+      visit: (state: State, id: string) => state[field]![id] && ++state[field]![id].visits,
       done(state: State, result: string, id: string) {
         state[field]![id]!.outcomes.push(`done ${result}`)
         this.schedule(id, 200, 'followUp', id, false)
@@ -68,12 +76,9 @@ export function taskRelease(
     },
     queries: { jobs: (state: State) => state[field] },
   })
-  async function work(
-    this: { attempt: number; idempotencyKey: string },
-    _: string,
-    plan: Plan,
-    ms: number,
-  ): Promise<string> {
+  async function work(this: TaskContext, id: string, plan: Plan, ms: number): Promise<string> {
+    const { key, idempotencyKey, signal } = this
+    if (id !== '') await this.use(definition).key(key!, { idempotencyKey, signal }).visit(id)
     await sleep(ms)
     if (plan === 'declined') throw new ApplicationError(this.idempotencyKey)
     if (plan === 'flaky' && this.attempt === 1) throw new Error('flaky')

@@ -8,27 +8,42 @@ import type { Job, Plan } from './task-releases.ts'
 
 /** One more than a shard has replicas, so that shards can move. */
 export const TASK_HOSTS: readonly string[] = ['a', 'b', 'c', 'd']
+const STEPS = 8
 const PLANS: readonly Plan[] = ['plain', 'flaky', 'declined']
 
 type Jobs = Readonly<Record<string, Job>>
 
-/** Every acknowledged task is stored, and every stored task has had exactly one command, with its own result. */
+/**
+ * Every acknowledged task is stored, and every stored task has had exactly one command, with its own result.
+ * Its attempts have changed the job once, and the steps of its caller were applied in call order.
+ */
 export function checkJobs(jobs: Jobs, acknowledged: readonly string[]): void {
   assert.deepEqual(
     acknowledged.filter((id) => !(id in jobs)),
     [],
     'tasks were lost',
   )
-  for (const [id, { plan, idempotencyKey, outcomes }] of Object.entries(jobs)) {
+  for (const [id, { plan, idempotencyKey, outcomes, visits, steps }] of Object.entries(jobs)) {
     const expected = `${plan === 'declined' ? 'failed' : 'done'} ${idempotencyKey}`
     assert.deepEqual(outcomes, [expected], `the outcomes of ${id}`)
+    assert.equal(visits, 1, `the visits of ${id}`)
+    assert.deepEqual(
+      steps,
+      [...new Set(steps)].sort((a, b) => a - b),
+      `the steps of ${id}`,
+    )
   }
 }
 
 /** A job has the same idempotency keys before and after a restore, and no two tasks share a key. */
 function checkKeys(before: Jobs, after: Jobs): void {
   for (const [id, job] of Object.entries(after))
-    if (id in before) assert.deepEqual(job, before[id], `the restore has changed a key of ${id}`)
+    if (id in before)
+      assert.deepEqual(
+        { ...job, steps: before[id]!.steps },
+        before[id],
+        `the restore has changed a key of ${id}`,
+      )
   const keys = Object.values({ ...before, ...after }).flatMap((job) => [
     job.idempotencyKey,
     job.followUpKey,
@@ -58,7 +73,7 @@ export class TaskSchedule {
     const drained = this.#pick(Object.keys(this.#pick(await this.#sets()).hosts))
     let backup: readonly [unknown, string[]] = ['', []]
     const takeBackup = async (): Promise<void> => {
-      await Promise.all(this.#keys.map((key) => this.#begin('a', key, 1_000)))
+      await Promise.all(this.#keys.map((key) => this.#begin('a', key, 1_000, 0)))
       const acknowledged = [...this.#acknowledged]
       backup = [await this.#ask('backup'), acknowledged]
     }
@@ -75,6 +90,7 @@ export class TaskSchedule {
         this.#acknowledged = backup[1]
       },
     ])
+    assert.isTrue(Object.values(before).some(({ steps }) => steps.length === STEPS))
     checkKeys(before, await this.#check())
     const isSettled = ({ hosts, store }: SetStatus): boolean =>
       !hosts[drained] && store!.shards.every(({ version = 2 }) => version === 2)
@@ -108,15 +124,27 @@ export class TaskSchedule {
     await this.#driver.start(id, version)
   }
 
-  /** A restore ends sessions, so the outcome of a call may be unknown. */
-  async #begin(host: string, key: number, ms: number): Promise<void> {
+  /** Starts a job, and makes its steps without waiting for any response. */
+  async #begin(host: string, key: number, ms: number, steps: number = STEPS): Promise<void> {
     const [id, acknowledged] = [`job-${this.#ids++}`, this.#acknowledged]
-    try {
-      await this.#driver.call(host, key, 'begin', [id, this.#pick(PLANS), ms])
-      acknowledged.push(id)
-    } catch (error) {
-      if (!['KILLED', 'OUTCOME_UNKNOWN'].includes((error as { code: string }).code)) throw error
+    const errors: { code: string }[] = []
+    const note = (error: { code: string }): number => errors.push(error)
+    const call = (name: string, ...args: unknown[]) =>
+      this.#driver.call(host, key, name, [id, ...args])
+    const calls: Promise<unknown>[] = [
+      call('begin', this.#pick(PLANS), ms).then(() => acknowledged.push(id), note),
+    ]
+    // A restarted host is another client.
+    for (let step = 0; step < steps && errors.length === 0; step++) {
+      calls.push(call('step', step).catch(note))
+      await this.#driver.sleep(this.#random.below(150))
     }
+    await Promise.all(calls)
+    // A restore ends sessions, so the outcome of a call may be unknown.
+    assert.deepEqual(
+      errors.filter(({ code }) => code !== 'KILLED' && code !== 'OUTCOME_UNKNOWN'),
+      [],
+    )
   }
 
   /** Waits until no task is stored, because one that remained could still deliver a second outcome. */

@@ -8,6 +8,7 @@ import { seedsOf } from './deployment.ts'
 import { processHosts } from './process-hosts.ts'
 import { simulatedHosts } from './simulated-hosts.ts'
 import { taskAnswers, taskRelease } from './task-releases.ts'
+import type { Job } from './task-releases.ts'
 import { TASK_HOSTS, TaskSchedule, checkJobs } from './task-schedule.ts'
 
 const TIMING = { electionTimeoutMs: 1_500, heartbeatIntervalMs: 500 }
@@ -53,7 +54,29 @@ describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
 test('the checker rejects a lost task, and a missing, repeated or foreign outcome', () => {
   expect(() => checkJobs({}, ['job'])).toThrow('tasks were lost')
   for (const outcomes of [[], ['done k', 'done k'], ['done other'], ['failed k']]) {
-    const job = { plan: 'plain', idempotencyKey: 'k', outcomes } as const
+    const job = {
+      plan: 'plain',
+      idempotencyKey: 'k',
+      outcomes,
+      visits: 1,
+      steps: [0],
+    } satisfies Job
     expect(() => checkJobs({ job }, [])).toThrow('the outcomes of job')
   }
+})
+
+test('the checker rejects a repeated idempotent command, and steps out of order', () => {
+  const job: Job = {
+    plan: 'plain',
+    idempotencyKey: 'k',
+    outcomes: ['done k'],
+    visits: 1,
+    steps: [],
+  }
+  expect(() => checkJobs({ job: { ...job, visits: 2 } }, [])).toThrow('the visits of job')
+  for (const steps of [
+    [1, 0],
+    [1, 1],
+  ])
+    expect(() => checkJobs({ job: { ...job, steps } }, [])).toThrow('the steps of job')
 })

@@ -6,6 +6,8 @@ import type { Limits } from './options.ts'
 /** An account outlives its last connection, or reconnecting would reset its rates. */
 const IDLE_MS = 60_000
 const SESSIONS_PER_SECOND = 1
+/** Begins the message of each limit. */
+export const USER_LIMIT = 'a user is limited to'
 
 /** A token bucket. It can be overdrawn, so that a batch larger than the burst still passes. */
 class Rate {
@@ -125,5 +127,5 @@ export class Accounts {
 }
 
 function exceeded(limit: string, retryable: boolean): QuorateError {
-  return new QuorateError('LIMIT_EXCEEDED', `a user is limited to ${limit}`, { retryable })
+  return new QuorateError('LIMIT_EXCEEDED', `${USER_LIMIT} ${limit}`, { retryable })
 }

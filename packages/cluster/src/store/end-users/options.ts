@@ -47,6 +47,14 @@ export interface EndUserLimits {
    * @defaultValue `256`
    */
   readonly subscriptionsMax?: number | undefined
+  /**
+   * Maximum bytes that a user's commands may add to each shard of a store, through all hosts. Deleted data no longer counts.
+   *
+   * Set it for a public application. Otherwise one user can use up the space of all end users.
+   *
+   * @defaultValue `Infinity`
+   */
+  readonly bytesPerShardMax?: number | undefined
 }
 
 export type Limits = Readonly<Record<keyof EndUserLimits, number>>
@@ -56,6 +64,7 @@ const DEFAULTS: Limits = {
   callBytesMax: 65_536,
   connectionsMax: 32,
   subscriptionsMax: 256,
+  bytesPerShardMax: Infinity,
 }
 
 /** Fills in the defaults. Throws `INVALID_OPTIONS` for an unknown or invalid limit. */
@@ -68,5 +77,7 @@ export function endUserLimits(given: EndUserLimits = {}): Limits {
     callBytesMax: limit('callBytesMax', 1_024),
     connectionsMax: limit('connectionsMax', 1),
     subscriptionsMax: limit('subscriptionsMax', 0),
+    bytesPerShardMax:
+      (given.bytesPerShardMax ?? Infinity) === Infinity ? Infinity : limit('bytesPerShardMax', 0),
   }
 }

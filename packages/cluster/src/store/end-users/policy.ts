@@ -2,11 +2,14 @@
 // say nothing about the cluster.
 import { QuorateError } from '@quorate/core'
 import type { Clock, ErrorCode, ShardId, Unsubscribe } from '@quorate/core'
+import { isBugResponse, isErrorResponse } from '@quorate/runtime/internal'
+import type { Response } from '@quorate/runtime/internal'
 import type { ReplyError } from '../../protocol/reply.ts'
 import { decodeStreamFrame } from '../../streams/stream-frame.ts'
 import { MESSAGE_BYTES, checkSize } from '../remote/protocol.ts'
 import type { StoreRequest, StoreWelcome } from '../remote/protocol.ts'
 import type { SessionPolicy } from '../remote/session-policy.ts'
+import { USER_LIMIT } from './accounts.ts'
 import type { Account } from './accounts.ts'
 
 /** Kinds that later releases add are refused until they are listed here. */
@@ -19,6 +22,7 @@ const CALLER_ERRORS: readonly ErrorCode[] = [
   'UNAUTHORIZED',
   'WIRE_VERSION_MISMATCH',
 ]
+const HIDDEN = 'the store cannot serve this request now'
 /** Limits how often a client reconnects while all hosts fail. */
 const CONNECTION_MIN_MS = 3_000
 const NEWLINE = 0x0a
@@ -27,15 +31,18 @@ interface PolicyContext {
   readonly clock: Clock
   readonly account: Account
   readonly callBytesMax: number
+  readonly bytesPerShardMax: number
   /** Ends the connection once its calls have their responses. */
   drain(reason: string): void
 }
 
 export class EndUserPolicy implements SessionPolicy {
+  readonly bytesMax: number | undefined
   readonly #context: PolicyContext
   readonly #openedMs: number
 
   constructor(context: PolicyContext) {
+    this.bytesMax = context.bytesPerShardMax < Infinity ? context.bytesPerShardMax : undefined
     this.#context = context
     this.#openedMs = context.clock.now()
   }
@@ -78,7 +85,21 @@ export class EndUserPolicy implements SessionPolicy {
   }
 
   error({ code, message, retryable }: ReplyError): ReplyError {
-    const shown = CALLER_ERRORS.includes(code) ? message : 'the store cannot serve this request now'
+    // Any other temporary limit is a full queue within the cluster.
+    const isOverload = retryable && !message.startsWith(USER_LIMIT)
+    const shown = CALLER_ERRORS.includes(code) && !isOverload ? message : HIDDEN
     return { code, message: shown, retryable, leader: undefined, epoch: 0 }
+  }
+
+  /** The application's refusals pass unchanged. Other errors keep their name and code. */
+  response(response: string): string {
+    if (!isErrorResponse(response)) return response
+    const { name, code, details } = (JSON.parse(response) as Required<Response>).error
+    const withMessage = (message: string): string =>
+      JSON.stringify({ error: { name, message, code } })
+    if (details !== undefined) return response
+    if (isBugResponse(response)) return withMessage("the function has failed; see the host's log")
+    const isForCaller = code === 'CONFLICT' || CALLER_ERRORS.includes(code as ErrorCode)
+    return name !== 'QuorateError' || isForCaller ? response : withMessage(HIDDEN)
   }
 }

@@ -78,6 +78,7 @@ export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Clos
         clock,
         account: accounts.of(client.connection.identity as string),
         callBytesMax: limits.callBytesMax,
+        bytesPerShardMax: limits.bytesPerShardMax,
         drain: (reason) => client.drain(reason),
       }),
   }

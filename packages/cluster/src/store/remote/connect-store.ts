@@ -251,11 +251,12 @@ class RemoteCalls extends ShardCalls {
       clock: hosts.context.clock,
       random: hosts.context.random,
       commandBytesMax,
+      user: () => hosts.user(),
       async send(shard, request, options) {
         const payload = request.subarray(1)
         checkSize(payload.length, commandBytesMax)
         const kind = request[0] === TAGS.query ? 'query' : 'commands'
-        return hosts.call({ kind, shard, payload }, options)
+        return hosts.call({ kind, shard, payload }, options).catch(explainOldHost)
       },
       listKeys: (range, options) => hosts.callJson('keys', range, options),
       subscribe(shard, query, subscriber) {
@@ -311,6 +312,13 @@ function remoteHosts(
     onConnectionChange,
     store,
   })
+}
+
+/** Only a command with an idempotency key has a type that a host may not know. */
+function explainOldHost(cause: QuorateError): never {
+  if (cause.code !== 'MALFORMED' || !cause.message.includes('an unknown type')) throw cause
+  const message = 'the host runs a release without idempotency keys: upgrade all hosts'
+  throw new QuorateError('NOT_SUPPORTED', message, { cause })
 }
 
 function keyed(names: readonly string[]): object {

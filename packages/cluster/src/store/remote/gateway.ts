@@ -37,6 +37,8 @@ interface CommandGuards {
   /** Throws or rejects to refuse one request of a message. */
   readonly permit?: (target: Target) => MaybePromise<void>
   readonly isEndUser?: true | undefined
+  /** The most bytes that the end user may store in the shard. */
+  readonly bytesMax?: number | undefined
 }
 
 interface Readers {
@@ -87,11 +89,12 @@ export class StoreGateway {
     shard: ShardId,
     message: Uint8Array,
     options: CallOptions,
-    { permit, isEndUser }: CommandGuards = {},
+    { permit, isEndUser, bytesMax }: CommandGuards = {},
   ): Promise<Uint8Array> {
     this.#check(shard, message.length)
     const permits: Promise<void>[] = []
-    const inspect = (target: Target, at: number): void => {
+    const inspect = (target: Target, at: number, hasIdempotencyKey: boolean): void => {
+      if (hasIdempotencyKey) this.#channel.checkIdempotency?.()
       // The executing host checks too. During a deployment, either one may have the older definition.
       if (target.name !== undefined) refuseInternal(this.spec.program, target.name)
       const permitted = permit?.(target)
@@ -102,7 +105,9 @@ export class StoreGateway {
       }
       permits.push(Promise.resolve(permitted).catch(leaveOut))
     }
-    const requests = checkedCommands(message, user, inspect, isEndUser)
+    const isLimited = bytesMax !== undefined && this.#channel.countsUserBytes?.() === true
+    const marks = isEndUser && { isEndUser, bytesMax: isLimited ? bytesMax : undefined }
+    const requests = checkedCommands(message, user, inspect, marks)
     if (permits.length > 0) await Promise.all(permits)
     const valid = requests.filter((request) => request !== undefined)
     const bytes = encodeUtf8(valid.join('\n'))

@@ -51,6 +51,8 @@ export interface StoreWelcome extends HostWelcome {
   readonly hashing: number | undefined
   /** Whether the host has identified its cluster. */
   readonly hasCluster: boolean
+  /** The user of this connection. Release 0.4.0 names none. */
+  readonly user?: string | undefined
 }
 
 /** The response to `hosts`. */

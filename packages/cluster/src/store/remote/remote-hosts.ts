@@ -58,6 +58,9 @@ export class RemoteHosts {
   readonly #failedAtMs = new WeakMap<object, number>()
   /** The given addresses whose hosts lack the store. */
   readonly #lacking = new Set<string>()
+  /** The user of the latest connection to each address. */
+  readonly #users = new Map<string, string | undefined>()
+  #user: string | undefined
   #members: readonly NodeId[] = []
   #discoverAtMs = -Infinity
 
@@ -70,7 +73,10 @@ export class RemoteHosts {
       codec: storeCodec(context.store ?? ''),
       discovery: DISCOVERY,
       onDiscovery: (body) => this.#learn(body),
-      verify: (...given) => this.#verify(...given),
+      verify: (welcome, address, isReplaced) => {
+        this.#verify(welcome, address, isReplaced)
+        this.#users.set(address, (this.#user = welcome.user))
+      },
     })
     this.#calls = new RoutedCalls({
       ...context,
@@ -112,7 +118,9 @@ export class RemoteHosts {
         polls: true,
         isLong: true,
         // The remaining time is too short to learn the outcome of another attempt.
-        isFinal: ({ code }) => code === 'TIMEOUT',
+        // Commands above a rate limit go back to their session, which retries them in order.
+        isFinal: ({ code }) =>
+          code === 'TIMEOUT' || (code === 'LIMIT_EXCEEDED' && request.kind === 'commands'),
         request: (timeoutMs) => ({ ...request, timeoutMs }),
         read: (value) => ({ value }),
       },
@@ -126,10 +134,14 @@ export class RemoteHosts {
     return JSON.parse(decodeUtf8(await this.call({ kind, shard: 0, payload }, options))) as T
   }
 
-  /** Chooses the connection whose last failure is longest ago. */
+  /** The user as whom a request would run now; without a connection, the last such user. */
+  user(): string | undefined {
+    const link = this.#user === undefined ? undefined : this.#best()
+    return (this.#user = (link && this.#users.get(link.address)) ?? this.#user)
+  }
+
   pick(): SendToHost {
-    const failedAtMs = (link: object): number => this.#failedAtMs.get(link) ?? -Number.MAX_VALUE
-    const [link] = this.#pool.responsive().toSorted((a, b) => failedAtMs(a) - failedAtMs(b))
+    const link = this.#best()
     if (link === undefined) return (_, respond) => respond(errorReply(0, this.#pool.unreachable()))
     return (request, respond) => this.#send(link, request, respond)
   }
@@ -137,6 +149,12 @@ export class RemoteHosts {
   close(): Promise<void> {
     this.#calls.close()
     return this.#pool.close()
+  }
+
+  /** The connection whose last failure is longest ago. */
+  #best(): Link<StoreRequest, StoreWelcome> | undefined {
+    const failedAtMs = (link: object): number => this.#failedAtMs.get(link) ?? -Number.MAX_VALUE
+    return this.#pool.responsive().toSorted((a, b) => failedAtMs(a) - failedAtMs(b))[0]
   }
 
   #send(

@@ -5,6 +5,8 @@ import type { StoreRequest, StoreWelcome } from './protocol.ts'
 
 /** The first three methods throw to refuse. */
 export interface SessionPolicy {
+  /** The most bytes that the user may store in a shard. */
+  readonly bytesMax: number | undefined
   /** Sees each request before it is parsed. */
   admit(request: StoreRequest): void
   openSession(store: string, shard: ShardId): void
@@ -16,4 +18,6 @@ export interface SessionPolicy {
   welcome(welcome: StoreWelcome): StoreWelcome
   /** Returns what the client may see. */
   error(error: ReplyError): ReplyError
+  /** Returns what the client may see of a function's response. */
+  response(response: string): string
 }

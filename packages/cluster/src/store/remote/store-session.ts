@@ -219,14 +219,23 @@ export class StoreSession implements Session<StoreCall> {
     }
     if (kind === 'query') {
       await this.#authorize('query', gateway.targetOf(decodeUtf8(payload)))
-      return gateway.query(this.user, shard, payload, { timeoutMs })
+      return this.#shown(await gateway.query(this.user, shard, payload, { timeoutMs }))
     }
     const permit = (target: Target): MaybePromise<void> =>
       target.name === undefined
         ? this.#policy?.openSession(gateway.spec.name, shard)
         : this.#authorize('command', target)
     const isEndUser = this.#policy && true
-    return gateway.commands(this.user, shard, payload, { timeoutMs }, { permit, isEndUser })
+    const guards = { permit, isEndUser, bytesMax: this.#policy?.bytesMax } as const
+    return this.#shown(await gateway.commands(this.user, shard, payload, { timeoutMs }, guards))
+  }
+
+  /** What the client may see of some responses, one per line. */
+  #shown(responses: Uint8Array): Uint8Array {
+    const policy = this.#policy
+    if (policy === undefined) return responses
+    const lines = decodeUtf8(responses).split('\n')
+    return encodeUtf8(lines.map((line) => policy.response(line)).join('\n'))
   }
 
   async #administer(
@@ -259,6 +268,7 @@ export class StoreSession implements Session<StoreCall> {
       stores: [...gateways.values()].map(({ description }) => description),
       hashing: this.#gateway?.hashing,
       hasCluster: clusterIds().length > 0,
+      user: this.user,
     }
     return this.#policy?.welcome(welcome) ?? welcome
   }

@@ -98,7 +98,7 @@ export class SubscriptionStream implements StreamHandler {
     if (this.#unsent.size - this.#active.size > REFUSALS_MAX) throw tooManyRefusals()
     const { gateway, user, policy, verdicts } = this.#watcher
     const onResponse = (response: string): void => {
-      this.#unsent.set(id, response)
+      this.#unsent.set(id, policy?.response(response) ?? response)
       this.#stream.notify()
     }
     // The client continues on another host.

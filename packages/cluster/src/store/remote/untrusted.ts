@@ -2,6 +2,7 @@
 // so no byte of a remote request may reach them in another way.
 import { QuorateError, decodeUtf8, isId, isInteger } from '@quorate/core'
 import { isCallKey } from '@quorate/runtime/internal'
+import { checkedIdempotencyKey } from '../command-options.ts'
 import { checkedRange } from '../keys/key-range.ts'
 import type { KeyRange } from '../keys/key-range.ts'
 
@@ -18,6 +19,12 @@ export interface Target {
   readonly key?: string | undefined
 }
 
+/** What a host adds to the commands of an end user. */
+export interface EndUserMarks {
+  readonly isEndUser: true
+  readonly bytesMax: number | undefined
+}
+
 /**
  * The requests in a message of `requestBatcher`. An invalid request among several becomes `undefined`, so that it does not
  * fail the others. A single invalid request throws.
@@ -27,16 +34,18 @@ export interface Target {
 export function checkedCommands(
   message: Uint8Array,
   user: string | undefined,
-  inspect?: (target: Target, at: number) => void,
-  isEndUser?: true,
+  inspect?: (target: Target, at: number, hasIdempotencyKey: boolean) => void,
+  marks?: EndUserMarks,
 ): (string | undefined)[] {
   const lines = decodeUtf8(message).split('\n', REQUESTS_MAX + 1)
   if (lines.length > REQUESTS_MAX) throw malformed(`more than ${REQUESTS_MAX} commands`)
   return lines.map((line, at) => {
     try {
-      const request: Target = requestOf(parse(line))
-      inspect?.({ name: request.name, key: request.key }, at)
-      return JSON.stringify({ ...request, user, isEndUser })
+      const fields = parse(line)
+      checkMaker(fields, user)
+      const request: Target = requestOf(fields)
+      inspect?.({ name: request.name, key: request.key }, at, 'idempotencyKey' in request)
+      return JSON.stringify({ ...request, user, ...marks })
     } catch (error) {
       if (lines.length === 1) throw error
       return undefined
@@ -70,14 +79,25 @@ export function malformed(what: string): QuorateError {
   return new QuorateError('MALFORMED', `malformed store request: ${what}`)
 }
 
+/** A client can reconnect with another user's token while a command waits. */
+function checkMaker({ madeBy }: Fields, user: string | undefined): void {
+  if (madeBy === undefined || madeBy === user) return
+  const message = 'another user has signed in since this command was made; use one client per user'
+  throw new QuorateError('UNAUTHORIZED', message)
+}
+
 function requestOf(fields: Fields): object {
-  const { type, nonce, session, seq, floor } = fields
+  const { type, nonce, session, seq, floor, after, idempotencyKey } = fields
   if (type === 'open' && isInteger(nonce, 0)) return { type, nonce, initial: {} }
-  if (type !== 'call') throw malformed('an unknown type or an invalid nonce')
+  if (type !== 'call' && type !== 'idempotent')
+    throw malformed('an unknown type or an invalid nonce')
   if (typeof session !== 'string' || !/^\d{1,16}-\d{1,16}$/.test(session))
     throw malformed('an invalid session')
   if (!isInteger(seq, 1) || !isInteger(floor, 1, seq)) throw malformed('an invalid sequence number')
-  return { type, session, seq, floor, ...invocationOf(fields) }
+  if (after !== undefined && !isInteger(after, 1, seq - 1))
+    throw malformed('an invalid predecessor')
+  const call = { type: 'call', session, seq, floor, after, ...invocationOf(fields) }
+  return type === 'call' ? call : { ...call, idempotencyKey: checkedIdempotencyKey(idempotencyKey) }
 }
 
 function invocationOf({ name, key, args }: Fields): object {

@@ -1,6 +1,7 @@
 // The client of a store with `perKey`, and the types that derive clients and tasks from any definition.
 import type { AbortOptions, CallOptions, KeyPart } from '@quorate/core'
 import type { Calls } from '@quorate/runtime'
+import type { StoreCallOptions } from '../command-options.ts'
 import type { StoreDefinition } from '../definition.ts'
 import type { StoreClient, WatchedQueries } from '../store-client.ts'
 import type { Declared, TaskArguments, TaskResult } from './functions.ts'
@@ -47,7 +48,7 @@ export interface PerKeyClient<Commands, Queries> {
   /** The number of shards. */
   readonly shards: number
   /** Returns the commands and queries of one record. */
-  key(key: string | readonly KeyPart[], options?: CallOptions): Calls<Commands & Queries>
+  key(key: string | readonly KeyPart[], options?: StoreCallOptions): Calls<Commands & Queries>
   /** Lists a page of the existing keys. Each shard is read at its own moment. End users may not call it. */
   keys(options?: StoreKeysOptions): Promise<StoreKeysPage>
   /** Subscriptions to the results of queries. */

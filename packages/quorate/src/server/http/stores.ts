@@ -125,16 +125,30 @@ function argumentsOf(json: Uint8Array): unknown[] {
   throw new QuorateError('INVALID_ARGUMENT', 'the arguments must be a JSON array, such as ["12A"]')
 }
 
+/** Clients send the key with or without quotes. */
+function idempotencyKeyOf({ headers }: Call['request']): string | undefined {
+  return String(headers['idempotency-key'] ?? '').replace(/^"(.*)"$/, '$1') || undefined
+}
+
 /** Responds with the result. Those of all shards are encoded and charged to the response budget as they arrive. */
 async function run(
-  { caller, memory, response }: Call,
+  { caller, memory, request, response }: Call,
   gateway: Gateway,
   named: NamedCall,
   timeoutMs: number,
 ): Promise<void> {
   const client = gateway.clientOf(caller?.user)
-  if (named.shard !== 'all')
-    return sendJson(response, 200, { value: await callNamed(client, named, { timeoutMs }) })
+  if (named.shard !== 'all') {
+    const idempotencyKey = idempotencyKeyOf(request)
+    const value = await callNamed(client, named, { timeoutMs, idempotencyKey }).catch(
+      (error: unknown) => {
+        // Release 0.4.0 ignores the header, and its callers must keep working until the upgrade is complete.
+        if (!isQuorateError(error) || error.details['reason'] !== 'old-host') throw error
+        return callNamed(client, named, { timeoutMs })
+      },
+    )
+    return sendJson(response, 200, { value })
+  }
   const untilMs = performance.now() + timeoutMs
   const values: Buffer[] = []
   let next = 0

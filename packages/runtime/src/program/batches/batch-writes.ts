@@ -23,6 +23,8 @@ export class BatchWrites {
   readonly #machine: ProgramMachine
   readonly #steps: string[] = []
   readonly #writes: Pick<Draft, 'undo'>[] = []
+  /** The key and the growth of each finished write. */
+  readonly #growths: (readonly [key: string | undefined, bytes: number])[] = []
   readonly #added: AddedKeys = new Map()
 
   constructor(machine: ProgramMachine) {
@@ -60,7 +62,7 @@ export class BatchWrites {
     write(draft.root)
     const { changes, growth } = draft.finish()
     for (const change of changes) this.add(change)
-    this.growth += growth
+    this.#grow(key, growth)
     return changes.length > 0
   }
 
@@ -76,7 +78,17 @@ export class BatchWrites {
     })
     records[key] = after
     this.add(text === undefined ? deleteText(RECORDS_PATH, key) : setText(RECORDS_PATH, key, text))
-    this.growth += footprint(records, key, after) - footprint(records, key, before)
+    this.#grow(key, footprint(records, key, after) - footprint(records, key, before))
+  }
+
+  /** The growth of each record since a savepoint. A shared state has the key `null`. */
+  growthsSince({ writes }: Savepoint): ReadonlyMap<string | null, number> {
+    const growths = new Map<string | null, number>()
+    for (const [key = null, bytes] of this.#growths.slice(writes, this.#writes.length)) {
+      const scope = this.#machine.program.form === 'perKey' ? key : null
+      growths.set(scope, (growths.get(scope) ?? 0) + bytes)
+    }
+    return growths
   }
 
   savepoint(): Savepoint {
@@ -95,5 +107,10 @@ export class BatchWrites {
   /** Undoes all but the first `kept` writes. The steps stay. */
   undo(kept: number = 0): void {
     for (; this.#writes.length > kept; this.#writes.pop()) this.#writes.at(-1)?.undo()
+  }
+
+  #grow(key: string | undefined, bytes: number): void {
+    this.#growths[this.#writes.length - 1] = [key, bytes]
+    this.growth += bytes
   }
 }

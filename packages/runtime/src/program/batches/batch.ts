@@ -3,12 +3,16 @@
 import { CommandRunner } from './command-runner.ts'
 import type { BatchContext } from './command-runner.ts'
 import type { Step } from '../state/entries.ts'
-import { EXPIRED, MIGRATED, NOT_MIGRATED, valueResponse } from '../calls/messages.ts'
+import { EARLY, EXPIRED, MIGRATED, NOT_MIGRATED, valueResponse } from '../calls/messages.ts'
 import type { BatchRequest, CallRequest, OpenRequest } from '../calls/messages.ts'
 import { ENDED_FLOOR } from '../state/sessions.ts'
 import { withStack } from '../calls/stacks.ts'
 import { writeRecords } from '../store/records/record-admin.ts'
 import type { WriteRequest } from '../store/records/record-admin.ts'
+import { charge } from '../store/callers/charges.ts'
+import type { Payer } from '../store/callers/charges.ts'
+import { invokeOnce } from '../store/callers/receipts.ts'
+import type { TimerId } from '../store/timers/timers.ts'
 import { runTaskRequest } from '../store/tasks/task-request.ts'
 import type { TaskRequest } from '../store/tasks/task-steps.ts'
 import { cancelByOperator, fireTimer } from '../store/timers/timer-firing.ts'
@@ -18,6 +22,8 @@ export class Batch {
   readonly #runner: CommandRunner
   /** By session and number, for a retry that arrives in the same batch. */
   readonly #responses = new Map<string, Map<number, string>>()
+  /** The floors that this batch gives to sessions. */
+  readonly #floors = new Map<string, number>()
   #repeatedLength = 0
   /** The sessions that this batch ends, by end user. */
   readonly #ended = new Map<string, readonly string[]>()
@@ -48,6 +54,10 @@ export class Batch {
    */
   run(request: BatchRequest | TaskRequest | WriteRequest, failure?: Error): string {
     this.#runner.failure = failure
+    return this.#charging(this.#payerOf(request), () => this.#run(request))
+  }
+
+  #run(request: Parameters<Batch['run']>[0]): string {
     if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
     if (request.type === 'write') return JSON.stringify(writeRecords(this.#runner, request))
@@ -59,12 +69,42 @@ export class Batch {
   /** Runs a timer of the shard, or of a key in a store with `perKey`, if it is still due. */
   fire(id: string, key?: string, failure?: Error): void {
     this.#runner.failure = failure
-    fireTimer(this.#runner, { id, key })
+    this.#charging(this.#ownerOf({ id, key }), () => fireTimer(this.#runner, { id, key }))
+  }
+
+  /** Deletes expired receipts until the batch has the given length. */
+  expireReceipts(nowMs: number, lengthMax: number): void {
+    for (const id of this.#runner.machine.callers.expired(nowMs)) {
+      this.#runner.callers.put('receipts', id, null)
+      if (this.length > lengthMax) return
+    }
   }
 
   /** Restores the state, even if a time limit has stopped the batch. */
   undo(): void {
     this.#runner.writes.undo()
+  }
+
+  /** Every change passes through here, so that a user's bytes are released whoever deletes them. */
+  #charging<T>(payer: Payer, work: () => T): T {
+    const { writes, callers } = this.#runner
+    if (payer.bytesMax === undefined && !callers.exist) return work()
+    const before = writes.savepoint()
+    const result = work()
+    for (const [key, growth] of writes.growthsSince(before)) charge(callers, key, payer, growth)
+    return result
+  }
+
+  #payerOf(request: Parameters<Batch['run']>[0]): Payer {
+    if (request.type === 'call') return request
+    if (request.type !== 'task') return {}
+    return this.#ownerOf(this.#runner.machine.tasks.get(request.idempotencyKey))
+  }
+
+  /** The user who has started a timer or task. */
+  #ownerOf(timer: TimerId | undefined): Payer {
+    const stored = timer && this.#runner.machine.timersOf(timer.key)[timer.id]
+    return stored !== undefined && 'user' in stored ? { user: stored.user } : {}
   }
 
   /** Predicts the id that `Sessions.open` will assign. The revision check ensures that no other batch opens a session first. */
@@ -75,15 +115,23 @@ export class Batch {
 
   #call(call: CallRequest): string {
     const { sessions } = this.#runner.machine
-    const { seq, floor } = call
+    const { seq, after = -1, idempotencyKey } = call
     const session = ownedBy(call.user, call.session)
     if (!sessions.accepts(session, seq)) return EXPIRED
     const responses = this.#responses.get(session) ?? new Map<number, string>()
     const earlier = sessions.responseTo(session, seq) ?? responses.get(seq)
     this.#repeatedLength += earlier?.length ?? 0
     if (earlier !== undefined) return earlier
+    const floor = Math.max(call.floor, this.#floors.get(session) ?? 0)
+    // The client has given up this call, and a later call of its key may have run.
+    if (seq < floor) return EXPIRED
+    if (after >= floor && !responses.has(after) && sessions.awaits(session, after)) return EARLY
     if (call.isEndUser && this.#endExcess(call.user ?? '').includes(session)) return EXPIRED
-    const response = this.#runner.invoke('command', call)
+    const response =
+      idempotencyKey === undefined
+        ? this.#runner.invoke('command', call)
+        : invokeOnce(this.#runner, call, idempotencyKey)
+    this.#floors.set(session, floor)
     this.#responses.set(session, responses.set(seq, response))
     this.#add(['respond', session, seq, floor, response])
     return withStack(response, call, this.outcomes.at(-1)?.thrown)

@@ -12,7 +12,9 @@ import type { ProgramContext } from '../replica/context.ts'
 import type { Step } from '../state/entries.ts'
 import type { ProgramMachine } from '../state/machine.ts'
 import { errorResponse, isErrorResponse } from '../calls/messages.ts'
-import type { Invocation } from '../calls/messages.ts'
+import type { CallRequest, Invocation } from '../calls/messages.ts'
+import { CallerRows } from '../store/callers/caller-rows.ts'
+import { checkUserBytes } from '../store/callers/charges.ts'
 import { invoke } from '../program.ts'
 import { derivedIdentities, identityOf, randomIdentities } from '../store/tasks/identities.ts'
 import type { Identities } from '../store/tasks/identities.ts'
@@ -29,9 +31,13 @@ import { isTimer } from '../store/timers/stored-timers.ts'
 /** What a batch needs of its replica. */
 export type BatchContext = Pick<ProgramContext, 'machine' | 'checkGrowth' | 'store'>
 
+/** The members of a call that limit its growth. */
+type Caller = Pick<CallRequest, 'user' | 'isEndUser' | 'bytesMax'>
+
 export class CommandRunner {
   readonly machine: ProgramMachine
   readonly writes: BatchWrites
+  readonly callers: CallerRows
   readonly #randomIdentities: Identities
   readonly outcomes: Outcome[] = []
   /** The keys whose timers wait for the next batch; see `timer-firing.ts`. */
@@ -49,6 +55,7 @@ export class CommandRunner {
   constructor(context: BatchContext, nowMs: number | undefined) {
     this.machine = context.machine
     this.writes = new BatchWrites(this.machine)
+    this.callers = new CallerRows(this.machine.callers, this.writes)
     this.#context = context
     this.#nowMs = nowMs
     this.#randomIdentities = randomIdentities(this.now, this.machine.random)
@@ -59,6 +66,12 @@ export class CommandRunner {
     throw (this.#timeError = unknownTimeError())
   }
 
+  /** Like `now`, outside a function. */
+  requireTime(): number {
+    if (this.#nowMs === undefined) throw unknownTimeError()
+    return this.#nowMs
+  }
+
   identityOf({ id, key }: TimerId, timer: StoredTimer): string {
     return identityOf(timer, id, this.#context.store, key ?? this.machine.shard)
   }
@@ -67,8 +80,14 @@ export class CommandRunner {
    * Runs a command and returns its response. Throws if it needs the time, which is unknown.
    *
    * @param freed - the bytes that the command may use even on a full host
+   * @param receiptBytes - the space that storing a response will take
    */
-  invoke(kind: CommandKind, call: Invocation, freed: number = 0): string {
+  invoke(
+    kind: CommandKind,
+    call: Invocation & Caller,
+    freed: number = 0,
+    receiptBytes?: (response: string) => number,
+  ): string {
     const { machine, writes } = this
     const before = writes.savepoint()
     let response: string
@@ -79,11 +98,18 @@ export class CommandRunner {
       const { state, unknownFields } = machine
       const erased = unknownFields.length > 0 ? watchErasure(state, unknownFields) : undefined
       response = machine.form.runCommand(this, kind, call)
-      if (writes.growth - before.growth > freed) this.#reserve()
+      const extra = receiptBytes?.(response) ?? 0
+      if (writes.growth + extra - before.growth > freed) this.#admit(call, before, extra)
       if (erased !== undefined) this.#undeclare(erased())
     } catch (error) {
       thrown = error
       response = this.#abort(error, before)
+      try {
+        const extra = receiptBytes?.(response) ?? 0
+        if (extra > 0) this.#admit(call, before, extra)
+      } catch (refusal) {
+        response = errorResponse(refusal)
+      }
     }
     const failure = isErrorResponse(response) ? response : undefined
     this.outcomes.push({ kind, name: call.name, failure, thrown })
@@ -185,10 +211,16 @@ export class CommandRunner {
     return response
   }
 
+  /** Throws unless the writes since `before`, and `extra` bytes, fit the caller's limit and the quota. */
+  #admit(caller: Caller, before: Savepoint, extra: number): void {
+    checkUserBytes(this.callers, caller, this.writes.growth + extra - before.growth)
+    this.#reserve(extra, caller.isEndUser)
+  }
+
   /** Throws unless the growth of the batch fits the quota. */
-  #reserve(): void {
+  #reserve(extra: number = 0, isEndUser?: boolean): void {
     try {
-      this.#context.checkGrowth?.(this.writes.growth)
+      this.#context.checkGrowth?.(this.writes.growth + extra, isEndUser)
     } catch (error) {
       this.refusals++
       throw error

@@ -257,6 +257,7 @@ export class Executor {
     const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
     const isFull = (share: number): boolean =>
       host.clock.now() - beganMs > share * BATCH_MS_MAX || batch.length > share * lengthMax
+    if (nowMs !== undefined) batch.expireReceipts(nowMs, lengthMax / 4)
     const skipsTimers = nowMs === undefined || (this.#isTurnOfRequests && this.#requests > 0)
     for (const timer of skipsTimers ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX))
       if (this.#perform(round, { type: 'timer', ...timer }) === undefined || isFull(0.5)) break

@@ -1,5 +1,5 @@
 // What a command client and a group exchange, as JSON. Release 0.2.0 stored the requests in the log.
-import { BytePool, QuorateError, decodeUtf8, exactJson } from '@quorate/core'
+import { BytePool, QuorateError, decodeUtf8, exactJson, isQuorateError } from '@quorate/core'
 import { copyOf, isContainer } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
 import { ignore, isPromise } from '../../time/waiting.ts'
@@ -8,6 +8,8 @@ import { ApplicationError, errorData } from './application-error.ts'
 const RESPONSE_LENGTH_MAX = 1_048_576
 /** The responses in one message, in characters, unless the first is longer. The client requests the others again. */
 export const RESPONSES_LENGTH_MAX = 262_144
+/** The errors that JavaScript itself and assertions throw. */
+const BUG_NAMES = /^\{"error":\{"name":"(Type|Range|Reference|Syntax|URI|Eval|Assertion)Error"/
 const [pool, encoder] = [new BytePool(), new TextEncoder()]
 
 /** A call of a command or query. The arguments are an object, because JSON has no `undefined` in arrays. */
@@ -35,8 +37,14 @@ export interface CallRequest extends Invocation {
   readonly seq: number
   /** The client no longer waits for calls with a lower number. */
   readonly floor: number
-  /** Limits the stored responses of the user. */
-  readonly isEndUser?: true
+  /** The call must not run while the call with this number can still run. Release 0.4.0 ignores it. */
+  readonly after?: number | undefined
+  /** Limits the stored responses of the user, and keeps the user from the last part of the quota. */
+  readonly isEndUser?: true | undefined
+  /** Names the call across sessions. Like `bytesMax`, it may be sent only if all hosts can store the tables of callers. */
+  readonly idempotencyKey?: string | undefined
+  /** The most bytes that the user may store in the shard. */
+  readonly bytesMax?: number | undefined
 }
 
 /** Opens a session, which only the same user can use. */
@@ -82,10 +90,15 @@ export interface Response {
     readonly details?: object | undefined
   }
   readonly stack?: string
+  /** Marks a bug that the name of its error does not reveal. */
+  readonly isBug?: true
 }
 
 /** The response to a call whose session has ended. */
 export const EXPIRED = '{"expired":true}'
+
+/** The response to a call that has overtaken its predecessor, and has not run. */
+export const EARLY = '{"early":true}'
 
 /** The response to a slow query that has not run, and must be retried. A host of release 0.3.0 passes the error to its caller. */
 export const POSTPONED =
@@ -121,7 +134,24 @@ export function resultResponse(name: string, value: unknown): string {
 
 /** The response for what a function has thrown. */
 export function errorResponse(thrown: unknown): string {
-  return JSON.stringify({ error: errorOf(thrown) })
+  return JSON.stringify({ error: errorOf(thrown), isBug: isFromPlatform(thrown) || undefined })
+}
+
+/** Whether Node or a time limit has made an error. A code alone proves nothing, since applications use similar codes. */
+function isFromPlatform(thrown: unknown): boolean {
+  try {
+    if (isQuorateError(thrown)) return thrown.details['reason'] === 'unfinished'
+    const { syscall, requireStack, code } = thrown as Container
+    if (syscall !== undefined || requireStack !== undefined) return true
+    return typeof code === 'string' && String(thrown).startsWith(`Error [${code}]`)
+  } catch {
+    return false
+  }
+}
+
+/** Whether a response has the error of a bug. Any other error is taken for a deliberate refusal. */
+export function isBugResponse(response: string): boolean {
+  return BUG_NAMES.test(response) || response.endsWith('},"isBug":true}')
 }
 
 /** Like {@link errorResponse}, for a command that every replica runs. All releases must record the same response. */

@@ -2,7 +2,7 @@
 import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { Result } from '../batches/executor.ts'
-import { EXPIRED, RESPONSES_LENGTH_MAX, bytesOf } from './messages.ts'
+import { EARLY, EXPIRED, RESPONSES_LENGTH_MAX, bytesOf } from './messages.ts'
 
 const REQUESTS_MAX = 256
 /** The line for a request without a response, which has not run or may have run. The client sends it again, alone. */
@@ -63,10 +63,10 @@ export function requestBatcher(
     if (response.length > 1) return response
     const again = send(encodeUtf8(request), 1, options).then(decodeUtf8)
     if (response === AGAIN.notRun) return again
-    // The first attempt may have run. Passing on an error or `EXPIRED` would tell the client that the call has not run,
+    // The first attempt may have run. Passing on an error or a refusal would tell the client that the call has not run,
     // and the client could then repeat it in a new session.
     const result = await again.catch((error: Error) => error)
-    if (typeof result === 'string' && result !== EXPIRED) return result
+    if (typeof result === 'string' && result !== EXPIRED && result !== EARLY) return result
     throw new QuorateError('OUTCOME_UNKNOWN', 'the response was lost', { cause: result })
   }
 }

@@ -1,16 +1,20 @@
 // The caller's side of a program: numbers the calls of a session and retries them, so that each
-// takes effect only once. `machine.ts` describes the whole path of a command.
-import { QuorateError, decodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+// takes effect only once, and in call order. `machine.ts` describes the whole path of a command.
+import { QuorateError, abortError, decodeUtf8, exactJson, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
-import { timeoutOf, within } from '../../time/waiting.ts'
+import { answered, timeoutOf, within } from '../../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
-import { EXPIRED, POSTPONED, bytesOf } from './messages.ts'
+import { CallOrder } from './call-order.ts'
+import type { OrderedCall } from './call-order.ts'
+import { EARLY, EXPIRED, POSTPONED, bytesOf } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry } from '../../time/retry.ts'
 import type { Obstructed } from '../../time/retry.ts'
 
 /** Most concurrent calls of one client. */
 const CALLS_MAX = 65_536
+/** The longest wait of one attempt for an earlier command. */
+const TURN_MS_MAX = 60_000
 
 /** How a {@link SessionClient} reaches its group. */
 export interface SessionChannel {
@@ -21,9 +25,23 @@ export interface SessionChannel {
   /** Whether the caller is in a host's process. It then gets stacks, and may call internal commands. */
   readonly isFromHost?: boolean | undefined
   readonly replica?: Obstructed | undefined
+  /** The user as whom a remote client is signed in. */
+  readonly user?: (() => string | undefined) | undefined
+  /** Throws unless a command with an idempotency key may be sent now. */
+  readonly checkIdempotency?: (() => void) | undefined
   /** Sends a request once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
   send(request: string, options: CallOptions): Promise<string>
   query?: ((query: Uint8Array, options: CallOptions) => Promise<Uint8Array>) | undefined
+}
+
+/** A command across its attempts. */
+interface Command {
+  readonly place: OrderedCall
+  /** The JSON members that all attempts share. */
+  readonly members: string
+  readonly deadline: number
+  /** Set by the first attempt with an unknown outcome. */
+  pinnedSession: string | undefined
 }
 
 /** Calls the functions of one group. Its session opens with the first command. */
@@ -31,6 +49,7 @@ export class SessionClient {
   readonly #channel: SessionChannel
   /** The numbers of the calls in flight, ascending. */
   readonly #pending = new Set<number>()
+  readonly #order = new CallOrder()
   readonly #newCall: (query: string) => string
   #seq = 0
   #session: string | undefined
@@ -56,53 +75,35 @@ export class SessionClient {
     args: readonly unknown[],
     options: CallOptions = {},
     key?: string,
+    idempotencyKey?: string,
   ): Promise<unknown> {
     if (this.#pending.size >= CALLS_MAX) {
       throw new QuorateError('LIMIT_EXCEEDED', `${CALLS_MAX} commands are already in flight`, {
         retryable: true,
       })
     }
-    const invocation = this.#invocationOf(name, args, key)
-    const seq = ++this.#seq
-    // Set by the first attempt with an unknown outcome.
-    let pinnedSession: string | undefined
-    const attempt = async (left: CallOptions): Promise<string> => {
-      const { clock } = this.#channel
-      const deadline = clock.now() + timeoutOf(left)
-      const known = pinnedSession ?? this.#session
-      const session = known ?? (await this.#open(left))
-      // The floor lets the group drop earlier responses. It is the oldest call in flight, not this
-      // call: call 8 must not release the response that a retry of call 7 still needs.
-      const [floor = seq] = this.#pending
-      const rest =
-        known !== undefined
-          ? left
-          : { ...left, timeoutMs: Math.max(1, Math.ceil(deadline - clock.now())) }
-      const request = `{"type":"call","session":${JSON.stringify(session)},"seq":${seq},"floor":${floor},${invocation}}`
-      let response: string
-      try {
-        response = await this.#channel.send(request, rest)
-      } catch (error) {
-        if (isQuorateError(error, 'OUTCOME_UNKNOWN')) pinnedSession = session
-        throw error
-      }
-      if (response !== EXPIRED) return response
-      if (this.#session === session) this.#session = undefined
-      throw new QuorateError('SESSION_EXPIRED', 'the session was evicted', {
-        retryable: pinnedSession === undefined,
-      })
+    const { clock, replica, checkIdempotency } = this.#channel
+    const members = this.#headOf(idempotencyKey) + this.#invocationOf(name, args, key)
+    const deadline = clock.now() + timeoutOf(options)
+    const place = this.#order.add(key, ++this.#seq)
+    const command: Command = { place, members, deadline, pinnedSession: undefined }
+    const attempt = (left: CallOptions): Promise<string> => {
+      if (idempotencyKey !== undefined) checkIdempotency?.()
+      return this.#attempt(command, left)
     }
-    this.#pending.add(seq)
-    let response: string
+    this.#pending.add(place.seq)
+    let response: string | undefined
     try {
-      response = await retry(this.#channel.clock, name, options, attempt, this.#channel.replica)
+      response = await retry(clock, name, options, attempt, replica)
     } catch (cause) {
-      if (pinnedSession === undefined) throw cause
+      if (command.pinnedSession === undefined) throw cause
       // The last error describes only the last attempt. An earlier attempt may still take effect.
       const message = `${name} may have run: ${(cause as Error).message}`
       throw new QuorateError('OUTCOME_UNKNOWN', message, { cause })
     } finally {
-      this.#pending.delete(seq)
+      this.#pending.delete(place.seq)
+      if (response === undefined) this.#order.forgetBelow(this.#floor)
+      this.#order.remove(place, response !== undefined)
     }
     return parsedValueOf(response)
   }
@@ -120,6 +121,85 @@ export class SessionClient {
       unlessPostponed(decodeUtf8(await query(bytes, left))),
     )
     return parsedValueOf(response)
+  }
+
+  /**
+   * The floor lets the group drop earlier responses. It is the oldest call in flight: call 8 must
+   * not release the response that a retry of call 7 still needs.
+   */
+  get #floor(): number {
+    return this.#pending.values().next().value ?? this.#seq + 1
+  }
+
+  /** @param wasEarly - whether the command has just overtaken its predecessor, and would do so again */
+  async #attempt(command: Command, left: CallOptions, wasEarly = false): Promise<string> {
+    const { place } = command
+    const known = command.pinnedSession ?? this.#session
+    const session = known ?? (await this.#open(left))
+    let response: string
+    try {
+      if (place.previous !== undefined && (wasEarly || !place.previous.isSent))
+        response = await this.#sendInTurn(command, session, left)
+      else {
+        const hasWaited = known === undefined || wasEarly
+        const sending = this.#send(command, session, hasWaited ? this.#rest(command, left) : left)
+        this.#order.sent(place)
+        response = await sending
+      }
+    } catch (error) {
+      this.#order.failed(place)
+      if (isQuorateError(error, 'OUTCOME_UNKNOWN')) command.pinnedSession = session
+      throw error
+    }
+    if (response !== EXPIRED && response !== EARLY) return response
+    this.#order.failed(place)
+    if (response === EARLY) {
+      // Without a predecessor, the command waits for the floor, which commands of other keys hold back.
+      if (left.signal?.aborted || (wasEarly && place.previous === undefined)) throw notInTurn()
+      return this.#attempt(command, left, true)
+    }
+    if (this.#session === session) this.#session = undefined
+    throw new QuorateError('SESSION_EXPIRED', 'the session was evicted', {
+      retryable: command.pinnedSession === undefined,
+    })
+  }
+
+  /** Sends a command once its predecessor has been sent, or has ended. */
+  #sendInTurn(command: Command, session: string, left: CallOptions): Promise<string> {
+    const { place } = command
+    const ends = {
+      late: notInTurn,
+      aborted: () => abortError(left.signal as AbortSignal, 'the command'),
+      settled: () => void (place.resume = undefined),
+    }
+    const wait = this.#rest(command, { ...left, timeoutMs: TURN_MS_MAX })
+    const send = async (): Promise<string> =>
+      this.#send(command, session, this.#rest(command, left))
+    return answered<Promise<string>>(this.#channel.clock, wait, ends, (waiter) => {
+      place.resume = () => waiter.resolve(send())
+    }).then((response) => response)
+  }
+
+  #send({ place, members }: Command, session: string, options: CallOptions): Promise<string> {
+    const { seq, after = 0 } = place
+    const floor = this.#floor
+    const order = after >= floor ? `,"after":${after}` : ''
+    const request = `{${members},"session":${JSON.stringify(session)},"seq":${seq},"floor":${floor}${order}}`
+    return this.#channel.send(request, options)
+  }
+
+  /** The options of an attempt that has had to wait. */
+  #rest({ deadline }: Command, left: CallOptions): CallOptions {
+    const timeoutMs = Math.min(timeoutOf(left), deadline - this.#channel.clock.now())
+    return { ...left, timeoutMs: Math.max(1, Math.ceil(timeoutMs)) }
+  }
+
+  /** A gateway of release 0.4.0 would drop an idempotency key, so such a request has a type that it refuses. */
+  #headOf(idempotencyKey: string | undefined): string {
+    const madeBy = this.#channel.user?.()
+    if (idempotencyKey === undefined && madeBy === undefined) return '"type":"call",'
+    const type = idempotencyKey === undefined || this.#channel.isFromHost ? 'call' : 'idempotent'
+    return `${JSON.stringify({ type, idempotencyKey, madeBy }).slice(1, -1)},`
   }
 
   #invocationOf(name: string, args: readonly unknown[], key?: string): string {
@@ -147,6 +227,10 @@ export class SessionClient {
     if (this.#session !== undefined) return this.#session
     throw new QuorateError('TIMEOUT', 'the session was not opened in time')
   }
+}
+
+function notInTurn(): QuorateError {
+  return new QuorateError('UNAVAILABLE', 'an earlier command of this client has not finished')
 }
 
 /** The JSON members of an invocation. Made once, since the caller may change the arguments before a retry. */

@@ -5,6 +5,7 @@
 // the response without the stack, which keeps stacks out of retries, the replicated log and backups.
 import type { LogFields } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
+import { isBugResponse } from './messages.ts'
 import type { Invocation, Response } from './messages.ts'
 import type { Program } from '../program.ts'
 
@@ -19,8 +20,6 @@ interface Reporter {
 const STACK_LENGTH_MAX = 4_096
 const NAME_FIELDS = { command: 'command', timer: 'command', query: 'query', migration: 'key' }
 const LOG_EVERY_MS = 10_000
-/** The errors that JavaScript itself and assertions throw. Any other error is taken for a deliberate refusal. */
-const UNEXPECTED = /^\{"error":\{"name":"(Type|Range|Reference|Syntax|URI|Eval|Assertion)Error"/
 
 /** A function that has thrown. */
 export interface Failure {
@@ -56,7 +55,7 @@ export function stackOf(thrown: unknown): string | undefined {
 
 /** Adds the stack of an unexpected error to its response, if the caller is a host. */
 export function withStack(response: string, call: Invocation, thrown: unknown): string {
-  if (call.isFromHost !== true || !UNEXPECTED.test(response)) return response
+  if (call.isFromHost !== true || !isBugResponse(response)) return response
   return JSON.stringify({ ...(JSON.parse(response) as Response), stack: stackOf(thrown) })
 }
 
@@ -64,7 +63,7 @@ export function withStack(response: string, call: Invocation, thrown: unknown): 
 export function logFailure(context: Reporter, { kind, name, failure, thrown }: Failure): void {
   const { host, logFields, machine } = context
   const level =
-    kind === 'timer' || kind === 'migration' || UNEXPECTED.test(failure) ? 'error' : 'debug'
+    kind === 'timer' || kind === 'migration' || isBugResponse(failure) ? 'error' : 'debug'
   const functions = machine.program[kind === 'query' ? 'queries' : 'commands']
   // Callers can invent any number of names.
   const key = `${level}/${kind}/${Object.hasOwn(functions, name) ? name : ''}`

@@ -52,7 +52,7 @@ export function stoppedError(
   option: keyof TimeLimits = 'functionTimeoutMs',
 ): QuorateError {
   const message = `${what} did not finish within ${limits[option]} ms, and has changed nothing; look for an endless loop, or raise ${option}`
-  return new QuorateError('LIMIT_EXCEEDED', message)
+  return new QuorateError('LIMIT_EXCEEDED', message, { details: { reason: 'unfinished' } })
 }
 
 export function isStop(error: unknown): boolean {
@@ -62,5 +62,5 @@ export function isStop(error: unknown): boolean {
 /** Nobody can tell whether the function would have finished, or has even caused the failure of its host. */
 export function interruptedError(what: string): QuorateError {
   const message = `${what} was slow, and its host failed while running it; it has changed nothing, and gets no further attempt in case it is endless`
-  return new QuorateError('LIMIT_EXCEEDED', message)
+  return new QuorateError('LIMIT_EXCEEDED', message, { details: { reason: 'unfinished' } })
 }

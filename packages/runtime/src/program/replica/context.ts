@@ -29,7 +29,7 @@ export interface ProgramEnvironment {
    * Throws if there is no space for `bytes` more: the growth of the current batch, or the copy that a migration needs.
    * A time limit can stop it anywhere, so it must leave any request to a microtask.
    */
-  checkGrowth?(bytes: number): void
+  checkGrowth?(bytes: number, isEndUser?: boolean): void
   /** A function has run on this host, and its result counts. */
   onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void
 }

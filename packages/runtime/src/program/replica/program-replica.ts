@@ -353,7 +353,7 @@ export class ProgramReplica {
    * wakes a hibernating group, which would otherwise not replace a dead leader.
    */
   #timerDueInMs(): number {
-    const { nextAt } = this.machine.timers
+    const nextAt = Math.min(this.machine.timers.nextAt, this.machine.callers.nextExpiry)
     if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
     const nowMs = this.#context.timeMs?.()
     if (nowMs === undefined) return POLL_MS

@@ -5,6 +5,7 @@ import type { LogIndex, NodeId } from '@quorate/core'
 import type { Change } from '../../json/changes.ts'
 import { bytesOf } from '../calls/messages.ts'
 import type { Request } from '../calls/messages.ts'
+import type { Row, Table } from '../store/callers/caller-tables.ts'
 
 /** Room in an entry for its header. */
 const HEADER_BYTES = 256
@@ -14,6 +15,7 @@ export type Step =
   | Change
   | readonly [type: 'open', nonce: string]
   | readonly [type: 'respond', session: string, seq: number, floor: number, response: string]
+  | readonly [type: 'row', table: Table, id: string, row: Row]
   | readonly [type: 'version', version: number, initial: object]
 
 /** Starts the replication of effects, and later adds the new fields of `initial` to the state. */

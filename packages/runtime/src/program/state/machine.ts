@@ -67,6 +67,7 @@ import {
 import type { CallRequest, Invocation, Request, Response } from '../calls/messages.ts'
 import { invokeUnguarded } from '../program.ts'
 import type { Program } from '../program.ts'
+import { CallerTables } from '../store/callers/caller-tables.ts'
 import { RecordIndex } from '../store/records/record-index.ts'
 import { needsMigration } from '../store/records/record.ts'
 import type { Placement } from './placement.ts'
@@ -113,7 +114,7 @@ export interface Ledger {
 
 /**
  * A snapshot. Format 1 is that of release 0.2.0. Format 2 adds `ledger` and `timers`. In format 3,
- * `state` holds records.
+ * `state` holds records. Formats 4 and 5 are 2 and 3 with the tables of callers.
  */
 interface Saved {
   readonly format: number
@@ -129,6 +130,7 @@ export class ProgramMachine implements StateMachine {
   tree: Tree = new Tree()
   timers: TimersAndTasks = new TimersAndTasks({})
   records: RecordIndex = new RecordIndex(this.tree, this.timers)
+  callers: CallerTables = new CallerTables(this.tree)
   sessions: Sessions = new Sessions()
   /** `undefined` while the group is unused, or replays commands. */
   ledger: Ledger | undefined
@@ -272,6 +274,7 @@ export class ProgramMachine implements StateMachine {
     if (ledger !== undefined) {
       const format = this.form.snapshotFormat
       const saved = { format, sessions, ledger, state, timers: tree.root['timers'] }
+      Object.assign(saved, this.callers.save(format))
       return tree.captured((capture) => encodeTree(capture, saved))
     }
     // Replayed commands bypass the tree, so its captures and its index do not hold.
@@ -287,13 +290,17 @@ export class ProgramMachine implements StateMachine {
     const tree = await decodeTree(inTurns(this.#clock, chunks))
     const { root } = tree
     const { format, sessions, ledger } = root as unknown as Saved
-    if (!(ledger === undefined ? [1] : [2, 3]).includes(format)) throw unknownFormat('snapshot')
-    if (root['state'] !== null) this.#checkForm(format === 3 ? 'perKey' : 'initial')
+    if (!(ledger === undefined ? [1] : [2, 3, 4, 5]).includes(format))
+      throw unknownFormat('snapshot')
+    if (root['state'] !== null) this.#checkForm(format === 3 || format === 5 ? 'perKey' : 'initial')
     for (const key of ['format', 'sessions', 'ledger']) tree.put(root, key, undefined)
     if (root['state'] === null) tree.put(root, 'state', this.#unusedState())
     const timers = new TimersAndTasks((root['timers'] ?? {}) as StoredTimers)
     const records = new RecordIndex(tree, timers)
     await this.form.load(records, this.#clock)
+    const callers = new CallerTables(tree)
+    await callers.load(this.#clock)
+    this.callers = callers
     Object.assign(this, { tree, ledger, timers, records, sessions: new Sessions(sessions) })
     this.reportRecord(undefined)
     this.onChange()
@@ -416,6 +423,9 @@ export class ProgramMachine implements StateMachine {
       case 'respond':
         this.sessions.record(step[1], step[2], step[3], step[4])
         return
+      case 'row':
+        this.callers.put(step[1], step[2], step[3])
+        return
       case 'version': {
         const initial = copyOf(step[2] as Container, 'initial')
         assert(step[1] >= this.version, 'a batch never lowers the version of a state')
@@ -487,6 +497,7 @@ export class ProgramMachine implements StateMachine {
     tree.put(tree.root, 'state', state)
     tree.put(tree.root, 'timers', timers)
     this.tree = tree
+    this.callers = new CallerTables(tree)
     this.timers = new TimersAndTasks(timers as StoredTimers)
     this.records = new RecordIndex(tree, this.timers)
     this.ledger = { version, revision, initial }

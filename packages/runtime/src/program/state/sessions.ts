@@ -5,7 +5,7 @@
 // for. Responses below the floor are dropped. For a session with floor 5 and a response to call 6:
 //
 //   call 4   refused: a delayed duplicate, which may have run although no response is stored
-//   call 5   runs: calls of one session are concurrent, and may arrive in any order
+//   call 5   runs: calls to different keys are concurrent, and may arrive in any order
 //   call 6   gets the stored response
 //
 // A call of an unknown session is refused too, and never opens it. The session may have been
@@ -79,6 +79,11 @@ export class Sessions {
   /** Whether a call may still run, or has its response here. */
   accepts(id: string, seq: number): boolean {
     return seq >= (this.#sessions.get(id)?.floor ?? Infinity)
+  }
+
+  /** Whether a call has not run, and still could. */
+  awaits(id: string, seq: number): boolean {
+    return this.accepts(id, seq) && this.#sessions.get(id)?.responses.has(seq) === false
   }
 
   /** The response to a call that has run. */

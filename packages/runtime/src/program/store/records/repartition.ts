@@ -2,7 +2,7 @@
 //
 // Records are copied as they are, with their versions, timers and tasks. Every new shard gets the highest version among
 // the old shards, and migrates older records as usual. Sessions are left out, since each belongs to an old shard: a client
-// opens a new session, and a call that was in flight fails with `OUTCOME_UNKNOWN`.
+// opens a new session, and a call that was in flight fails with `OUTCOME_UNKNOWN`. The rows of callers follow their keys.
 import type { Partitioner, ShardId } from '@quorate/core'
 import { ItemReader, LINE_SIZE } from '../../../json/snapshot.ts'
 import type { Item } from '../../../json/snapshot.ts'
@@ -10,6 +10,7 @@ import { emptyLike, footprint, withoutPrototypes } from '../../../json/values.ts
 import type { Container } from '../../../json/values.ts'
 import type { Ledger } from '../../state/machine.ts'
 import { Sessions } from '../../state/sessions.ts'
+import { TABLES, partsOf } from '../callers/caller-tables.ts'
 
 /** The text for one new shard. Its last line is still open. */
 interface Output {
@@ -26,6 +27,7 @@ export class Repartition {
   readonly #partitioner: Pick<Partitioner, 'shardOf'>
   readonly #outputs = new Map<ShardId, Output>()
   #ledger: Ledger | undefined
+  #hasTables = false
   // The other fields belong to the snapshot that is being read.
   #reader = new ItemReader()
   #sizes: number[] = []
@@ -33,6 +35,8 @@ export class Repartition {
   #parents: Container[] = []
   #rootMember = ''
   #shard: ShardId = 0
+  /** The member of the root that each new shard's last item belongs to. */
+  readonly #members = new Map<ShardId, string>()
 
   constructor(partitioner: Pick<Partitioner, 'shards' | 'shardOf'>) {
     this.#partitioner = partitioner
@@ -46,6 +50,7 @@ export class Repartition {
   /** Starts an old snapshot. If the previous one has not ended, the caller must discard what it has taken of it. */
   begin(): void {
     this.take()
+    this.#members.clear()
     this.#reader = new ItemReader()
     this.#sizes = [...this.sizes]
     this.#parents = [emptyLike({})]
@@ -75,7 +80,8 @@ export class Repartition {
   lastLine(): string {
     const [ledger, sessions] = [this.#ledger, new Sessions().save()]
     if (ledger === undefined) return lineOf({ format: 1, sessions, state: null })
-    return lineOf({ format: 3, sessions, ledger, timers: {} })
+    const tables = this.#hasTables && { format: 5, receipts: {}, charges: {} }
+    return lineOf({ format: 3, sessions, ledger, timers: {}, ...tables })
   }
 
   #readItem(item: Item): void {
@@ -84,14 +90,21 @@ export class Repartition {
     this.#parents[depth + 1] = value as Container
     if (depth === 0) this.#rootMember = key
     if (this.#rootMember === 'ledger') parent[key] = withoutPrototypes(value)
-    if (this.#rootMember !== 'state') return
+    const isTable = TABLES.some((table) => table === this.#rootMember)
+    if (this.#rootMember !== 'state' && !isTable) return
+    this.#hasTables ||= isTable
     if (depth === 0) {
       // A small state is a single item.
       for (const record of Object.entries(value ?? {})) this.#readItem([1, ...record])
       return
     }
     // Deeper items are the members of a large record, and follow it.
-    if (depth === 1) this.#shard = this.#partitioner.shardOf(key)
+    if (depth === 1)
+      this.#shard = this.#partitioner.shardOf(isTable ? (partsOf(key)[0] ?? '') : key)
+    if (this.#hasTables && this.#members.get(this.#shard) !== this.#rootMember) {
+      this.#members.set(this.#shard, this.#rootMember)
+      this.#write(JSON.stringify([0, this.#rootMember, {}] satisfies Item))
+    }
     this.#sizes[this.#shard] = (this.#sizes[this.#shard] ?? 0) + footprint(parent, key, value)
     this.#write(JSON.stringify(item))
   }

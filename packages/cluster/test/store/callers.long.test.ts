@@ -1,0 +1,228 @@
+// Idempotency keys, and what end users may store and see.
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import {
+  ApplicationError,
+  connectStore,
+  defineStore,
+  hostStore,
+  serveEndUsers,
+  withTasks,
+} from '../../src/index.ts'
+import type { Cluster, EndUserLimits, RemoteStoreOptions } from '../../src/index.ts'
+import { testStore } from '../../src/testing.ts'
+import { listenerOf, machineOf, simulated } from '../support/world.ts'
+import type { World } from '../support/world.ts'
+
+const DAY_MS = 86_400_000
+const once = (idempotencyKey: string) => ({ idempotencyKey })
+
+function fail(_: unknown, how: string): never {
+  if (how === 'file') readFileSync('/secret/missing')
+  if (how === 'bug') throw new TypeError('secret')
+  throw Object.assign(new Error('sold out'), { code: 'EMPTY' })
+}
+
+const notesOf = (shards: number) =>
+  defineStore({
+    name: 'notes',
+    shards,
+    perKey: { count: 0, text: '' },
+    commands: {
+      add: (note, _tag?: unknown) => ++note.count,
+      take(note, isBug: boolean) {
+        if (note.count === 0) throw isBug ? new TypeError('empty') : new ApplicationError('empty')
+        return --note.count
+      },
+      write: (note, length: number) => (note.text = 'x'.repeat(length)),
+      remove() {
+        this.delete()
+      },
+      expire() {
+        this.schedule('t', 100, 'remove')
+      },
+      forward() {
+        this.task('send', [])
+      },
+      fail,
+    },
+    queries: { count: (note) => note.count, failing: fail },
+  })
+const notes = notesOf(1)
+
+const serving =
+  (limits: EndUserLimits = {}, definition = notes) =>
+  async (cluster: Cluster) => {
+    const store = hostStore(cluster, definition)
+    const listener = listenerOf(cluster)
+    await serveEndUsers({
+      cluster,
+      stores: [store],
+      listener,
+      limits,
+      authenticate: (user) => ({ user }),
+    })
+    return store
+  }
+
+let clients = 0
+function connect({ sim }: World<unknown>, token: RemoteStoreOptions['token'], host = 'a') {
+  const { clock, random, dialer } = sim.client(`client-${++clients}`)
+  return connectStore<typeof notes>('notes', host, { clock, random, dialer, token })
+}
+
+test('an idempotency key returns the first response for a day, to its user and for its arguments', async () => {
+  const store = testStore(notes)
+  const ada = store.as('ada').key('k', once('1'))
+  expect([await ada.add({ a: 1, b: 2 }), await ada.add({ b: 2, a: 1 })]).toEqual([1, 1])
+  await expect(ada.add({ a: 2, b: 2 })).rejects.toMatchObject({ code: 'CONFLICT' })
+  expect(await store.as('bob').key('k', once('1')).add()).toBe(2)
+  await expect(store.as('bob').key('k', once('1')).remove()).rejects.toThrow('another command')
+  expect(await store.as('ada').key('other', once('1')).add()).toBe(1)
+  await store.key('k').remove()
+  await store.advance(DAY_MS - 1)
+  expect([await ada.add({ a: 1, b: 2 }), await ada.count()]).toEqual([1, 0])
+  await store.advance(60_001)
+  expect([await ada.add(), await ada.count()]).toEqual([1, 1])
+  for (const key of ['', 'x'.repeat(1_025), 7 as never])
+    expect(() => store.key('k', once(key))).toThrow('1 to 1024 characters')
+})
+
+test('a repeat gets a refusal again, but runs again after a bug', async () => {
+  const store = testStore(notes)
+  const take = (isBug: boolean) => store.key('k', once(`${isBug}`)).take(isBug)
+  for (const isBug of [false, true]) await expect(take(isBug)).rejects.toThrow('empty')
+  await store.key('k').add()
+  await expect(take(false)).rejects.toThrow('empty')
+  expect(await take(true)).toBe(0)
+})
+
+test('a task that is retried changes another key once', async () => {
+  const results: number[] = []
+  const store = testStore(
+    withTasks(notes, {
+      async send() {
+        results.push(await this.use(notes).key('to', once(this.idempotencyKey)).add())
+        if (this.attempt < 3) throw new Error('flaky')
+      },
+    }),
+  )
+  await store.key('from').forward()
+  await store.advance(60_000)
+  expect(results).toEqual([1, 1, 1])
+})
+
+test('an idle shard deletes expired receipts', () => {
+  let aheadMs = 0
+  const open = (cluster: Cluster) => {
+    cluster.timeMs = () => cluster.host.clock.wallNow() + aheadMs
+    return hostStore(cluster, notes)
+  }
+  return simulated(open, async ({ on, pass }) => {
+    const { part } = on('a')
+    const repeats = Array.from({ length: 100 }, (_, at) => part.key('k', once(`${at >> 1}`)).add())
+    expect((await Promise.all(repeats)).at(-1)).toBe(50)
+    await pass(500)
+    expect(machineOf(part).tree.bytes).toBeGreaterThan(10_000)
+    aheadMs = 2 * DAY_MS
+    await pass(6_000)
+    expect(machineOf(part).tree.bytes).toBeLessThan(2_000)
+  })
+})
+
+test('idempotency keys and charges survive a restore, also into other shards', async () => {
+  const chunks: Uint8Array[] = []
+  const keys = Array.from({ length: 12 }, (_, at) => `key-${at}`)
+  const limits = { bytesPerShardMax: 100_000 }
+  await simulated(serving(limits, notesOf(2)), async (world) => {
+    const ada = await connect(world, 'ada')
+    for (const key of keys) await ada.key(key, once('1')).add()
+    await ada.key('large').write(80_000)
+    await world.on('a').part.key('long', once('1')).write(70_000)
+    for await (const chunk of world.on('a').cluster.backup({ compress: false })) chunks.push(chunk)
+  })
+  for (const shards of [2, 3])
+    await simulated(serving(limits, notesOf(shards)), async (world) => {
+      await world.on('a').cluster.restore(async function* () {
+        yield* chunks
+      })
+      const ada = await connect(world, 'ada')
+      for (const key of keys)
+        expect([await ada.key(key, once('1')).add(), await ada.key(key).count()]).toEqual([1, 1])
+      await expect(ada.key('large').write(110_000)).rejects.toThrow('a user is limited')
+      await expect(world.on('b').part.key('long', once('1')).add()).rejects.toThrow('another')
+    })
+})
+
+test('the bytes of a user are limited through all hosts, and released whoever deletes them', () =>
+  simulated(serving({ bytesPerShardMax: 10_000 }), async (world) => {
+    const [ada, again, bob] = await Promise.all([
+      connect(world, 'ada'),
+      connect(world, 'ada', 'b'),
+      connect(world, 'bob'),
+    ])
+    const writes = await Promise.allSettled(['1', '2'].map((key) => ada.key(key).write(6_000)))
+    expect(writes).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'LIMIT_EXCEEDED' } }])
+    await expect(again.key('2').write(6_000)).rejects.toThrow('limited to 10000 stored bytes')
+    // The stored response is as large as the text.
+    await expect(ada.key('2', once('1')).write(2_000)).rejects.toThrow('limited')
+    await bob.key('3').write(6_000)
+    await bob.key('1').write(0)
+    await ada.key('2').write(6_000)
+    await world.on('a').part.key('1').remove()
+    await ada.key('2').expire()
+    await world.pass(1_000)
+    expect(machineOf(world.on('a').part).callers.bytesOf('ada')).toBe(0)
+    const refusals = Array.from({ length: 50 }, (_, at) => ada.key('4', once(`${at}`)).take(false))
+    expect((await Promise.allSettled(refusals)).at(-1)).toMatchObject({
+      reason: { code: 'LIMIT_EXCEEDED' },
+    })
+    expect(await world.on('a').cluster.admin.verify({ restore: false })).toMatchObject([
+      { problems: [] },
+    ])
+  }))
+
+test('end users leave a part of the quota to others, and see neither hosts nor bugs', () =>
+  simulated(
+    serving(),
+    async (world) => {
+      const [ada, { part }] = [await connect(world, 'ada'), world.on('a')]
+      await ada.key('k').write(950_000)
+      await expect(ada.key('more').add()).rejects.toMatchObject({
+        code: 'NO_SPACE',
+        message: 'the store cannot serve this request now',
+      })
+      expect(await part.key('more').add()).toBe(1)
+      const watched = (how: string) => ada.watch.key('k').failing(how).next()
+      for (const call of [ada.key('k').fail, ada.key('k').failing, watched]) {
+        for (const how of ['file', 'bug'])
+          await expect(call(how)).rejects.toThrow(/^the function has failed; see the host's log$/)
+        await expect(call('refusal')).rejects.toMatchObject({ code: 'EMPTY', message: 'sold out' })
+      }
+      await expect(part.key('k').fail('file')).rejects.toThrow('/secret')
+    },
+    'raft',
+    { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },
+  ))
+
+test('a waiting command does not run as the next user of its client', () =>
+  simulated(serving(), async (world) => {
+    let user = 'ada'
+    const note = (await connect(world, () => user)).key('k', { timeoutMs: 30_000 })
+    await note.add()
+    world.sim.crash('a')
+    await world.pass(15_000)
+    const waiting = note.add().catch((error: unknown) => error)
+    user = 'bob'
+    await world.start('a')
+    expect(await waiting).toMatchObject({ message: expect.stringContaining('another user') })
+    expect(await note.add()).toBe(2)
+  }))
+
+test('commands above the rate limit keep their order and the rate', () =>
+  simulated(serving(), async (world) => {
+    const note = (await connect(world, 'ada')).key('k')
+    const calls: Promise<number>[] = []
+    for (; calls.length < 700; await world.pass(1)) calls.push(note.add())
+    expect(await Promise.all(calls)).toEqual(calls.map((_, at) => at + 1))
+  }))

@@ -1,0 +1,54 @@
+// The tables of callers as a batch sees them: the applied rows, and those that the batch has written. Rows are written
+// only after a function has ended, so they never need a rollback.
+import { footprint } from '../../../json/values.ts'
+import type { BatchWrites } from '../../batches/batch-writes.ts'
+import type { Step } from '../../state/entries.ts'
+import { chargeOf, partsOf, setMember } from './caller-tables.ts'
+import type { CallerTables, Row, Table } from './caller-tables.ts'
+
+export class CallerRows {
+  readonly #tables: CallerTables
+  readonly #writes: BatchWrites
+  /** The two tables have no id in common. */
+  readonly #rows = new Map<string, Row>()
+  readonly #bytesByUser = new Map<string | null, number>()
+  readonly #chargesByKey = new Map<string | null, Set<string>>()
+
+  constructor(tables: CallerTables, writes: BatchWrites) {
+    this.#tables = tables
+    this.#writes = writes
+  }
+
+  get exist(): boolean {
+    return this.#rows.size > 0 || this.#tables.exist
+  }
+
+  get(table: Table, id: string): Row {
+    const written = this.#rows.get(id)
+    return written === undefined ? this.#tables.get(table, id) : written
+  }
+
+  bytesOf(user: string | null): number {
+    return this.#bytesByUser.get(user) ?? this.#tables.bytesOf(user)
+  }
+
+  hasChargesOn(key: string | null): boolean {
+    return this.#chargesByKey.has(key) || this.#tables.chargesOn(key) !== undefined
+  }
+
+  /** May repeat ids, and include those of deleted rows. */
+  chargesOn(key: string | null): string[] {
+    return [...(this.#tables.chargesOn(key) ?? []), ...(this.#chargesByKey.get(key) ?? [])]
+  }
+
+  put(table: Table, id: string, row: Row): void {
+    const [key, user] = partsOf(id)
+    const before = this.get(table, id)
+    this.#bytesByUser.set(user, this.bytesOf(user) + chargeOf(id, row) - chargeOf(id, before))
+    this.#rows.set(id, row)
+    if (table === 'charges') setMember(this.#chargesByKey, key, id, row !== null)
+    this.#writes.add(JSON.stringify(['row', table, id, row] satisfies Step))
+    this.#writes.growth +=
+      footprint({}, id, row ?? undefined) - footprint({}, id, before ?? undefined)
+  }
+}

@@ -1,0 +1,52 @@
+// Runs a command once per idempotency key. Its receipt is in the same batch as its changes, so no state has only one of them.
+import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { isContainer } from '../../../json/values.ts'
+import type { CommandRunner } from '../../batches/command-runner.ts'
+import { errorResponse, isBugResponse } from '../../calls/messages.ts'
+import type { CallRequest } from '../../calls/messages.ts'
+import { sha256 } from '../tasks/sha256.ts'
+import { chargeOf, rowId } from './caller-tables.ts'
+import type { Receipt } from './caller-tables.ts'
+
+const MINUTE_MS = 60_000
+const TTL_MS = 24 * 60 * MINUTE_MS
+
+/** Returns the stored response, or runs the command. Throws if the time is unknown. */
+export function invokeOnce(
+  runner: CommandRunner,
+  call: CallRequest,
+  idempotencyKey: string,
+): string {
+  const rows = runner.callers
+  const id = rowId(call.key ?? null, call.user ?? null, idempotencyKey)
+  const [nowMs, digest] = [runner.requireTime(), digestOf(call)]
+  const stored = rows.get('receipts', id) as Receipt | null
+  if (stored !== null && stored[0] > nowMs) return stored[1] === digest ? stored[2] : conflict()
+  const expiresAt = Math.ceil((nowMs + TTL_MS) / MINUTE_MS) * MINUTE_MS
+  const response = runner.invoke('command', call, 0, (given) =>
+    isFinal(given) ? chargeOf(id, [expiresAt, digest, given]) : 0,
+  )
+  if (isFinal(response)) rows.put('receipts', id, [expiresAt, digest, response])
+  return response
+}
+
+/** A command that has met a bug or a limit has changed nothing, and a repeat may succeed once that is corrected. */
+function isFinal(response: string): boolean {
+  return !isBugResponse(response) && !response.startsWith('{"error":{"name":"QuorateError"')
+}
+
+/** Ignores the order of members, which many JSON libraries do not keep. */
+function digestOf({ name, args }: CallRequest): string {
+  const json = JSON.stringify([name, args], (_, value: unknown) =>
+    isContainer(value) && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : value,
+  )
+  return sha256(encodeUtf8(json)).slice(0, 32)
+}
+
+function conflict(): string {
+  const message =
+    'this idempotency key was used for another command or other arguments; use a new key for each operation'
+  return errorResponse(new QuorateError('CONFLICT', message))
+}

@@ -1,0 +1,106 @@
+// The order of one client's commands, over a channel that loses, delays and repeats messages.
+import { QuorateError, createRandom, decodeUtf8, encodeUtf8, systemClock } from '@quorate/core'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Batch } from '../../src/program/batches/batch.ts'
+import { EARLY, EXPIRED } from '../../src/program/calls/messages.ts'
+import { linesOf, requestBatcher } from '../../src/program/calls/request-batcher.ts'
+import type { SendRequests } from '../../src/program/calls/request-batcher.ts'
+import { SessionClient } from '../../src/program/calls/session-client.ts'
+import { programOf } from '../../src/program/program.ts'
+import { LocalProgram } from '../../src/program/store/local-program.ts'
+
+const seed = Number(process.env['SOAK_SEED'] ?? 1)
+const commands = { push: (state: number[], value: number) => state.push(value) }
+
+function setUp(send: (deliver: () => Uint8Array) => ReturnType<SendRequests>) {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const [clock, random] = [
+    { ...systemClock(), now: () => Date.now(), setTimer },
+    createRandom(seed),
+  ]
+  const placement = { shard: 0, shardOf: () => 0 }
+  const context = { clock, random, placement, onChange() {}, onFailure() {} }
+  const local = new LocalProgram(programOf({ initial: [], commands }), context)
+  const run = (message: Uint8Array) =>
+    encodeUtf8(
+      linesOf(message)
+        .map((line) => local.run(line))
+        .join('\n'),
+    )
+  const batched = requestBatcher((message) => send(() => run(message)), 1_000_000)
+  const client = new SessionClient({ clock, random, initial: [], send: batched })
+  return { local, client, applied: () => local.machine.state as unknown as number[] }
+}
+
+function setTimer(delayMs: number, run: () => void) {
+  const timer = setTimeout(run, delayMs)
+  return { cancel: () => clearTimeout(timer) }
+}
+
+const pass = (ms: number) => new Promise<void>((resolve) => void setTimer(ms, resolve))
+const lost = () => new QuorateError('OUTCOME_UNKNOWN', 'lost')
+
+test(`commands to a key apply once and in call order, also after some were given up (SOAK_SEED=${seed})`, async () => {
+  const random = createRandom(seed)
+  const { client, applied } = setUp(async (deliver) => {
+    if (random.below(6) > 0) return pass(random.below(20)).then(deliver)
+    setTimer(random.below(200), deliver)
+    throw lost()
+  })
+  const calls: Promise<string>[] = []
+  for (let n = 0; n < 900; n++) {
+    const options = { timeoutMs: random.below(3) === 0 ? 1 + random.below(10) : 60_000 }
+    const failed = ({ code }: QuorateError) => (options.timeoutMs === 60_000 ? 'stuck' : code)
+    calls.push(client.call('push', [n], options, `k${n % 3}`).then(() => 'ok', failed))
+    await vi.advanceTimersByTimeAsync(random.below(12))
+  }
+  await vi.runAllTimersAsync()
+  const outcomes = await Promise.all(calls)
+  expect(new Set(outcomes)).toEqual(new Set(['ok', 'OUTCOME_UNKNOWN', 'TIMEOUT']))
+  const expected = outcomes.flatMap((outcome, n) =>
+    outcome === 'ok' || (outcome === 'OUTCOME_UNKNOWN' && applied().includes(n)) ? [n] : [],
+  )
+  for (const key of [0, 1, 2])
+    expect(applied().filter((n) => n % 3 === key)).toEqual(expected.filter((n) => n % 3 === key))
+})
+
+test('the commands behind a lost one are sent again together, and other keys do not wait', async () => {
+  let messages = 0
+  const { client, applied } = setUp(async (deliver) => {
+    if (++messages !== 2) return deliver()
+    await pass(1_000)
+    throw lost()
+  })
+  const calls = [client.call('push', [0], {}, 'k')]
+  await vi.advanceTimersByTimeAsync(1)
+  for (let n = 1; n < 100; n++) calls.push(client.call('push', [n], {}, 'k'))
+  expect(await client.call('push', [-1], {}, 'other')).toBe(1)
+  await Promise.all([...calls, vi.runAllTimersAsync()])
+  expect(applied()).toEqual(Array.from({ length: 101 }, (_, at) => at - 1))
+  expect(messages).toBe(4)
+})
+
+test('a batch refuses a command before its predecessor, and an abandoned one after its successor', () => {
+  const { local } = setUp(async (deliver) => deliver())
+  local.run('{"type":"open","nonce":7}')
+  const batch = new Batch(local, 0)
+  const run = (seq: number, floor: number, after?: number) =>
+    batch.run({ type: 'call', session: '1-7', seq, floor, after, name: 'push', args: [seq] })
+  expect([run(2, 1, 1), run(2, 2), run(1, 1), run(3, 2, 2)]).toEqual([
+    EARLY,
+    '{"value":1}',
+    EXPIRED,
+    '{"value":2}',
+  ])
+})
+
+test('a command whose response was lost stays unknown if its retry is early', async () => {
+  const send = requestBatcher(
+    async (message) => encodeUtf8(decodeUtf8(message) === 'b' ? EARLY : '{}\n?'),
+    1_000,
+  )
+  await expect(Promise.all([send('a', {}), send('b', {})])).rejects.toMatchObject({
+    code: 'OUTCOME_UNKNOWN',
+  })
+})
