@@ -92,7 +92,7 @@ test('a step or snapshot of a newer release stops the replica', async () => {
   const { machine, apply } = declared()
   expect(() => apply({ type: 'page', base: 1 }, '[["new"]]\n')).toThrow('newer release')
   const chunks = Array.from(machine.snapshot(), (chunk) =>
-    encodeUtf8(decodeUtf8(chunk).replace(/("format"\D+)2/, '$14')),
+    encodeUtf8(decodeUtf8(chunk).replace(/("format"\D+)2/, '$19')),
   )
   await expect(machine.restore(Readable.from(chunks))).rejects.toThrow('newer release')
 })
