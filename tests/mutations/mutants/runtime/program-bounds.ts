@@ -128,7 +128,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'program-bounds-refusal-stack',
     file: `${source}/calls/stacks.ts`,
-    find: ' || !UNEXPECTED.test(response)',
+    find: ' || !isBugResponse(response)',
     replace: '',
     breaks: 'A refusal has no stack.',
     killedBy: [{ file: bounds, name: 'a stack' }],
@@ -160,7 +160,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'program-bounds-log-refusal',
     file: `${source}/calls/stacks.ts`,
-    find: 'UNEXPECTED.test(failure)',
+    find: 'isBugResponse(failure)',
     replace: 'true',
     breaks: 'The refusal of a call is not logged as an error.',
     killedBy: [{ file: bounds, name: 'the log' }],

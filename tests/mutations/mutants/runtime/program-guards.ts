@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'program-guards-no-quota',
     file: `${source}/batches/command-runner.ts`,
-    find: 'writes.growth - before.growth > freed',
+    find: 'writes.growth + extra - before.growth > freed',
     replace: 'false',
     breaks: 'Growth needs space.',
     killedBy: [{ file: batches, name: 'a timer is postponed' }],
