@@ -12,8 +12,10 @@ export function recoveryOf(algorithms: Algorithms): ConsensusRecovery {
         ...state,
         hardState: inner,
       })
-      // A replica of a later era has every committed entry of earlier eras (rule 4).
-      const rank = [era.number, ...status.rank]
+      // A replica of a later era has every committed entry of earlier eras (rule 4). In era 0, the
+      // rank must compare with those of hosts that run the algorithm on its own.
+      const rank =
+        era.number === 0 ? status.rank : [Number.MAX_SAFE_INTEGER, era.number, ...status.rank]
       return {
         ...status,
         rank,

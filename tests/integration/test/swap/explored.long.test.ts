@@ -10,6 +10,7 @@ import { sampledCases } from '../simulation/sample.ts'
 import { electA, requestSwap, statusOf } from './cores.ts'
 
 const BOUNDS: readonly [string, Partial<ExploreOptions<unknown>>][] = [
+  ['two voters and a crash', { members: { voters: ['a', 'b'] }, persistAtOnce: true, crashes: 1 }],
   [
     'two voters, a crash and a timeout',
     { members: { voters: ['a', 'b'] }, persistAtOnce: true, crashes: 1, timeouts: 1 },
@@ -18,10 +19,7 @@ const BOUNDS: readonly [string, Partial<ExploreOptions<unknown>>][] = [
     'two voters, separate writes and a read',
     { members: { voters: ['a', 'b'] }, reads: 1, timeouts: 1 },
   ],
-  [
-    'three voters, a crash and a timeout',
-    { persistAtOnce: true, crashes: 1, timeouts: 1, messagesMax: 4 },
-  ],
+  ['three voters, a crash and a timeout', { persistAtOnce: true, crashes: 1, timeouts: 1 }],
 ]
 
 describe.each<[string, ConsensusFactory, ConsensusFactory]>([
@@ -39,6 +37,8 @@ describe.each<[string, ConsensusFactory, ConsensusFactory]>([
         timeouts: 0,
         proposals: 1,
         epochMax: Infinity,
+        // Raft needs one more message in flight to commit after the seal.
+        messagesMax: bounds.members ? 6 : 4 + Number(to === 'raft'),
         statesMax: 400_000,
         prepare(cores) {
           electA(cores)
