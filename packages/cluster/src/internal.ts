@@ -182,7 +182,14 @@ export { unknownStore } from './store/remote/protocol.ts'
 export type { StoreDescription } from './store/remote/protocol.ts'
 export { SPEC, isStoreDefinition, nextSerial, specOf } from './store/spec.ts'
 export { TIMER_ROWS_MAX, parseTimerMessage } from './store/timers/protocol.ts'
-export type { TimerAdmin, TimerPage, TimerRef, TimerRow } from './store/timers/protocol.ts'
+export type {
+  FailureAction,
+  ResolvedPage,
+  TimerAdmin,
+  TimerPage,
+  TimerRef,
+  TimerRow,
+} from './store/timers/protocol.ts'
 
 // Records of custom stores, for operators.
 export { checkedDocument } from '@quorate/runtime/internal'

@@ -13,8 +13,14 @@ import { VERSION_IS, versionIn } from './feature-level.ts'
 import type { FeatureLevel } from './feature-level.ts'
 import type { Suspicion } from './suspicion.ts'
 
-/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. `store-callers`: see ADR 105. */
-const CLUSTER_FEATURES: readonly string[] = ['resizing', 'sets', 'zones', 'store-callers']
+/** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. `zones`: it has zones. `store-callers`: see ADR 105. `kept-work`: see ADR 106. */
+const CLUSTER_FEATURES: readonly string[] = [
+  'resizing',
+  'sets',
+  'zones',
+  'store-callers',
+  'kept-work',
+]
 
 const TIMEOUT_MAX_MS = 1_000
 /** No call waits for an early request, so a distant host has time to answer it. */
@@ -92,6 +98,15 @@ export class HostFeatures {
   /** Whether all of some hosts are known to have a feature; asks none. */
   allHave(feature: string, hosts: readonly NodeId[]): boolean {
     return hosts.every((host) => this.#known.get(host)?.includes(feature) === true)
+  }
+
+  /** Like {@link allHave}, but the stored level stands in for a host that has not answered since the start. */
+  allHad(feature: string, hosts: readonly NodeId[]): boolean {
+    const { level } = this.#context
+    return hosts.every((host) => {
+      const stored = level?.versionOf(host) === undefined ? undefined : level.features
+      return (this.#known.get(host) ?? stored)?.includes(feature) === true
+    })
   }
 
   /** Asks each host as soon as it can be reached, so that its features are known once it is down. */

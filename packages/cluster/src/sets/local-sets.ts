@@ -78,6 +78,14 @@ export class LocalSets {
     return without.find(({ isSilent }) => !isSilent) ?? without[0]
   }
 
+  /** Asks the hosts for a feature now, and returns a function that tells whether all had it when they were last seen. */
+  followFeature(feature: string): () => boolean {
+    const { features } = this.#store
+    const hosts = (): readonly string[] => Object.keys(this.#placement.hosts)
+    features.without(feature, hosts()).catch(() => {})
+    return () => features.allHad(feature, hosts())
+  }
+
   /** Follows a map; returns whether it has another version. */
   install(placement: ShardMap): boolean {
     const isNew = placement.version !== this.#placement.version

@@ -109,13 +109,14 @@ export class StoreQuota {
   /**
    * Reserves space for the batch of a shard, instead of the shard's previous reservation.
    *
+   * @param ratio - scales the limits for other callers than end users
    * @throws QuorateError `NO_SPACE`
    */
-  admit(shard: ShardId, bytes: number, isEndUser: boolean = false): void {
+  admit(shard: ShardId, bytes: number, isEndUser: boolean = false, ratio: number = 1): void {
     this.#store.host.checkDiskSpace?.(this.#sizes.votersOf(shard))
     const pending = this.#reservedBytes - (this.#reserved.get(shard) ?? 0) + bytes
     for (const host of this.#sizes.votersOf(shard)) {
-      const space = this.#spaceOn(host, isEndUser ? END_USER_RATIO : 1)
+      const space = this.#spaceOn(host, isEndUser ? END_USER_RATIO : ratio)
       const { used, limit } = space
       // The caller runs under a time limit, which must not stop a request halfway.
       if (this.#polledMs === -Infinity || this.#unpolledBytes > limit * EXCESS_RATIO)

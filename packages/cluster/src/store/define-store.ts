@@ -16,6 +16,8 @@ type AnyOptions = DefineStoreOptions<unknown, Functions, Functions> & {
   readonly perKey?: unknown
   readonly internal?: readonly string[] | undefined
   readonly tasks?: unknown
+  readonly migrationFailuresMax?: number | undefined
+  readonly migrationDefaults?: Program['migrationDefaults']
 }
 
 /** Records spread by themselves, so their store can start with enough shards for a cluster that grows. */
@@ -31,6 +33,8 @@ const OPTIONS: OptionNames<AnyOptions> = {
   internal: true,
   tasks: true,
   migrations: true,
+  migrationDefaults: true,
+  migrationFailuresMax: true,
   commands: true,
   queries: true,
   schemas: true,
@@ -154,6 +158,7 @@ function versionedProgram(options: AnyOptions): Program {
     version,
     internal: [...internal],
     migrations,
+    ...migrationOptions(options),
     validate: (name, args) => validated(schemas, name, args),
     hasContext: true,
   }
@@ -166,6 +171,20 @@ function checkInternal(internal: unknown, functions: Functions): void {
   for (const name of internal)
     if (typeof name !== 'string' || !Object.hasOwn(functions, name))
       throw invalid(`internal must list only queries and commands, got "${String(name)}"`)
+}
+
+function migrationOptions({
+  perKey,
+  migrationDefaults,
+  migrationFailuresMax,
+}: AnyOptions): Partial<Program> {
+  if (![undefined, 'before', 'after'].includes(migrationDefaults))
+    throw invalid(`migrationDefaults must be "before" or "after", got ${String(migrationDefaults)}`)
+  if (migrationFailuresMax !== undefined && perKey === undefined)
+    throw invalid('migrationFailuresMax counts records, so it needs perKey; remove the option')
+  if (migrationFailuresMax !== undefined && migrationFailuresMax !== Infinity)
+    checkInteger('migrationFailuresMax of defineStore', migrationFailuresMax, 0)
+  return { migrationDefaults, migrationFailuresMax }
 }
 
 /** A forgotten or deleted migration would silently relabel an old state, such as that of a backup. */

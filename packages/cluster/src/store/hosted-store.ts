@@ -1,5 +1,5 @@
 // A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
-import { rejectUnknownOptions, requirePart } from '@quorate/core'
+import { activeCalls, rejectUnknownOptions, requirePart } from '@quorate/core'
 import type { AbortOptions, CallOptions, Clock, QuorateError, ShardId } from '@quorate/core'
 import { TaskRunner, within as waitFor } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
@@ -22,6 +22,7 @@ import { openStoreShard } from './store-shard.ts'
 import type { StoreAccess, StoreShard } from './store-shard.ts'
 import { TAGS, tagged } from './tags.ts'
 import { addClient, clientOf } from './tasks/host-clients.ts'
+import { checkOutcomeCommands } from './tasks/public-outcomes.ts'
 import { StoreTimers } from './timers/store-timers.ts'
 import type { ClosableClient, PerKeyClientFor, PerKeyDefinition } from './typing/clients.ts'
 import { verifyStore } from './verify-store.ts'
@@ -35,7 +36,7 @@ import { protocolOf } from './form-protocol.ts'
  */
 export interface HostedStore<Commands, Queries>
   extends StoreClient<Commands, Queries>, AsyncDisposable {
-  /** Waits up to a second for calls in flight, and closes this host's replicas. Idempotent. */
+  /** Waits up to three seconds for running tasks and a second for calls in flight, and closes this host's replicas. Idempotent. */
   close(options?: AbortOptions): Promise<void>
 }
 
@@ -164,8 +165,11 @@ export class CustomStore extends ShardCalls {
       use: (definition) => clientOf(cluster.host, definition),
       submit: (shard, requests, within) =>
         this.send(shard, tagged(TAGS.commands, requests), within),
+      onStart: (commands) => checkOutcomeCommands(this.gateway, commands),
       onRun: (hasFailed) => this.#monitor.countRun('task', hasFailed),
     })
+    // Running tasks may call any store of the host, so they must end before one refuses calls.
+    activeCalls(this).stopCallers = (how) => this.#tasks.drain(how)
     this.#check = new DefinitionCheck({
       cluster,
       spec,
@@ -214,6 +218,8 @@ export class CustomStore extends ShardCalls {
   async close(options?: AbortOptions): Promise<void> {
     this.#unregister()
     this.#check.close()
+    const draining = this.#tasks.drain(options)
+    if (draining !== undefined) await draining
     await Promise.all([this.#tasks.close(options), this.drain(options)])
     this.gateway.close()
     await this.handle.close().finally(() => this.#monitor.close())

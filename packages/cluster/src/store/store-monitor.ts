@@ -4,13 +4,18 @@ import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
 import type { ProgramEnvironment, ProgramMachine, ProgramReplica } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { SetShard } from '../api/sets.ts'
-import { shardNumber } from '../map/shards.ts'
+import { setOf, shardNumber } from '../map/shards.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import type { RecordReport, StoreReport } from '../sets/store-report.ts'
 import type { StoreSpec } from './spec.ts'
 import { storeMeters } from './store-meters.ts'
 import type { RunKind, StoreMeters } from './store-meters.ts'
 import { protocolOf } from './form-protocol.ts'
+
+/** Outcome commands may exceed the quota by a sixteenth, since one may have to start the task that frees the space. */
+const OUTCOME_RATIO = 17 / 16
+/** The part of the quota that the failures of one store may take. */
+const FAILURE_RATIO = 1 / 4
 
 interface Watched {
   readonly shard: ShardId
@@ -35,6 +40,7 @@ function reportRecords({ shard, program }: Watched): RecordReport {
 export class StoreMonitor {
   readonly #spec: StoreSpec
   readonly #clock: Clock
+  readonly #host: string
   readonly #sets: LocalSets
   readonly #meters: StoreMeters
   readonly #watched = new Set<Watched>()
@@ -42,6 +48,7 @@ export class StoreMonitor {
 
   constructor(cluster: Cluster, spec: StoreSpec) {
     this.#spec = spec
+    this.#host = cluster.host.id
     this.#clock = cluster.host.clock
     this.#sets = (cluster as Cluster & { readonly localSets: LocalSets }).localSets
     this.#meters = storeMeters(cluster.host.metrics, spec.name)
@@ -59,21 +66,32 @@ export class StoreMonitor {
   }
 
   /** The hooks for the program of a shard. */
-  hooks({ set, shard }: SetShard): Pick<ProgramEnvironment, 'onRun' | 'checkGrowth'> {
+  hooks({ set, shard }: SetShard): Partial<ProgramEnvironment> {
+    const { quota } = this.#sets
+    const admit = (bytes: number, isEndUser?: boolean, ratio?: number): void => {
+      try {
+        quota.admit(shardNumber(set.id, shard), bytes, isEndUser, ratio)
+      } catch (error) {
+        this.#meters.refusals.add(1)
+        throw error
+      }
+    }
+    const localShards = (): number =>
+      setOf(this.#sets.placement, shardNumber(set.id, shard))?.shards.filter(({ voters }) =>
+        voters.includes(this.#host),
+      ).length ?? 0
+    const { quotaBytes = Infinity, bytesMax = Infinity } = quota.limits
     return {
       onRun: (kind, hasFailed) => {
         this.#counts[kind === 'query' ? 'queries' : 'commands']++
         if (hasFailed) this.#counts.errors++
         this.countRun(kind, hasFailed)
       },
-      checkGrowth: (bytes, isEndUser) => {
-        try {
-          this.#sets.quota.admit(shardNumber(set.id, shard), bytes, isEndUser)
-        } catch (error) {
-          this.#meters.refusals.add(1)
-          throw error
-        }
-      },
+      checkGrowth: admit,
+      checkOutcomeGrowth: (bytes) => admit(bytes, false, OUTCOME_RATIO),
+      keepsWork: this.#sets.followFeature('kept-work'),
+      failureBytesMax: () => (FAILURE_RATIO * Math.min(quotaBytes, bytesMax)) / localShards(),
+      localShards,
     }
   }
 

@@ -143,7 +143,7 @@ test('a migration that fails for all records keeps the old version serving, and 
     expect(await key('z').add()).toBe(2)
     await deploy('ab', {})
     expect([await key('z').add(), machineOf(on('a').part).version]).toEqual([3, 1])
-    await deploy('abc', passingOnly(3))
+    await deploy('abc', { ...passingOnly(3), migrationFailuresMax: 3 })
     await counts(4, 0, 3)
   }))
 
@@ -166,7 +166,7 @@ test('an endless timer or migration fails only its key, and starts once', () =>
   scene(async ({ on, key, deploy, counts, blocking, eventually, pass }) => {
     await Promise.all([key('x').plan('hang'), key('y').plan('add')])
     await eventually(() =>
-      expect([...machineOf(on('a').part).records.failureCounts.timer]).toEqual([['hang', 1]]),
+      expect([...machineOf(on('a').part).failureCounts.timer]).toEqual([['hang', 1]]),
     )
     await eventually(async () => expect(await key('y').count()).toBe(1))
     const endless = migrating(({ count }) => count === 0 && blocking.spend('migration', ENDLESS))

@@ -71,7 +71,8 @@ function fixture(form: string, implementing: Set<string> = new Set('abcdef')) {
           return this.key
         },
         decline: () => Promise.reject(new ApplicationError('no', { code: 'DECLINED' })),
-        map: () => new Map(),
+        money: () => 1n,
+        row: () => ({ at: new Date(0), response: new Response(), ratio: NaN }),
         large: () => 'x'.repeat(cluster.host.limits.commandBytesMax),
         hang: () => new Promise(() => {}),
         count() {
@@ -110,7 +111,7 @@ describe.each(['perKey', 'initial'])('with %s', (form) => {
       const endings = {
         flaky: 'attempt 2',
         decline: 'DECLINED',
-        map: 'INVALID_RESULT',
+        money: 'INVALID_RESULT',
         large: 'INVALID_RESULT',
         hang: 'TIMEOUT',
       }
@@ -119,11 +120,11 @@ describe.each(['perKey', 'initial'])('with %s', (form) => {
         seen.push(ending)
         await sees(seen)
       }
-      await job.runUnread('map')
+      await job.runUnread('money')
       await job.run('wait', [0], { id: 'z', done: 'broken' })
       await eventually(async () =>
         expect(await rows()).toMatchObject([
-          ...['flaky', 'hang', 'large', 'map'].map((name) => ({
+          ...['flaky', 'hang', 'large', 'money'].map((name) => ({
             kind: 'task',
             name,
             key: 'k',
@@ -134,6 +135,8 @@ describe.each(['perKey', 'initial'])('with %s', (form) => {
       )
       await job.run('count')
       await sees([...seen, [1]])
+      await job.run('row')
+      await sees([...seen, [1], [{ at: '1970-01-01T00:00:00.000Z', response: {}, ratio: null }]])
     }))
 
   test('cancelling, replacing or timing out aborts the signal, and drops the result', () =>
@@ -260,4 +263,8 @@ test('withTasks refuses anything but functions and a valid concurrency', () => {
   for (const wrong of [undefined, {}, { send: 1 }, [() => {}]])
     expect(() => withTasks(tally, wrong as never)).toThrow('object of functions')
   expect(() => withTasks(tally, { send() {} }, { concurrency: 0 })).toThrow('concurrency')
+  for (const wrong of [{ send: 0 }, { sned: 1 }, 8, null])
+    expect(() => withTasks(tally, { send() {} }, { concurrencyByName: wrong as never })).toThrow(
+      'concurrencyByName',
+    )
 })

@@ -86,7 +86,7 @@ test('a timer survives a restore into another cluster and a move to other hosts'
   })
 })
 
-test('the last failures of each command stay in the status through a failover, until they are scheduled or cancelled', () =>
+test('failures stay in the status through a failover, until they are scheduled or cancelled', () =>
   simulated(open, async ({ on, sim, pass, eventually, status }) => {
     await on('a').part.shard(0).set('broken', 0)
     for (let at = 10; at < 23; at++) await on('a').part.shard(0).run(`t${at}`, 'refuse')
@@ -100,14 +100,14 @@ test('the last failures of each command stay in the status through a failover, u
     expect(await shard.rung()).toEqual(['dated'])
     expect(await shard.unset(FAILURES_ID)).toBe(false)
     await expect(shard.set(FAILURES_ID, 0)).rejects.toThrow('reserved')
-    await eventually(async () => expect(await failed()).toEqual({ ring: 1, refuse: 10 }))
+    await eventually(async () => expect(await failed()).toEqual({ ring: 1, refuse: 13 }))
     expect((await timers.list({ limit: 2 }, 5_000)).rows).toMatchObject([
       { id: 'broken', state: 'failed', error: 'Error: broken' },
-      { id: 't13' },
+      { id: 't10' },
     ])
     await shard.run('broken', 'date')
     expect(await shard.unset('t13')).toBe(false)
     expect(await timers.cancel({ kind: 'timer', shard: 0, id: 't14' }, 5_000)).toBe(true)
     await pass(500)
-    expect(await failed()).toEqual({ refuse: 8 })
+    expect(await failed()).toEqual({ refuse: 11 })
   }))

@@ -117,7 +117,8 @@ function shapeOf({ program, partitioner, tasks, replicas, snapshots }: Spec): un
     [commands, queries, tasks?.functions ?? {}].map((functions) => Object.keys(functions).sort()),
     Object.values(migrations).map(String),
     fingerprint(partitioner),
-    tasks?.concurrency,
+    [program.migrationDefaults, program.migrationFailuresMax],
+    [tasks?.concurrency, tasks?.concurrencyByName],
   ]
 }
 

@@ -24,7 +24,7 @@ export function failedTimerLines(status: KvStatus): readonly string[] {
   return storesOf(status).flatMap(({ name, store: { failedTimers } }) => {
     if (failedTimers === undefined) return []
     const counts = Object.entries(failedTimers).map(([command, count]) => `${command} (${count})`)
-    return `store "${name}": timers have failed and will not run again: ${counts.join(', ')}; see "quorate stores timers ${name} --failed"`
+    return `store "${name}": timers have failed and will not run again: ${counts.join(', ')}; see "quorate stores timers ${name} --failed" and "quorate stores retry"`
   })
 }
 

@@ -176,13 +176,18 @@ it('timers need admin on the store, and user remove lists those that remain', as
     (await http('/api/console/timers?store=jobs', undefined, ann.text)).status,
     (await http('/api/timers/cancel?store=jobs', { kind: 'timer', shard: 1, id: 'page' }, ann.text))
       .status,
+    (await quorate('stores retry jobs --all')).startsWith('retried'),
+    (await http('/api/timers/dismiss?store=jobs', {}, ann.text)).status,
   ]
-  expect(await attempts()).toEqual([false, false, 403, 403])
+  expect(await attempts()).toEqual([false, false, 403, 403, false, 403])
   await admin.changeUsers({ ...grant, rights: ['admin'] })
-  expect(await attempts()).toEqual([true, true, 200, 200])
+  expect(await attempts()).toEqual([true, true, 200, 200, true, 200])
   expect(
     log.filter((line) => line.includes('allowed') && line.includes('store-cancel-timer')),
   ).toHaveLength(2)
+  expect(log.filter((line) => line.includes('allowed')).join()).toMatch(
+    /store-retry-failures.*store-dismiss-failures/s,
+  )
   vi.stubEnv('QUORATE_TOKEN', root.text)
   expect(await quorate('user remove ann')).toMatch(
     /^ann is removed\n.* still run as ann:\n.*\n.* kept .*\n.*stores cancel jobs/,

@@ -1,4 +1,4 @@
-// The timers and tasks of one custom store, each with a button that cancels it.
+// The timers and tasks of one custom store, with buttons that cancel, retry and dismiss them.
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { TimerView } from '../../src/server/console/view.ts'
@@ -7,16 +7,18 @@ import { useParameter } from '../data/use-route.ts'
 import { moment, printable } from '../ui/format.ts'
 import { List } from '../ui/list.tsx'
 import { Alert, Badge, Dialog, Empty, Segments } from '../ui/parts.tsx'
+import { AllFailures, Failure } from './failures.tsx'
 import type { PageProps } from './page.ts'
 
 const STATES = { '': 'All', waiting: 'Waiting', running: 'Running', failed: 'Failed' }
-const VERBS = { waiting: 'Cancel', running: 'Cancel', failed: 'Dismiss' }
+const VERBS = { waiting: 'Cancel', running: 'Cancel', failed: 'Review' }
 
 type TimersProps = Pick<PageProps, 'revision' | 'onChange'> & { readonly store: string }
 
 export function Timers({ store, revision, onChange }: TimersProps): JSX.Element {
   const [state, setState] = useParameter('state', Object.keys(STATES))
-  const [selected, select] = useState<TimerView>()
+  const [selected, select] = useState<TimerView | 'all'>()
+  const one = selected === 'all' ? undefined : selected
   const close = (): void => {
     select(undefined)
     onChange()
@@ -31,7 +33,14 @@ export function Timers({ store, revision, onChange }: TimersProps): JSX.Element 
         filter={`&store=${inUrl(store)}&state=${state}`}
         revision={revision}
         idOf={({ shard, key, id }) => JSON.stringify([shard, key, id])}
-        tools={<Segments label="State" options={STATES} value={state} set={setState} />}
+        tools={
+          <>
+            <Segments label="State" options={STATES} value={state} set={setState} />
+            {state === 'failed' && (
+              <button onClick={() => select('all')}>Retry or dismiss all</button>
+            )}
+          </>
+        }
         empty={
           <Empty
             title={`No ${state} timers or tasks`}
@@ -57,7 +66,9 @@ export function Timers({ store, revision, onChange }: TimersProps): JSX.Element 
           ],
         ]}
       />
-      {selected && <Confirmation store={store} row={selected} close={close} />}
+      {selected === 'all' && <AllFailures store={store} close={close} />}
+      {one?.state === 'failed' && <Failure store={store} row={one} close={close} />}
+      {one && one.state !== 'failed' && <Confirmation store={store} row={one} close={close} />}
     </>
   )
 }
@@ -81,7 +92,7 @@ function Confirmation({
   row: TimerView
   close: () => void
 }): JSX.Element {
-  const { kind, shard, key, id, name, state, error = '' } = row
+  const { kind, shard, key, id, name, state } = row
   const [isBusy, setBusy] = useState(false)
   const [problem, setProblem] = useState<string>()
   const fail = (message: string): void => {
@@ -100,16 +111,14 @@ function Confirmation({
       ({ message }: Error) => fail(message),
     )
   }
-  const action = `${VERBS[state]} ${kind}`
+  const action = `Cancel ${kind}`
   return (
     <Dialog title={action} close={close}>
       <div class="stack">
         <p>
           The {kind} <code>{printable(id)}</code> of{' '}
-          {key === undefined ? `shard ${shard}` : `key ${printable(key)}`}{' '}
-          {state !== 'failed'
-            ? `will ${state === 'running' ? 'abort' : 'not run'} ${name}.`
-            : `has failed with ${printable(error)}`}
+          {key === undefined ? `shard ${shard}` : `key ${printable(key)}`} will{' '}
+          {state === 'running' ? 'abort' : 'not run'} {name}.
         </p>
         {problem && <Alert>{problem}.</Alert>}
         <div class="buttons end">

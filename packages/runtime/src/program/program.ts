@@ -29,6 +29,9 @@ export interface Program {
   readonly limits: TimeLimits
   /** By the version that they lead to; `null` if the state stays as it is. */
   readonly migrations: Readonly<Record<number, ((state: never) => unknown) | null>>
+  /** See the options of `defineStore`. */
+  readonly migrationDefaults?: 'before' | 'after' | undefined
+  readonly migrationFailuresMax?: number | undefined
   /**
    * Whether the functions get a context as `this`, and may be nondeterministic, so that they are never logged for replay.
    * Otherwise `this` is the object that holds them.
@@ -99,6 +102,16 @@ export function invokeUnguarded(
   const result = functions[name]?.call(self, state as never, ...(checked as never[]))
   // A timer's result has no reader. A promise is still refused, because it means that the command has not finished.
   return resultResponse(name, kind === 'timer' && !isPromise(result) ? undefined : result)
+}
+
+/** The functions that a state of `version` has yet to pass, in order. */
+export function migrationsAfter(
+  { migrations }: Program,
+  version: number,
+): readonly ((state: never) => unknown)[] {
+  return Object.entries(migrations).flatMap(([to, migration]) =>
+    Number(to) > version ? (migration ?? []) : [],
+  )
 }
 
 /** Calls a migration function. Throws what it throws, or if it returns a new state. */

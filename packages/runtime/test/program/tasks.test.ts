@@ -19,7 +19,7 @@ const commands = {
 }
 
 /** A shard with one waiting task, and space for 5,000 more bytes per batch. */
-function withTask() {
+function withTask(keepsWork: boolean = true) {
   const program = {
     ...programOf({ initial: [], commands }),
     hasContext: true,
@@ -33,7 +33,7 @@ function withTask() {
     if (bytes > 5_000) throw new Error('full')
   }
   const run = (...requests: object[]): unknown[] => {
-    const batch = new Batch({ machine, checkGrowth }, 0)
+    const batch = new Batch({ machine, checkGrowth, keepsWork: () => keepsWork }, 0)
     const responses = requests.map((request) => batch.run(request as never))
     batch.fire('t', 'k')
     batch.undo()
@@ -88,8 +88,19 @@ test('a result is applied although its key is deleted before the command runs', 
   expect(results()).toEqual(['a'])
 })
 
-test('a result beyond the quota is refused, and the task stays', () => {
-  const { run, step } = withTask()
+test.each([true, false])(
+  'a failure is retried once and only by its time, if all hosts keep work: %s',
+  (keepsWork) => {
+    const { machine, run, step } = withTask(keepsWork)
+    run(step('start', 'a'), { ...step('fail', 'a'), error: {}, isFinal: true })
+    const retry = { type: 'resolve', action: 'retry', id: 't', key: 'k', at: 0 }
+    expect(run({ ...retry, at: -1 }, retry, retry)).toEqual([false, keepsWork, false])
+    expect(machine.tasks.size).toBe(Number(keepsWork))
+  },
+)
+
+test('beside a host of 0.4.0, a result beyond the quota is refused, and the task stays', () => {
+  const { run, step } = withTask(false)
   expect(() => run(step('succeed', 'a', 'x'.repeat(9_000)))).toThrow('full')
   expect(run(step('succeed', 'a'))).toEqual([true])
 })

@@ -1,4 +1,4 @@
-// Stacks, failed timers, tasks and records in a cluster in which one host still runs release 0.3.0, as gateway and as leader.
+// Stacks, failed timers, tasks and records in a cluster in which one host still runs an earlier release, as gateway and as leader.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { gatewayOf } from '@quorate/cluster/internal'
 import { silentLogger } from '@quorate/core'
 import { connectStore, defineStore, openStore, withTasks } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
-import { hasReleases, V0_3_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_3_0, V0_4_0 } from '../../../../scripts/releases.mjs'
 import { freePorts, runCommand } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 import { moveLeader } from './store-leader.ts'
@@ -139,5 +139,43 @@ test.skipIf(!hasReleases())(
     await old.store.close()
     stores.push(await open('b'))
     expect(await order.later(1)).toBe(1)
+  },
+)
+
+test.skipIf(!hasReleases())(
+  'failed work is kept for a retry only once no host runs 0.4.0',
+  { timeout: 300_000 },
+  async () => {
+    const released = (await import((await buildRelease(V0_4_0)).library)) as typeof current
+    const data = await mkdtemp(join(tmpdir(), 'quorate-kept-work-'))
+    const ports = await freePorts(2)
+    const peers = { a: `ws://127.0.0.1:${ports[0]}`, b: `ws://127.0.0.1:${ports[1]}` }
+    const [upgraded, old] = await Promise.all([
+      openHost(current, { id: 'a', data, peers }),
+      openHost(released, { id: 'b', data, peers }),
+    ])
+    const stores = [upgraded.store, old.store]
+    onTestFinished(async () => {
+      await Promise.all(stores.map((store) => store.close()))
+      await rm(data, { recursive: true, force: true })
+    })
+    const { timers } = gatewayOf(upgraded.store.use(upgraded.orders))
+    const resolve = (action: 'retry' | 'dismiss') =>
+      timers.resolve(action, { limit: 9 }, CALL.timeoutMs)
+    async function failAndRetry(): Promise<object> {
+      await upgraded.shard.later(0)
+      await expect
+        .poll(() => timers.list({ limit: 1 }, CALL.timeoutMs), POLL)
+        .toMatchObject({ rows: [{ state: 'failed' }] })
+      return resolve('retry')
+    }
+    await upgraded.shard.later(3_600_000)
+    await expect.poll(() => moveLeader(stores, 'a'), POLL).toBe(true)
+    expect(await failAndRetry()).toEqual({ count: 0, skipped: 1 })
+    await expect.poll(() => moveLeader(stores, 'b'), POLL).toBe(true)
+    await expect(resolve('dismiss')).rejects.toThrow('upgrade all hosts')
+    await old.store.close()
+    stores.push((await openHost(current, { id: 'b', data, peers })).store)
+    await expect.poll(failAndRetry, POLL).toEqual({ count: 1, skipped: 0 })
   },
 )

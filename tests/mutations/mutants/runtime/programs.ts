@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'programs-minority-migrates',
     file: 'packages/runtime/src/program/store/migrations/migrator.ts',
-    find: 'majority < version || !this.#isWanted',
+    find: 'approvedVersion(this.#context, survey) < version || !this.#isWanted',
     replace: '!this.#isWanted',
     breaks: 'A minority with a new version can be rolled back.',
     killedBy: [

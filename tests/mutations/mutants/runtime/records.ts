@@ -5,6 +5,7 @@ const source = 'packages/runtime/src/program'
 const unit = 'packages/runtime/test/program/records.test.ts'
 const batches = 'packages/runtime/test/program/batch.test.ts'
 const hosts = 'packages/cluster/test/store/records.test.ts'
+const trial = 'packages/cluster/test/store/migration-trial.long.test.ts'
 const upgrade = 'tests/integration/test/upgrade/store-errors.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -106,11 +107,43 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'records-no-trial',
+    file: `${source}/store/migrations/store-trial.ts`,
+    find: 'failed <= (migrationFailuresMax ?? passed)',
+    replace: 'passed > 0',
+    breaks: 'A migration that fails for too many records stops the deployment.',
+    killedBy: [{ file: trial, name: 'stop the first' }],
+  },
+  {
+    id: 'records-trial-ready',
     file: `${source}/store/migrations/migrator.ts`,
-    find: 'tryMigrations(this.#context)',
-    replace: '',
-    breaks: 'A migration that fails for all records leaves the old version serving.',
-    killedBy: [{ file: hosts, name: 'fails for all records' }],
+    find: 'this.hasWork && this.heldAt !== undefined',
+    replace: 'false',
+    breaks: 'A host is not ready before its trial has passed.',
+    killedBy: [{ file: trial, name: 'stop the first' }],
+  },
+  {
+    id: 'records-trial-unused-shard',
+    file: `${source}/replica/program-replica.ts`,
+    find: 'approvedVersion(this.#context, survey)',
+    replace: 'this.machine.program.version',
+    breaks: 'An unused shard does not start with a version whose trial has failed.',
+    killedBy: [{ file: trial, name: 'stop the first' }],
+  },
+  {
+    id: 'records-trial-majority',
+    file: `${source}/replica/peers.ts`,
+    find: 'heldAt ?? version',
+    replace: 'version',
+    breaks: 'Only hosts whose trial has passed make a majority.',
+    killedBy: [{ file: trial, name: 'no majority' }],
+  },
+  {
+    id: 'records-trial-defaults',
+    file: `${source}/store/migrations/early-defaults.ts`,
+    find: "found.some((use) => use !== 'fills')",
+    replace: 'true',
+    breaks: 'A default does not disable ??= in a migration.',
+    killedBy: [{ file: 'packages/cluster/test/store/migration-defaults.test.ts', name: 'assigns' }],
   },
   {
     id: 'records-old-leader',

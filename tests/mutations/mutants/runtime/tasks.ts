@@ -1,8 +1,10 @@
-// Breaks the rules by which the outcome of a task is applied exactly once.
+// Breaks the rules by which the outcome of a task is applied exactly once, and failed work is kept.
 import type { Mutant } from '../../src/mutant.ts'
 
 const source = 'packages/runtime/src/program'
 const file = 'packages/runtime/test/program/tasks.test.ts'
+const isolation = 'packages/cluster/test/store/task-isolation.long.test.ts'
+const operator = 'packages/quorate/test/cli/failures.long.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -52,6 +54,78 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.#randomIdentities',
     breaks: 'A task that starts again after a restore keeps its idempotency key.',
     killedBy: [{ file: 'packages/runtime/test/program/task-keys.test.ts', name: 'chain' }],
+  },
+  {
+    id: 'failures-retry-handled',
+    file: `${source}/store/tasks/task-request.ts`,
+    find: 'timer === undefined ? keptWork(current) : undefined',
+    replace: 'keptWork(current)',
+    breaks: 'A task whose failed command has run gets no second outcome.',
+    killedBy: [{ file: operator, name: 'applies it once' }],
+  },
+  {
+    id: 'failures-stale-request',
+    file: `${source}/store/timers/resolve-failure.ts`,
+    find: 'failed?.at !== at',
+    replace: 'failed === undefined',
+    breaks: 'A repeated request leaves a later failure alone.',
+    killedBy: [{ file, name: 'retried once' }],
+  },
+  {
+    id: 'failures-old-hosts',
+    file: `${source}/store/tasks/task-request.ts`,
+    find: 'runner.keepsWork && {',
+    replace: '{',
+    breaks: 'Work is kept only once all hosts support it.',
+    killedBy: [{ file, name: 'retried once' }],
+  },
+  {
+    id: 'failures-deleted-key',
+    file: `${source}/store/records/record-writes.ts`,
+    find: 'kept.length > 0',
+    replace: 'false',
+    breaks: 'A failed task outlives its key.',
+    killedBy: [{ file: isolation, name: 'deleted keys' }],
+  },
+  {
+    id: 'failures-unbounded',
+    file: `${source}/store/timers/failure-expiry.ts`,
+    find: ' && bytes <= bytesMax',
+    replace: '',
+    breaks: 'Failures do not fill the quota.',
+    killedBy: [{ file: isolation, name: 'deleted keys' }],
+  },
+  {
+    id: 'failures-no-suspects',
+    file: `${source}/store/tasks/suspects.ts`,
+    find: 'interruptionsOf(task) >= SUSPECT_FROM',
+    replace: 'false',
+    breaks: 'A task that crashes its host fails no other task.',
+    killedBy: [{ file: isolation, name: 'fails alone' }],
+  },
+  {
+    id: 'failures-overdraft-unpaid',
+    file: `${source}/store/timers/timer-firing.ts`,
+    find: ' - (timer.overdraft?.bytes ?? 0)',
+    replace: '',
+    breaks: 'An outcome cannot keep a result that was stored beyond the quota.',
+    killedBy: [{ file: isolation, name: 'far beyond' }],
+  },
+  {
+    id: 'failures-overdraft-endless',
+    file: `${source}/store/tasks/task-index.ts`,
+    find: 'isOverdrawn ? undefined : ',
+    replace: '',
+    breaks: 'Tasks wait while their results wait for space.',
+    killedBy: [{ file: isolation, name: 'far beyond' }],
+  },
+  {
+    id: 'failures-no-headroom',
+    file: `${source}/batches/command-runner.ts`,
+    find: '(call as StoredTimer).isOutcome === true',
+    replace: 'false',
+    breaks: 'An outcome can start the task that frees space.',
+    killedBy: [{ file: isolation, name: 'fanOut' }],
   },
   {
     id: 'tasks-two-outcomes',

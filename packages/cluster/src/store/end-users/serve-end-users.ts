@@ -5,6 +5,7 @@ import { contextOf, startServer } from '../remote/serve-stores.ts'
 import type { ServeStoresOptions } from '../remote/serve-stores.ts'
 import type { ServerContext } from '../remote/store-session.ts'
 import type { StoreClient } from '../store-client.ts'
+import { watchOutcomeCommands } from '../tasks/public-outcomes.ts'
 import type { PerKeyClient } from '../typing/clients.ts'
 import { Accounts } from './accounts.ts'
 import { Authenticator } from './authenticator.ts'
@@ -67,6 +68,7 @@ export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Clos
   const limits = endUserLimits(options.limits)
   const shared = contextOf('serveEndUsers', { cluster, stores, listener })
   const { clock, logger } = shared.host
+  for (const gateway of shared.gateways.values()) watchOutcomeCommands(gateway, logger)
   const accounts = new Accounts(clock, limits)
   const authenticator = new Authenticator(clock, logger, authenticate)
   const context: ServerContext = {

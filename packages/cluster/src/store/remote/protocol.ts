@@ -20,6 +20,8 @@ const KINDS = [
   'keys',
   'read-records',
   'write-records',
+  'retry-failures',
+  'dismiss-failures',
 ] as const
 const TIMEOUT_MAX_MS = 60_000
 

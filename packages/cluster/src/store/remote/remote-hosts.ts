@@ -107,7 +107,8 @@ export class RemoteHosts {
     const write =
       request.kind === 'commands' ||
       request.kind === 'cancel-timer' ||
-      request.kind === 'write-records'
+      request.kind === 'write-records' ||
+      request.kind.endsWith('-failures')
     return this.#calls.run(
       {
         route: { shard: request.shard, epoch: 0, leader: '', members: [''] },

@@ -45,13 +45,17 @@ export interface StoreAction {
 
 /** An operator's request about a custom store, as passed to `authorizeAdmin`. */
 export interface StoreAdminAction {
-  /** What the operator asks for. A listing reveals the ids, users and errors of all timers. */
+  /** What the operator asks for. A listing reveals the ids, users and errors of all timers, and the arguments of failed ones. */
   readonly operation: 'list-timers' | 'cancel-timer'
   /** The name of the store. */
   readonly store: string
+  /** With `cancel-timer`, set if the request retries or dismisses failed timers and tasks. */
+  readonly failures?: 'retry' | 'dismiss'
 }
 
-type AdminKind = StoreAdminAction['operation']
+const FAILURE_ACTIONS = { 'retry-failures': 'retry', 'dismiss-failures': 'dismiss' } as const
+
+type AdminKind = StoreAdminAction['operation'] | keyof typeof FAILURE_ACTIONS
 
 const OPERATIONS: Readonly<
   Record<Exclude<StoreRequest['kind'], AdminKind>, StoreAction['operation']>
@@ -185,6 +189,12 @@ export class StoreSession implements Session<StoreCall> {
     if (kind === 'list-timers' || kind === 'cancel-timer') {
       const store = this.#gateway?.spec.name ?? ''
       await this.#server.authorizeAdmin({ operation: kind, store }, this.#client.connection)
+    } else if (kind === 'retry-failures' || kind === 'dismiss-failures') {
+      const action = { store: this.#gateway?.spec.name ?? '', failures: FAILURE_ACTIONS[kind] }
+      await this.#server.authorizeAdmin(
+        { operation: 'cancel-timer', ...action },
+        this.#client.connection,
+      )
     } else await this.#authorize(OPERATIONS[kind])
     if (this.#client.isClosed) throw new QuorateError('CLOSED', 'the connection has ended')
     if (kind === 'hello') return encodeUtf8(JSON.stringify(this.#welcome()))
@@ -245,6 +255,14 @@ export class StoreSession implements Session<StoreCall> {
     timeoutMs: number,
   ): Promise<Uint8Array> {
     checkSize(payload.length, this.#server.host.limits.commandBytesMax)
+    if (kind === 'retry-failures' || kind === 'dismiss-failures') {
+      const page = await timers.resolve(
+        FAILURE_ACTIONS[kind],
+        parseTimerMessage(payload),
+        timeoutMs,
+      )
+      return encodeUtf8(JSON.stringify(page))
+    }
     const method = kind === 'list-timers' ? 'list' : 'cancel'
     return encodeUtf8(JSON.stringify(await timers[method](parseTimerMessage(payload), timeoutMs)))
   }

@@ -5,7 +5,7 @@ import { SPEC, specOf } from '../spec.ts'
 import type { StoreSpec } from '../spec.ts'
 import type { HostClientOf, TaskFunctions } from '../typing/clients.ts'
 
-const CONCURRENCY = { default: 64, max: 4_096 }
+const CONCURRENCY_MAX = 4_096
 
 /** `this` in the function of a task. */
 export interface TaskContext {
@@ -41,9 +41,15 @@ export interface WithTasksOptions {
   /**
    * The most tasks of the store that run at once on one host, up to 4,096.
    *
-   * @defaultValue `64`
+   * @defaultValue No total: each task name has its own limit.
    */
   readonly concurrency?: number | undefined
+  /**
+   * The most tasks of a name that run at once on one host, up to 4,096, as in `{ mail: 8 }`.
+   *
+   * @defaultValue `concurrency` if it is set, and otherwise `64` for each name
+   */
+  readonly concurrencyByName?: Readonly<Record<string, number>> | undefined
 }
 
 /**
@@ -74,9 +80,10 @@ export function withTasks<Definition extends StoreDefinition>(
   options: WithTasksOptions = {},
 ): Definition {
   const base = specOf(definition)
-  rejectUnknownOptions(options, ['concurrency'], 'withTasks')
-  const { concurrency = base.tasks?.concurrency ?? CONCURRENCY.default } = options
-  checkInteger('concurrency of withTasks', concurrency, 1, CONCURRENCY.max)
+  rejectUnknownOptions(options, ['concurrency', 'concurrencyByName'], 'withTasks')
+  const { concurrency = base.tasks?.concurrency, concurrencyByName: limits = {} } = options
+  if (concurrency !== undefined)
+    checkInteger('concurrency of withTasks', concurrency, 1, CONCURRENCY_MAX)
   const given = Object.values({ ...tasks })
   if (
     Array.isArray(tasks) ||
@@ -88,6 +95,18 @@ export function withTasks<Definition extends StoreDefinition>(
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   const functions = { ...base.tasks?.functions, ...tasks }
-  const spec: StoreSpec = { ...base, tasks: { functions, concurrency } }
+  if (Object.prototype.toString.call(limits) !== '[object Object]')
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      'withTasks: concurrencyByName must be an object, such as { mail: 8 }',
+    )
+  rejectUnknownOptions(limits, Object.keys(functions), 'concurrencyByName of withTasks')
+  const concurrencyByName = new Map(base.tasks?.concurrencyByName)
+  for (const [name, limit] of Object.entries(limits))
+    concurrencyByName.set(
+      name,
+      checkInteger(`concurrencyByName.${name}`, limit, 1, CONCURRENCY_MAX),
+    )
+  const spec: StoreSpec = { ...base, tasks: { functions, concurrency, concurrencyByName } }
   return Object.freeze(Object.defineProperty({ ...definition }, SPEC, { value: spec }))
 }

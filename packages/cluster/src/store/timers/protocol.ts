@@ -8,6 +8,7 @@ export type { TimerRef, TimerRow }
 
 /** The most rows of a page. */
 export const TIMER_ROWS_MAX = 1_000
+const EXACT_FIELDS = ['key', 'user', 'state', 'id', 'name'] as const
 
 /** Selects a page of the rows that match all given filters. */
 export interface TimerFilter {
@@ -20,6 +21,20 @@ export interface TimerFilter {
   readonly prefix?: string | undefined
   readonly user?: string | undefined
   readonly state?: string | undefined
+  readonly id?: string | undefined
+  /** The name of the command or task. */
+  readonly name?: string | undefined
+}
+
+/** What an operator can do with a failure. */
+export type FailureAction = 'retry' | 'dismiss'
+
+/** What has become of one page of failures. */
+export interface ResolvedPage {
+  readonly count: number
+  /** The failures that cannot be retried, and stay. */
+  readonly skipped: number
+  readonly next?: string | undefined
 }
 
 /** Rows in the order of shard, id and key. The order of due times would repeat or skip timers that fire between two pages. */
@@ -34,6 +49,15 @@ export interface TimerAdmin {
   list(filter: TimerFilter, timeoutMs: number): Promise<TimerPage>
   /** Deletes a waiting or failed timer, and resolves with whether it existed. */
   cancel(timer: TimerRef, timeoutMs: number): Promise<boolean>
+  /** Retries or dismisses a page of failures. Following `next` visits each failure once, even if it fails again. */
+  resolve(action: FailureAction, filter: TimerFilter, timeoutMs: number): Promise<ResolvedPage>
+}
+
+/** Whether a row passes a filter, apart from its shard and cursor. */
+export function matchesFilter(row: TimerRow, filter: TimerFilter): boolean {
+  const isEqual = (field: (typeof EXACT_FIELDS)[number]): boolean =>
+    filter[field] === undefined || row[field] === filter[field]
+  return EXACT_FIELDS.every(isEqual) && row.id.startsWith(filter.prefix ?? '')
 }
 
 /** The cursor of the page after a row. It needs no quotes in a shell or URL. */
@@ -61,11 +85,15 @@ export function parseCursor(cursor: string | undefined): {
 
 /** Validates a remote caller's filter. */
 export function checkFilter(filter: TimerFilter, shards: number): void {
-  const { limit, shard = 0, after, key, prefix, user, state, ...unknown } = filter
+  const { limit, shard = 0, after, key, prefix, user, state, id, name, ...unknown } = filter
   checkCommon(shard, shards, unknown)
   checkInteger('the limit', limit, 1, TIMER_ROWS_MAX, 'INVALID_ARGUMENT')
-  if ([after, key, prefix, user, state].some((one) => one !== undefined && typeof one !== 'string'))
-    throw invalid('after, key, prefix, user and state must be strings')
+  if (
+    [after, key, prefix, user, state, id, name].some(
+      (one) => one !== undefined && typeof one !== 'string',
+    )
+  )
+    throw invalid('after, key, prefix, user, state, id and name must be strings')
 }
 
 /** Validates a remote caller's reference to a timer. */
@@ -92,6 +120,12 @@ export function parseTimerMessage<Message>(bytes: Uint8Array): Message {
 /** The error for a host of release 0.3.0, which knows neither request. */
 export function timersNotSupported(): QuorateError {
   const message = 'a host of release 0.3.0 cannot list or cancel timers: upgrade all hosts'
+  return new QuorateError('NOT_SUPPORTED', message)
+}
+
+/** The error for a host of release 0.4.0 or earlier. */
+export function resolveNotSupported(): QuorateError {
+  const message = 'a host of an earlier release cannot retry or dismiss failures: upgrade all hosts'
   return new QuorateError('NOT_SUPPORTED', message)
 }
 

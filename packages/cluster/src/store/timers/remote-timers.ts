@@ -1,8 +1,8 @@
 // The timers of a store for a process that is not one of its hosts, such as the CLI.
 import { isQuorateError } from '@quorate/core'
 import type { RemoteHosts } from '../remote/remote-hosts.ts'
-import { timersNotSupported } from './protocol.ts'
-import type { TimerAdmin, TimerPage } from './protocol.ts'
+import { resolveNotSupported, timersNotSupported } from './protocol.ts'
+import type { ResolvedPage, TimerAdmin, TimerPage } from './protocol.ts'
 
 export function remoteTimers(hosts: RemoteHosts): TimerAdmin {
   const explain = (error: unknown): never => {
@@ -13,5 +13,11 @@ export function remoteTimers(hosts: RemoteHosts): TimerAdmin {
       hosts.callJson<TimerPage>('list-timers', filter, { timeoutMs }).catch(explain),
     cancel: (timer, timeoutMs) =>
       hosts.callJson<boolean>('cancel-timer', timer, { timeoutMs }).catch(explain),
+    resolve: (action, filter, timeoutMs) =>
+      hosts
+        .callJson<ResolvedPage>(`${action}-failures`, filter, { timeoutMs })
+        .catch((error: unknown) => {
+          throw isQuorateError(error, 'MALFORMED') ? resolveNotSupported() : error
+        }),
   }
 }

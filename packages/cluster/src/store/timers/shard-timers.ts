@@ -1,12 +1,18 @@
 // Lists and cancels the timers and tasks of one shard, on its leader.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Replica } from '@quorate/core'
-import { EXPIRED, timerRows } from '@quorate/runtime/internal'
+import { EXPIRED, timerRows, withKeptWork } from '@quorate/runtime/internal'
 import type { CancelRequest, ProgramReplica } from '@quorate/runtime/internal'
-import { cursorAfter, parseCursor, parseTimerMessage, timersNotSupported } from './protocol.ts'
+import {
+  cursorAfter,
+  matchesFilter,
+  parseCursor,
+  parseTimerMessage,
+  timersNotSupported,
+} from './protocol.ts'
 import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 
-/** A page ends once its ids and keys have this many characters. */
+/** A page ends once its ids, keys and details of failures have this many characters. */
 const IDS_LENGTH_MAX = 65_536
 
 /** Responds with a linearizable page. It runs no function of the store, so any version of the state will do. */
@@ -16,27 +22,19 @@ export async function listShardTimers(
   request: Uint8Array,
   options: CallOptions,
 ): Promise<Uint8Array> {
-  const {
-    shard = 0,
-    after,
-    key,
-    prefix = '',
-    user,
-    state,
-    limit,
-  } = parseTimerMessage<TimerFilter>(request)
+  const filter = parseTimerMessage<TimerFilter>(request)
+  const { shard = 0, after, key, limit } = filter
   const cursor = parseCursor(after)
   const afterId = cursor.shard === shard ? cursor.id : undefined
   await replica.readBarrier('quorum', options)
   while (machine.applying !== undefined) await machine.applying
   const matches = (row: TimerRow): boolean =>
     (afterId === undefined || isAfter(row, { id: afterId, key: cursor.key })) &&
-    (key === undefined || row.key === key) &&
-    row.id.startsWith(prefix) &&
-    (user === undefined || row.user === user) &&
-    (state === undefined || row.state === state)
+    matchesFilter(row, filter)
   // One more row than the limit shows whether another page follows.
-  const rows = firstById(timerRows(machine, key), matches, limit + 1)
+  const rows = firstById(timerRows(machine, key), matches, limit + 1).map((row) =>
+    withKeptWork(machine, row),
+  )
   return encodeUtf8(JSON.stringify(pageOf(rows, limit)))
 }
 
@@ -58,6 +56,7 @@ export function pageOf(sorted: readonly TimerRow[], limit: number): TimerPage {
   let length = 0
   for (const [at, row] of sorted.slice(0, -1).entries()) {
     length += row.id.length + (row.key?.length ?? 0)
+    if (row.state === 'failed') length += JSON.stringify([row.cause, row.args, row.result]).length
     if (at + 1 === limit || length > IDS_LENGTH_MAX)
       return { rows: sorted.slice(0, at + 1), next: cursorAfter(row) }
   }

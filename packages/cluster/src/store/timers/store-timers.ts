@@ -1,11 +1,28 @@
-// Lists and cancels the timers of a whole store, from any host. It validates requests, and leaves permissions to its callers.
+// Lists, cancels and retries the timers of a whole store, from any host. It validates requests, and leaves permissions to its callers.
 import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
+import { EXPIRED, RESOLVED, requestBatcher } from '@quorate/runtime/internal'
+import type { ResolveRequest } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { checkSize } from '../remote/protocol.ts'
 import { TAGS, tagged } from '../tags.ts'
-import { checkFilter, checkRef, parseCursor, parseTimerMessage } from './protocol.ts'
-import type { TimerAdmin, TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
+import {
+  checkFilter,
+  checkRef,
+  matchesFilter,
+  parseCursor,
+  parseTimerMessage,
+  resolveNotSupported,
+} from './protocol.ts'
+import type {
+  FailureAction,
+  ResolvedPage,
+  TimerAdmin,
+  TimerFilter,
+  TimerPage,
+  TimerRef,
+  TimerRow,
+} from './protocol.ts'
 import { pageOf } from './shard-timers.ts'
 import type { StoreAccess } from '../store-shard.ts'
 
@@ -34,7 +51,8 @@ export class StoreTimers implements TimerAdmin {
         .splice(0, width)
         .map((shard) => this.#ask<TimerPage>(TAGS.listTimers, { ...filter, shard }, left()))
       for (const ofShard of await Promise.all(pages)) {
-        rows.push(...ofShard.rows)
+        // A leader of release 0.4.0 ignores `id` and `name`.
+        rows.push(...ofShard.rows.filter((row) => matchesFilter(row, filter)))
         const page = pageOf(rows, filter.limit)
         if (page.next !== undefined) return page
         if (ofShard.next !== undefined) return { rows, next: ofShard.next }
@@ -50,6 +68,38 @@ export class StoreTimers implements TimerAdmin {
     // A retry could cancel a timer that a command has scheduled in the meantime.
     const options = { ...left(), once: true }
     return (await this.#ask<{ value: boolean }>(TAGS.cancelTimer, timer, options)).value
+  }
+
+  async resolve(
+    action: FailureAction,
+    filter: TimerFilter,
+    timeoutMs: number,
+  ): Promise<ResolvedPage> {
+    const { send, cluster } = this.#context
+    const left = this.#countdown(timeoutMs)
+    const { rows, next } = await this.list({ ...filter, state: 'failed' }, timeoutMs)
+    const chosen = rows.filter(({ canRetry }) => canRetry === true || action === 'dismiss')
+    const options = left()
+    const sent = [...new Set(chosen.map(({ shard }) => shard))].flatMap((shard) => {
+      const submit = requestBatcher(
+        (requests) => send(shard, tagged(TAGS.commands, requests), left()),
+        cluster.host.limits.commandBytesMax,
+      )
+      return chosen
+        .filter((row) => row.shard === shard)
+        .map(({ id, key, atMs }): ResolveRequest => ({
+          type: 'resolve',
+          action,
+          id,
+          key,
+          at: atMs,
+        }))
+        .map((request) => submit(JSON.stringify(request), options))
+    })
+    const responses = await Promise.all(sent)
+    if (responses.includes(EXPIRED)) throw resolveNotSupported()
+    const count = responses.filter((response) => response === RESOLVED).length
+    return { count, skipped: rows.length - chosen.length, next }
   }
 
   #countdown(timeoutMs: number): () => ShardCallOptions {

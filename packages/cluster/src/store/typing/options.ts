@@ -124,6 +124,22 @@ export interface StoreDeclaration<
     | (Readonly<Record<number, Migration | null>> &
         IfPerKey<PerKey, ThisType<KeyMigrationContext<Inferred<Commands, CommandName>>>>)
     | undefined
+  /**
+   * Whether new top-level fields get their defaults before or after the migrations run.
+   *
+   * Set it to `'after'`, so that a migration sees the state exactly as it was stored.
+   *
+   * @defaultValue `'before'`, except for a field that the migrations only assign with `??=`
+   */
+  readonly migrationDefaults?: 'before' | 'after' | undefined
+  /**
+   * With `perKey`, how many of a host's records may fail a trial of the migration before the deployment stops.
+   *
+   * Set it to `0`, so that no record becomes unusable.
+   *
+   * @defaultValue Half of the records.
+   */
+  readonly migrationFailuresMax?: number | undefined
 }
 
 /**

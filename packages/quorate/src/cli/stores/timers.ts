@@ -1,7 +1,7 @@
-// stores timers and stores cancel: the timers and tasks of custom stores, for operators.
+// stores timers, cancel, retry and dismiss: the timers and tasks of custom stores, for operators.
 import type { Command } from 'commander'
 import { TIMER_ROWS_MAX, connectByName, listStores } from '@quorate/cluster/internal'
-import type { TimerPage, TimerRow } from '@quorate/cluster/internal'
+import type { FailureAction, TimerPage, TimerRow } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
 import { withProxyPath } from '../../client/proxy-path.ts'
@@ -16,11 +16,25 @@ import { withTuples } from '../options/tuples.ts'
 /** The timers per store that `user remove` shows. */
 const USER_ROWS = 10
 
-interface ListFlags extends ClientOptions {
+const RESOLVED_ROWS = 250
+const ACTIONS = {
+  retry: { done: 'retried', description: 'run failed timers, tasks and outcome commands again' },
+  dismiss: { done: 'dismissed', description: 'delete failed timers and tasks permanently' },
+}
+
+interface FilterFlags extends ClientOptions {
   readonly shard?: number
   readonly key?: string
   readonly prefix?: string
   readonly owner?: string
+  readonly function?: string
+}
+
+interface ResolveFlags extends FilterFlags {
+  readonly all?: true
+}
+
+interface ListFlags extends FilterFlags {
   readonly failed?: true
   readonly limit: number
   readonly after?: string
@@ -36,15 +50,20 @@ interface UserTimers extends TimerPage {
   readonly store: string
 }
 
-export function addTimers(stores: Command): void {
-  withTuples(withClient(stores.command('timers')), '--key')
-    .description('print the timers and tasks of a store, by shard and id')
+function withFilters(command: Command): Command {
+  return withTuples(withClient(command), '--key')
     .argument('<store>')
     .option('--shard <number>', 'only timers of this shard', integer(0, 8_191))
     .option('--key <key>', 'only timers of this key')
     .option('--prefix <text>', 'only timers whose id has this prefix')
     .option('--owner <user>', 'only timers that run as this user')
-    .option('--failed', 'only failed timers and tasks')
+    .option('--function <name>', 'only timers of this command, and tasks of this name')
+}
+
+export function addTimers(stores: Command): void {
+  withFilters(stores.command('timers'))
+    .description('print the timers and tasks of a store, by shard and id')
+    .option('--failed', 'only failed timers and tasks; --json adds their arguments and results')
     .option('--limit <count>', 'the most timers of a page', integer(1, TIMER_ROWS_MAX), 100)
     .option('--after <cursor>', 'continue after the page that has printed this cursor')
     .action(list)
@@ -55,6 +74,14 @@ export function addTimers(stores: Command): void {
     .option('--key <key>', 'its key, which also selects the shard')
     .option('--shard <number>', 'use this shard', integer(0, 8_191))
     .action(cancel)
+  for (const action of ['retry', 'dismiss'] as const)
+    withFilters(stores.command(action))
+      .description(ACTIONS[action].description)
+      .argument('[id]', 'the id of one timer or task')
+      .option('--all', 'select every failure that passes the filters')
+      .action((store: string, id: string | undefined, flags: ResolveFlags) =>
+        resolve(action, store, id, flags),
+      )
 }
 
 /** Runs a job with a connection to a store. */
@@ -77,8 +104,8 @@ export async function withStoreClient<Result>(
 }
 
 async function list(store: string, flags: ListFlags): Promise<void> {
-  const { shard, key, prefix, owner: user, failed, limit, after, timeout } = flags
-  const filter = { shard, key, prefix, user, state: failed && 'failed', limit, after }
+  const { shard, key, prefix, owner: user, function: name, failed, limit, after, timeout } = flags
+  const filter = { shard, key, prefix, user, name, state: failed && 'failed', limit, after }
   const page = await withStoreClient(store, flags, ({ timers }) => timers.list(filter, timeout))
   printResult(flags, page, () => (page.rows.length === 0 ? 'no timers found' : tableOf(page.rows)))
   if (page.next !== undefined && flags.json !== true)
@@ -107,6 +134,40 @@ function cancel(store: string, id: string, flags: CancelFlags): Promise<void> {
     }
     printResult(flags, timer, () => `cancelled ${timer.kind} ${shownText(id)} of ${owner}`)
   })
+}
+
+async function resolve(
+  action: FailureAction,
+  store: string,
+  id: string | undefined,
+  flags: ResolveFlags,
+): Promise<void> {
+  const { shard, key, prefix, owner: user, function: name, all, timeout } = flags
+  if (id === undefined && all !== true)
+    throw new CommandEnd('usage', `pass the id of a failure, or --all to ${action} many`)
+  const filter = { shard, key, prefix, user, name, id, state: 'failed', limit: RESOLVED_ROWS }
+  const total = { count: 0, skipped: 0 }
+  await withStoreClient(store, flags, async ({ timers }) => {
+    if (all !== true && (await timers.list({ ...filter, limit: 1 }, timeout)).next !== undefined)
+      throw new CommandEnd('usage', 'several failures have this id: add --key, --shard or --all')
+    let after: string | undefined
+    do {
+      const page = await timers.resolve(action, { ...filter, after }, timeout)
+      total.count += page.count
+      total.skipped += page.skipped
+      after = page.next
+    } while (after !== undefined)
+  })
+  const { count, skipped } = total
+  const reason = `${skipped} cannot be retried: a command has handled the failure, or it occurred before all hosts were upgraded`
+  if (all !== true && count === 0) {
+    const missing = `no failure has the id ${JSON.stringify(id)}; see "quorate stores timers ${store} --failed"`
+    throw new CommandEnd('notFound', skipped > 0 ? reason : missing)
+  }
+  printResult(flags, total, () => [
+    `${ACTIONS[action].done} ${count} ${count === 1 ? 'failure' : 'failures'}`,
+    skipped > 0 ? reason : [],
+  ])
 }
 
 /** The waiting timers of a removed user. A failure only prints a note, because the removal has succeeded. */
@@ -154,7 +215,8 @@ function tableOf(rows: readonly TimerRow[]): readonly string[] {
     const time = (new Date(atMs).toJSON() as string | null) ?? 'never'
     const progress = attempt === 0 ? state : `${state} (attempt ${attempt})`
     const shownKey = key === undefined ? '' : shownText(key)
-    return [kind, `${shard}`, shownKey, shownText(id), name, progress, time, user, error]
+    const problem = row.cause === undefined ? error : `${error} (cause: ${row.cause})`
+    return [kind, `${shard}`, shownKey, shownText(id), name, progress, time, user, problem]
   })
   return table([
     ['kind', 'shard', 'key', 'id', 'function', 'state', 'time', 'user', 'error'],

@@ -228,4 +228,8 @@ export interface TimerView {
   readonly atMs: number
   readonly user?: string
   readonly error?: string
+  readonly cause?: string
+  readonly canRetry?: true
+  readonly args?: readonly unknown[]
+  readonly result?: unknown
 }

@@ -23,7 +23,7 @@ import { failAsEvent } from './event-stream.ts'
 import { checkOrigin } from './origin.ts'
 import { accessRecords } from './records.ts'
 import { ResponseMemory } from './response-memory.ts'
-import { cancelTimer } from './timers.ts'
+import { TIMER_CHANGES } from './timers.ts'
 import { rawUrl } from './url-bytes.ts'
 import { textOf } from '../../json/bytes-json.ts'
 import type { Access } from '../auth/access.ts'
@@ -45,7 +45,7 @@ const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
 
 /** The console's POST routes. */
 const CONSOLE_ACTIONS = new Map<string, (call: Call) => Promise<object>>([
-  ['/api/timers/cancel', cancelTimer],
+  ...TIMER_CHANGES,
   ['/api/records', accessRecords],
 ])
 

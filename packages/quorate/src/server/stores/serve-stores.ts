@@ -64,7 +64,8 @@ export async function serveCustomStores(
     }
     const ofTimers = action.operation === 'cancel-timer' ? action.store : undefined
     const audited = 'keys' in action ? auditedRecords(action) : ofTimers
-    await access.check(connection, `store-${action.operation}`, storeNeeds(action), audited)
+    const name = 'failures' in action ? `${action.failures}-failures` : action.operation
+    await access.check(connection, `store-${name}`, storeNeeds(action), audited)
   }
   const listener = access.watch(
     webSocketListener({ ...clients, ...pages, authenticate, path: STORES_PATH }),

@@ -15,6 +15,7 @@ import { invokeOnce } from '../store/callers/receipts.ts'
 import type { TimerId } from '../store/timers/timers.ts'
 import { runTaskRequest } from '../store/tasks/task-request.ts'
 import type { TaskRequest } from '../store/tasks/task-steps.ts'
+import { resolveFailure } from '../store/timers/resolve-failure.ts'
 import { cancelByOperator, fireTimer } from '../store/timers/timer-firing.ts'
 import type { Outcome } from '../calls/stacks.ts'
 
@@ -61,6 +62,7 @@ export class Batch {
     if (request.type === 'task') return valueResponse(runTaskRequest(this.#runner, request))
     if (request.type === 'cancel') return valueResponse(cancelByOperator(this.#runner, request))
     if (request.type === 'write') return JSON.stringify(writeRecords(this.#runner, request))
+    if (request.type === 'resolve') return valueResponse(resolveFailure(this.#runner, request))
     if (request.type === 'migrate')
       return this.#runner.migrate(request.key) ? MIGRATED : NOT_MIGRATED
     return request.type === 'open' ? this.#open(request) : this.#call(request)

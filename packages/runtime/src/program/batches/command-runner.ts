@@ -29,7 +29,10 @@ import { errorText } from '../store/timers/failed-timers.ts'
 import { isTimer } from '../store/timers/stored-timers.ts'
 
 /** What a batch needs of its replica. */
-export type BatchContext = Pick<ProgramContext, 'machine' | 'checkGrowth' | 'store'>
+export type BatchContext = Pick<
+  ProgramContext,
+  'machine' | 'checkGrowth' | 'checkOutcomeGrowth' | 'keepsWork' | 'store'
+>
 
 /** The members of a call that limit its growth. */
 type Caller = Pick<CallRequest, 'user' | 'isEndUser' | 'bytesMax'>
@@ -72,6 +75,10 @@ export class CommandRunner {
     return this.#nowMs
   }
 
+  get keepsWork(): boolean {
+    return this.#context.keepsWork?.() === true
+  }
+
   identityOf({ id, key }: TimerId, timer: StoredTimer): string {
     return identityOf(timer, id, this.#context.store, key ?? this.machine.shard)
   }
@@ -98,8 +105,9 @@ export class CommandRunner {
       const { state, unknownFields } = machine
       const erased = unknownFields.length > 0 ? watchErasure(state, unknownFields) : undefined
       response = machine.form.runCommand(this, kind, call)
+      const isOutcome = kind === 'timer' && (call as StoredTimer).isOutcome === true
       const extra = receiptBytes?.(response) ?? 0
-      if (writes.growth + extra - before.growth > freed) this.#admit(call, before, extra)
+      if (writes.growth + extra - before.growth > freed) this.#admit(call, before, extra, isOutcome)
       if (erased !== undefined) this.#undeclare(erased())
     } catch (error) {
       thrown = error
@@ -212,15 +220,17 @@ export class CommandRunner {
   }
 
   /** Throws unless the writes since `before`, and `extra` bytes, fit the caller's limit and the quota. */
-  #admit(caller: Caller, before: Savepoint, extra: number): void {
+  #admit(caller: Caller, before: Savepoint, extra: number, isOutcome: boolean): void {
     checkUserBytes(this.callers, caller, this.writes.growth + extra - before.growth)
-    this.#reserve(extra, caller.isEndUser)
+    this.#reserve(extra, caller.isEndUser, isOutcome)
   }
 
   /** Throws unless the growth of the batch fits the quota. */
-  #reserve(extra: number = 0, isEndUser?: boolean): void {
+  #reserve(extra: number = 0, isEndUser?: boolean, isOutcome: boolean = false): void {
+    const { checkGrowth, checkOutcomeGrowth = checkGrowth } = this.#context
+    const check: typeof checkGrowth = isOutcome ? checkOutcomeGrowth : checkGrowth
     try {
-      this.#context.checkGrowth?.(this.writes.growth + extra, isEndUser)
+      check?.(this.writes.growth + extra, isEndUser)
     } catch (error) {
       this.refusals++
       throw error

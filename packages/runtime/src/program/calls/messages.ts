@@ -63,6 +63,17 @@ export interface CancelRequest {
   readonly key?: string | undefined
 }
 
+/** Retries or dismisses a failure. It is never logged. Release 0.4.0 responds with {@link EXPIRED}. */
+export interface ResolveRequest extends Omit<CancelRequest, 'type'> {
+  readonly type: 'resolve'
+  readonly action: 'retry' | 'dismiss'
+  /** The time of the failure, so that a repeated request leaves a later failure alone. */
+  readonly at: number
+}
+
+/** The response to a {@link ResolveRequest} that has taken effect. */
+export const RESOLVED = '{"value":true}'
+
 /** A leader's request to bring a record up to date. It is never logged. */
 export interface MigrateRequest {
   readonly type: 'migrate'
@@ -72,7 +83,7 @@ export interface MigrateRequest {
 export type Request = OpenRequest | CallRequest
 
 /** What a batch can run. */
-export type BatchRequest = Request | CancelRequest | MigrateRequest
+export type BatchRequest = Request | CancelRequest | ResolveRequest | MigrateRequest
 
 /** The response to a {@link MigrateRequest} if the record is up to date, or has its failure stored. */
 export const MIGRATED = '{"value":true}'

@@ -30,6 +30,14 @@ export interface ProgramEnvironment {
    * A time limit can stop it anywhere, so it must leave any request to a microtask.
    */
   checkGrowth?(bytes: number, isEndUser?: boolean): void
+  /** Like `checkGrowth` for the outcome command of a task, which may exceed the quota a little so that a backlog drains. */
+  checkOutcomeGrowth?(bytes: number): void
+  /** Whether all hosts support `KeptWork` and `Overdraft`. */
+  keepsWork?(): boolean
+  /** The part of the quota that the failures of this shard may take. */
+  failureBytesMax?(): number
+  /** How many shards of the store this host is a voter of. */
+  localShards?(): number
   /** A function has run on this host, and its result counts. */
   onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void
 }

@@ -25,6 +25,8 @@ export interface Report {
   readonly tasks?: readonly string[] | undefined
   /** Whether its host is still replaying logs. */
   readonly isBehind?: boolean | undefined
+  /** The version that it counts as, because its trial of the migration has not passed. */
+  readonly heldAt?: number | undefined
   /** Why its migration has failed. */
   readonly failure?: string | undefined
 }
@@ -90,6 +92,14 @@ export function majorityVersion(
   return versions.sort((a, b) => b - a)[versions.length >> 1] ?? 0
 }
 
+/** The highest version that a state may switch to: a majority of the voters runs it, and has passed its trial. */
+export function approvedVersion(context: ProgramContext, survey: Survey): number {
+  const approved = [...survey].map(
+    ([id, { heldAt, version }]) => [id, { version: heldAt ?? version }] as const,
+  )
+  return majorityVersion(context, new Map(approved))
+}
+
 /** Why no member can run a state of this version. It is final if waiting for a member or a migration cannot help. */
 export function noHostError(
   context: ProgramContext,
@@ -104,7 +114,7 @@ export function noHostError(
   const running = [...survey].map(([id, report]) => `${id} runs ${report.version}`).join(', ')
   const remedy = isRollback
     ? `a migrated store cannot be rolled back: deploy version ${version} or later`
-    : 'it is migrated once a majority of its voters runs the new version'
+    : 'it is migrated once a majority of its voters runs the new version, and has tried its migration'
   const hasAll = survey.size === membersOf(context.replica.consensus().membership).length
   return new QuorateError(
     hasAll && (isRollback || failure !== undefined) ? 'NOT_SUPPORTED' : 'UNAVAILABLE',

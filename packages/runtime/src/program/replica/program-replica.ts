@@ -18,11 +18,12 @@ import { abandonedClaims } from '../limits/interruptions.ts'
 import type { ProgramMachine } from '../state/machine.ts'
 import { RESPONSES_LENGTH_MAX } from '../calls/messages.ts'
 import { Migrator } from '../store/migrations/migrator.ts'
-import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } from './peers.ts'
+import { PEER_REQUESTS, approvedVersion, askPeer, noHostError, surveyMembers } from './peers.ts'
 import type { Report, Survey } from './peers.ts'
 import { catchUp, declare } from '../batches/proposer.ts'
 import { Queries } from './queries.ts'
 import type { WriteRequest } from '../store/records/record-admin.ts'
+import { FailureExpiry } from '../store/timers/failure-expiry.ts'
 import { RecordSweep } from '../store/records/record-sweep.ts'
 import { encodeResults, linesOf } from '../calls/request-batcher.ts'
 import { slowFunctionsOf } from '../limits/slow-functions.ts'
@@ -76,6 +77,10 @@ export class ProgramReplica {
     this.#sweep = sweep
     this.#jobs = [
       new BackgroundJob(host.clock, sweep),
+      new BackgroundJob(
+        host.clock,
+        new FailureExpiry(context, (...given) => this.submit(...given)),
+      ),
       this.#job(...abandonedClaims(context)),
       this.#job(
         () => this.#timerDueInMs(),
@@ -109,10 +114,10 @@ export class ProgramReplica {
 
   /** This host's version of the program, and why its migration has failed. */
   get report(): Report {
-    const failure = this.#migrator.hasWork ? this.#migrator.failure : undefined
+    const { failure, heldAt } = this.#migrator
     const { host, tasks } = this.#context
     const isBehind = this.#migrator.isCatchingUp || applyBacklogOf(host.clock).isBehind
-    return { version: this.machine.program.version, failure, tasks, isBehind }
+    return { version: this.machine.program.version, failure, heldAt, tasks, isBehind }
   }
 
   /** Whether the migration that this host's start has made possible is still to come. */
@@ -258,6 +263,7 @@ export class ProgramReplica {
   /** Stops the background work. The replica stays open. */
   close(): void {
     for (const job of this.#jobs) job.close()
+    this.#migrator.close()
   }
 
   #checkSize({ length: size }: Uint8Array): void {
@@ -326,7 +332,7 @@ export class ProgramReplica {
     await catchUp(this.#context, BACKGROUND)
     // The survey may have ended early, with a member that runs the previous version.
     if (sought > 0 && this.machine.version !== sought) return this.#findDelegate()
-    const version = this.machine.version || majorityVersion(this.#context, survey)
+    const version = this.machine.version || approvedVersion(this.#context, survey)
     const hosts = [this.#context.host.id, ...survey.keys()]
     const found = hosts.find((id) => survey.get(id)?.version === version)
     if (found !== undefined) return found

@@ -81,7 +81,7 @@ import type { StoredTimers } from '../store/timers/stored-timers.ts'
 import { recordForm } from '../store/records/record-form.ts'
 import { sharedForm } from './shared-form.ts'
 import type { StateForm } from './state-form.ts'
-import type { FailureCounts } from '../store/timers/failed-timers.ts'
+import type { FailureCounts } from '../store/timers/failure-index.ts'
 
 /** The result of a request that was proposed for replay after the group had switched to effects. */
 export const NOT_REPLAYED: string = errorResponse(
@@ -175,7 +175,7 @@ export class ProgramMachine implements StateMachine {
   }
 
   get failureCounts(): FailureCounts {
-    return this.form.failureCounts(this)
+    return this.timers.failures.summary.counts
   }
 
   get shard(): number {
@@ -449,6 +449,7 @@ export class ProgramMachine implements StateMachine {
       this.timers.leave(this.timersOf()[id])
       this.tree.apply(change)
       this.timers.enter(this.timersOf()[id], id)
+      this.timers.failures.update(undefined, this.timersOf(), id)
     } else this.form.apply(this, change)
   }
 

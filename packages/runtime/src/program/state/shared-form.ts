@@ -2,8 +2,6 @@
 import { ROOT } from '../../json/effects.ts'
 import { newFields } from '../../json/new-fields.ts'
 import { ignore } from '../../time/waiting.ts'
-import { countFailures } from '../store/timers/failed-timers.ts'
-import type { FailureCounts } from '../store/timers/failed-timers.ts'
 import { checkPlacement } from './placement.ts'
 import { invoke } from '../program.ts'
 import type { StateForm } from './state-form.ts'
@@ -30,11 +28,6 @@ export const sharedForm: StateForm = {
     runner.run(kind, call, { timerKey: call.key, delete: refuseDelete }).response,
   change: ({ writes }, key, write) => void writes.change(key, write),
   timerScopes: () => [undefined],
-  failureCounts(machine) {
-    const counts: FailureCounts = { timer: new Map(), task: new Map() }
-    countFailures(counts, machine.timersOf(), 1)
-    return counts
-  },
 }
 
 function refuseDelete(): never {

@@ -7,7 +7,6 @@ import type { Field } from '../../json/new-fields.ts'
 import type { Container } from '../../json/values.ts'
 import type { Scope, Target } from '../store/command-context.ts'
 import type { Declaration } from './entries.ts'
-import type { FailureCounts } from '../store/timers/failed-timers.ts'
 import type { Invocation } from '../calls/messages.ts'
 import type { RecordIndex } from '../store/records/record-index.ts'
 import type { StoredRecord } from '../store/records/record.ts'
@@ -45,7 +44,6 @@ export interface StateForm {
 
   /** The keys of the scopes that may have timers, or timers of `onlyKey`. */
   timerScopes(machine: ShardState, onlyKey: string | undefined): Iterable<string | undefined>
-  failureCounts(machine: ShardState): FailureCounts
 }
 
 /** What a form uses of `ProgramMachine`. */
@@ -57,7 +55,6 @@ export interface ShardState {
   readonly tree: Tree
   readonly records: RecordIndex
   readonly timeMs: () => number
-  timersOf(): NonNullable<Scope['timers']>
   view(state?: Container): Container
   reportRecord(key: string): void
 }

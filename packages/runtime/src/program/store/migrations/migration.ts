@@ -9,7 +9,8 @@ import { Tree } from '../../../json/tree.ts'
 import type { Container } from '../../../json/values.ts'
 import type { ProgramContext } from '../../replica/context.ts'
 import type { Ledger } from '../../state/machine.ts'
-import { runMigration } from '../../program.ts'
+import { migrationsAfter, runMigration } from '../../program.ts'
+import { earlyDefaults } from './early-defaults.ts'
 
 /** A migration has thrown, has left a state that is not JSON, or has no space for its copy. */
 export class MigrationError extends Error {}
@@ -26,9 +27,7 @@ export function* migrationSteps(
 ): Generator<readonly string[]> {
   const { tree, state, program } = machine
   const fields = newFields(from.initial, program.initial)
-  const migrations = Object.entries(program.migrations).flatMap(([version, migration]) =>
-    Number(version) > from.version ? (migration ?? []) : [],
-  )
+  const migrations = migrationsAfter(program, from.version)
   if (migrations.length === 0) {
     for (const [path, key, value] of missingFields(state, fields))
       yield [JSON.stringify(['set', ['state', ...path], key, value] satisfies Change)]
@@ -38,11 +37,7 @@ export function* migrationSteps(
     checkGrowth?.(tree.bytes)
     let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
-    // Nested fields wait, since their parent may still have its old meaning.
-    addMissing(
-      copy,
-      fields.filter(([path]) => path.length === 0),
-    )
+    addMissing(copy, earlyDefaults(program, from.version, fields))
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
       limit(runMigration.bind(undefined, migration, copy['state'], undefined))

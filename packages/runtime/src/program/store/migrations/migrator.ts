@@ -12,11 +12,15 @@ import { lineOf } from '../../state/entries.ts'
 import type { Step } from '../../state/entries.ts'
 import type { Ledger } from '../../state/machine.ts'
 import { MigrationError, migrationSteps } from './migration.ts'
-import { majorityVersion, surveyMembers } from '../../replica/peers.ts'
+import { approvedVersion, majorityVersion, surveyMembers } from '../../replica/peers.ts'
 import type { Report } from '../../replica/peers.ts'
 import { Upload, catchUp, propose } from '../../batches/proposer.ts'
 import { migrationCodeOf } from '../records/record-migration.ts'
-import { recordRunOf, tryMigrations } from '../records/trial-migration.ts'
+import { recordRunOf } from '../records/trial-migration.ts'
+import { newFields } from '../../../json/new-fields.ts'
+import { doubtfulDefaults } from './early-defaults.ts'
+import { trialOf } from './store-trial.ts'
+import type { StoreTrial } from './store-trial.ts'
 import type { Run } from '../../limits/slow-functions.ts'
 import { stackOf } from '../../calls/stacks.ts'
 import { isStop, stoppedError } from '../../limits/time-limits.ts'
@@ -37,9 +41,10 @@ const DEFERRALS_MAX = 6
 const queues = new WeakMap<object, Exclusive>()
 
 export class Migrator {
-  /** Why the last migration on this host has failed. */
-  failure: string | undefined
   readonly #context: ProgramContext
+  /** Absent with `initial`, where a migration that fails changes nothing. */
+  readonly #trial: StoreTrial | undefined
+  #failure: string | undefined
   #retryAtMs = 0
   #isMigrating = false
   /** How often this host has left the migration to another. */
@@ -55,7 +60,20 @@ export class Migrator {
   #progress: readonly [unknown, number] = [undefined, 0]
 
   constructor(context: ProgramContext) {
+    const { form, program } = context.machine
     this.#context = context
+    if (form.migrationEntry === 'raise' && program.version > 1) this.#trial = trialOf(context)
+  }
+
+  /** Why the last migration or trial on this host has failed. */
+  get failure(): string | undefined {
+    if (this.heldAt !== undefined) return this.#trial?.failure
+    return this.hasWork ? this.#failure : undefined
+  }
+
+  /** The version that this host counts as until its trial has passed. */
+  get heldAt(): number | undefined {
+    return this.#trial?.heldAt(this.#context)
   }
 
   /** Whether the local state has yet to be current for the first time. Version 1 has no migration, and does not check. */
@@ -73,6 +91,7 @@ export class Migrator {
 
   /** Whether a rolling restart must wait at this host, because the next host may be the last that can serve the state. */
   get isAwaited(): boolean {
+    if (this.hasWork && this.heldAt !== undefined) return true
     return this.hasWork && !this.#isEarly && this.#silentSurveys < SILENT_SURVEYS_MAX
   }
 
@@ -100,9 +119,9 @@ export class Migrator {
   /** Ends a claim that this host has left behind, and migrates if it is time. */
   async step(): Promise<void> {
     const { host } = this.#context
-    if (!this.#hasCaughtUp) await catchUp(this.#context)
-    this.#hasCaughtUp = true
+    if (!this.#hasCaughtUp) await this.#catchUp()
     await this.#release()
+    if (this.hasWork) await this.#trial?.run(this.#context)
     if (!this.hasWork || !(await this.#isDue())) return
     const queue = queues.get(host) ?? new Exclusive()
     queues.set(host, queue)
@@ -110,12 +129,29 @@ export class Migrator {
       await queue.run(() => this.#migrate())
     } catch (error) {
       if (!(error instanceof MigrationError)) throw error
-      this.failure = `${error.message}; keep the hosts of the previous version running, and correct the cause`
+      this.#failure = `${error.message}; keep the hosts of the previous version running, and correct the cause`
       this.#retryAtMs = isStop(error.cause) ? Infinity : host.clock.now() + RETRY_MS
       const fields = { ...this.#context.logFields, error: error.cause, stack: stackOf(error.cause) }
-      host.logger.error(fields, this.failure)
+      host.logger.error(fields, this.#failure)
       await this.#release()
     }
+  }
+
+  close(): void {
+    this.#trial?.remove(this.#context)
+  }
+
+  async #catchUp(): Promise<void> {
+    const { machine, host, logFields } = this.#context
+    await catchUp(this.#context)
+    this.#hasCaughtUp = true
+    this.#trial?.add(this.#context)
+    const { program, version, ledger } = machine
+    const fields = doubtfulDefaults(program, version, newFields(ledger?.initial, program.initial))
+    if (fields.length === 0) return
+    const message =
+      "a migration seems to test whether new fields are absent, but they get their defaults before it runs: set migrationDefaults to 'after', or to 'before' if that is intended"
+    host.logger.warn({ ...logFields, fields }, message)
   }
 
   async #release(): Promise<void> {
@@ -136,7 +172,7 @@ export class Migrator {
   get #isWanted(): boolean {
     const { machine, slow } = this.#context
     if (slow.mustWait(this.#run) || slow.mustWait(recordRunOf(this.#context, ''))) return false
-    return machine.version < machine.program.version && !this.isClaimed
+    return machine.version < machine.program.version && !this.isClaimed && this.heldAt === undefined
   }
 
   async #isDue(): Promise<boolean> {
@@ -148,10 +184,10 @@ export class Migrator {
     this.#isEarly ||= majorityVersion(this.#context, survey, version) < version
     // A silent voter may be upgraded, and about to connect.
     this.#silentSurveys = majority < version ? this.#silentSurveys + 1 : 0
-    if (majority < version || !this.#isWanted) return false
+    if (approvedVersion(this.#context, survey) < version || !this.#isWanted) return false
     // Hosts that start a slow migration in different shards at once could block a majority, so the first host goes ahead.
     const isAhead = ([id, report]: [NodeId, Report]): boolean =>
-      id < host.id && report.version === version && report.failure === undefined
+      id < host.id && (report.heldAt ?? report.version) === version && report.failure === undefined
     return ![...survey].some(isAhead) || ++this.#deferrals > DEFERRALS_MAX
   }
 
@@ -174,13 +210,10 @@ export class Migrator {
     const { machine, host, logFields } = this.#context
     const { version, initial } = machine.program
     while (machine.applying !== undefined) await machine.applying
-    if (machine.ledger === undefined) return
-    await tryMigrations(this.#context)
-    if (!this.#isWanted) return
+    if (machine.ledger === undefined || !this.#isWanted) return
     const fields = { ...logFields, from: machine.version, to: version }
     if (await propose(this.#context, { type: 'raise', version, initial }, undefined, {}))
       host.logger.info(fields, 'a shard of a store has a new version, and migrates its records')
-    this.failure = undefined
     await catchUp(this.#context)
   }
 
@@ -195,7 +228,7 @@ export class Migrator {
       await catchUp(this.#context)
       const { ledger } = machine
       if (!ledger || !this.#hasClaim || !(await this.#upload(ledger))) return
-      this.failure = undefined
+      this.#failure = undefined
       const fields = { ...logFields, from: version, to: machine.program.version }
       host.logger.info(fields, 'a shard of a store was migrated')
     } finally {

@@ -46,7 +46,6 @@ export const recordForm: StateForm = {
   runCommand: (runner, kind, call) => runOnRecord(runner, kind, call, checked(call.key)),
   change: (runner, key, write) => changeRecord(runner, checked(key), write),
   timerScopes: ({ records }, onlyKey) => (onlyKey === undefined ? records.withTimers : [onlyKey]),
-  failureCounts: ({ records }) => records.failureCounts,
 }
 
 function checked(key: string | undefined): string {

@@ -3,9 +3,7 @@
 import type { Clock } from '@quorate/core'
 import type { Change } from '../../../json/changes.ts'
 import type { Tree } from '../../../json/tree.ts'
-import { countFailures } from '../timers/failed-timers.ts'
-import type { FailureCounts } from '../timers/failed-timers.ts'
-import { FAILURES_ID, isTask } from '../timers/stored-timers.ts'
+import { isTask } from '../timers/stored-timers.ts'
 import type { TimersAndTasks } from '../tasks/task-index.ts'
 import type { StoredRecord, StoredRecords } from './record.ts'
 
@@ -17,8 +15,6 @@ export class RecordIndex {
   size = 0
   /** The keys that may have timers. */
   readonly withTimers: Set<string> = new Set()
-  /** The failed timers and tasks of all records. */
-  readonly failureCounts: FailureCounts = { timer: new Map(), task: new Map() }
   /** The keys whose migration has failed. */
   readonly failed: Set<string> = new Set()
   readonly #tree: Tree
@@ -95,18 +91,18 @@ export class RecordIndex {
     if (record === undefined) return
     this.#count(record, -1)
     this.failed.delete(key)
+    this.#queue.failures.remove(key)
     this.withTimers.delete(key)
     for (const id in record.timers) this.#leaveTimer(record, id)
   }
 
   /** The timers of a failed record cannot run. In the queue, they would be due again and again. Its tasks need no state. */
   #enterTimer(key: string, { timers, failure }: StoredRecord, id: string): void {
-    if (id === FAILURES_ID) countFailures(this.failureCounts, { [id]: timers?.[id] }, 1)
+    this.#queue.failures.update(key, timers ?? {}, id)
     if (failure === undefined || isTask(timers?.[id])) this.#queue.enter(timers?.[id], id, key)
   }
 
   #leaveTimer({ timers }: StoredRecord, id: string): void {
-    if (id === FAILURES_ID) countFailures(this.failureCounts, { [id]: timers?.[id] }, -1)
     this.#queue.leave(timers?.[id])
   }
 

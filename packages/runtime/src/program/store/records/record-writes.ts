@@ -4,7 +4,7 @@ import type { Container } from '../../../json/values.ts'
 import type { Scope } from '../command-context.ts'
 import type { Runner } from '../../state/state-form.ts'
 import { failedTimers } from '../timers/failed-timers.ts'
-import { FAILURES_ID } from '../timers/stored-timers.ts'
+import { FAILURES_ID, newFailureLog } from '../timers/stored-timers.ts'
 import { fieldsToAdd, removedFields } from './default-fields.ts'
 import { outlivesRecord } from './record.ts'
 import type { MigrationFailure, StoredRecord } from './record.ts'
@@ -40,10 +40,12 @@ export function noteFailure(writer: Writer, key: string, failure: MigrationFailu
   return true
 }
 
-/** Deletes a key and its timers, but not its tasks. */
+/** Deletes a key and its timers, but not its tasks, even those that wait for a retry. */
 export function deleteRecord(writer: Writer, key: string): void {
   const { version, timers = {} } = existing(writer, key)
   const tasks = Object.entries(timers).filter(([, timer]) => outlivesRecord(timer))
+  const kept = failedTimers(timers).filter(([, { work }]) => work && work.type !== 'timer')
+  if (kept.length > 0) tasks.push([FAILURES_ID, newFailureLog(Object.fromEntries(kept))])
   const rest = tasks.length === 0 ? undefined : { version, timers: Object.fromEntries(tasks) }
   writer.writes.putRecord(key, rest)
 }

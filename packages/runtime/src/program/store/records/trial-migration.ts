@@ -1,56 +1,88 @@
-// Tries a release's migrations on copies of some records, before their shard changes its version, which cannot be undone.
-// A migration that fails for all of them is broken, so the previous version must keep serving.
+// Tries a release's migrations on copies of the records of one shard, in slices that do not block the host.
+import { QuorateError, sleep } from '@quorate/core'
 import type { ProgramContext } from '../../replica/context.ts'
 import { errorText } from '../timers/failed-timers.ts'
 import { errorResponse } from '../../calls/messages.ts'
-import { MigrationError } from '../migrations/migration.ts'
 import type { Run } from '../../limits/slow-functions.ts'
-import { keyOf, recordLimitOf, stoppedError } from '../../limits/time-limits.ts'
-import type { RecordIndex } from './record-index.ts'
+import { isStop, keyOf, recordLimitOf, stoppedError } from '../../limits/time-limits.ts'
 import { migratedCopy, migrationCodeOf } from './record-migration.ts'
-import type { StoredRecord } from './record.ts'
+import { needsMigration } from './record.ts'
 
-const SAMPLE_MAX = 64
-/** Fewer failures may be due to the data. One or two bad records in a nearly empty shard must not hold it back. */
-const FAILURES_MIN = 3
+const SLICE = { records: 256, ms: 10 }
+/** The pause while another host is blocked by the same migration. */
+const WAIT_MS = 500
+
+/** A record whose migration has thrown, or was stopped at its time limit. */
+export interface TrialFailure {
+  readonly key: string
+  readonly error: string
+  readonly thrown: unknown
+}
+
+/** A record that has failed in an earlier release says nothing about this one, and is skipped. */
+type TrialResult = 'passed' | 'skipped' | TrialFailure
 
 /** A trial and a batch describe a record's migration alike, so a stop of one also counts for the other. */
-export function recordRunOf({ machine, runOf }: ProgramContext, key: string | undefined): Run {
-  return runOf('command', 'migration', keyOf(`${migrationCodeOf(machine.program)}/${key}`))
+export function recordRunOf(
+  { machine, runOf }: ProgramContext,
+  key: string | undefined,
+  code: string = migrationCodeOf(machine.program),
+): Run {
+  return runOf('command', 'migration', keyOf(`${code}/${key}`))
 }
 
-/** @throws MigrationError if no record of the sample migrates */
-export async function tryMigrations(context: ProgramContext): Promise<void> {
-  const { program, records, shard, version, timeMs: now } = context.machine
-  const sample = sampleOf(records)
-  if (sample.size < FAILURES_MIN) return
-  const option = recordLimitOf(program.limits)
-  const failures: unknown[] = []
-  for (const [key, record] of sample) {
-    // A trial changes nothing, so it holds no revision.
-    const run = { ...recordRunOf(context, key), revision: 0 }
-    const migrate = (): unknown => migratedCopy(program, record, { key, shard, now })
-    try {
-      if (await context.slow.runOne(run, program.limits[option], migrate)) return
-      // A stop blocks the host for the whole limit, so a few must do.
-      if (failures.unshift(stoppedError('the migration', program.limits, option)) >= FAILURES_MIN)
-        break
-    } catch (error) {
-      failures.push(error)
+/** Yields the results of each slice. Commands may change the records between two slices. */
+export async function* tryRecords(context: ProgramContext): AsyncGenerator<readonly TrialResult[]> {
+  const { machine, host, slow, replica } = context
+  const untried: string[] = []
+  const next = async (): Promise<readonly TrialResult[]> => {
+    await new Promise<void>((resolve) => host.clock.defer(resolve))
+    while (slow.mustWait(recordRunOf(context, ''))) await sleep(host.clock, WAIT_MS)
+    if (replica.status !== 'open') throw new QuorateError('CLOSED', 'the trial was interrupted')
+    const results = await trySlice(context, untried)
+    untried.splice(0, results.length)
+    return results
+  }
+  for (const key of machine.records.keys())
+    for (untried.push(key); untried.length >= SLICE.records;) yield await next()
+  while (untried.length > 0) yield await next()
+}
+
+/** Resolves with the results of the first keys. After a stop it has none, and the next slice knows the endless record. */
+async function trySlice(
+  context: ProgramContext,
+  keys: readonly string[],
+): Promise<readonly TrialResult[]> {
+  const { machine, host, slow } = context
+  const { program, shard, timeMs: now } = machine
+  const [option, code] = [recordLimitOf(program.limits), migrationCodeOf(program)]
+  let results: TrialResult[] = []
+  const hasFinished = await slow.run(program.limits[option], (begin) => {
+    results = []
+    if (machine.applying !== undefined) return
+    const resultOf = (key: string): TrialResult => {
+      const record = machine.records.get(key)
+      if (record === undefined || record.failure || !needsMigration(record, program.version))
+        return 'skipped'
+      // A trial changes nothing, so it holds no revision.
+      const run = { ...recordRunOf(context, key, code), revision: 0 }
+      try {
+        if (slow.wasStopped(run)) throw stoppedError('the migration', program.limits, option)
+        begin(run)
+        migratedCopy(program, record, { key, shard, now })
+        return 'passed'
+      } catch (thrown) {
+        return { key, thrown, error: errorText(errorResponse(thrown)) }
+      }
     }
-  }
-  const [cause] = failures
-  const message = `the migration from version ${version} to ${program.version} has failed for all ${failures.length} records that were tried: ${errorText(errorResponse(cause))}`
-  throw new MigrationError(message, { cause })
-}
-
-/** A record that has failed in an earlier release says nothing about this one. */
-function sampleOf(records: RecordIndex): ReadonlyMap<string, StoredRecord> {
-  const sample = new Map<string, StoredRecord>()
-  for (const key of records.keys()) {
-    const record = records.get(key)
-    if (record?.state !== undefined && record.failure === undefined) sample.set(key, record)
-    if (sample.size === SAMPLE_MAX) break
-  }
-  return sample
+    const untilMs = host.clock.now() + SLICE.ms
+    for (const key of keys) {
+      const result = resultOf(key)
+      results.push(result)
+      // The caller may give up after a stop, before the next record blocks the host again.
+      if (host.clock.now() > untilMs || (typeof result === 'object' && isStop(result.thrown)))
+        return
+    }
+  })
+  return hasFinished ? results : []
 }

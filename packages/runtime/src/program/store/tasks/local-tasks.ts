@@ -8,6 +8,7 @@ import type { TaskRequest, TaskStep } from './task-steps.ts'
 import type { LocalContext, LocalProgram } from '../local-program.ts'
 import { callTask, taskTimeoutError } from './task-attempt.ts'
 import type { TaskSettings, UseStore } from './task-attempt.ts'
+import { TaskSlots } from './task-slots.ts'
 
 type TestContext = Pick<LocalContext, 'clock' | 'onFailure'>
 
@@ -31,6 +32,7 @@ export class LocalTasks {
   readonly #store: LocalStore
   readonly #context: TestContext
   readonly #use: UseStore
+  readonly #slots = new TaskSlots(() => this.#store.spec.tasks)
 
   constructor(store: LocalStore, context: TestContext, use: UseStore) {
     this.#store = store
@@ -40,20 +42,27 @@ export class LocalTasks {
 
   /** When the next attempt can start; `Infinity` without a task or a free slot. */
   get nextAt(): number {
-    if (this.#freeSlots <= 0) return Infinity
+    const hasSlot = (name: string): boolean => this.#slots.free(name) > 0
     const indexes = [...this.#store.shards.values()].map(({ machine }) => machine.tasks)
-    return Math.min(...indexes.flatMap((index) => index.names().map((name) => index.nextAt(name))))
+    return Math.min(
+      ...indexes.flatMap((index) =>
+        index
+          .names()
+          .filter(hasSlot)
+          .map((name) => index.nextAt(name)),
+      ),
+    )
   }
 
   startDue(): void {
     for (const [shard, { machine }] of this.#store.shards)
       for (const name of machine.tasks.names())
-        for (const key of machine.tasks.due(name, this.#context.clock.now(), this.#freeSlots))
+        for (const key of machine.tasks.due(
+          name,
+          this.#context.clock.now(),
+          this.#slots.free(name),
+        ))
           this.#start(shard, machine.tasks.copyOf(key))
-  }
-
-  get #freeSlots(): number {
-    return (this.#store.spec.tasks?.concurrency ?? 1) - this.running.size
   }
 
   #start(shard: ShardId, stored: StoredTask): void {
@@ -66,9 +75,13 @@ export class LocalTasks {
     // A lease that is dated at the timeout outlasts the attempt.
     this.#send(shard, stored, { step: 'start', at, started }, this.#context.clock.now() + timeoutMs)
     const abort = new AbortController()
+    const free = this.#slots.take(name)
     const ended = this.#attempt(shard, stored, abort)
       .catch(this.#context.onFailure)
-      .finally(() => this.running.delete(attempt))
+      .finally(() => {
+        free()
+        this.running.delete(attempt)
+      })
     const attempt: Attempt = { signal: abort.signal, ended }
     this.running.add(attempt)
   }

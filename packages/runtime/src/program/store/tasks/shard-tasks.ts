@@ -6,9 +6,10 @@
 import type { Replica, ShardId } from '@quorate/core'
 import { BackgroundJob } from '../../replica/background.ts'
 import type { ProgramReplica } from '../../replica/program-replica.ts'
-import type { TaskIndex } from './task-index.ts'
+import type { Lane, TaskIndex } from './task-index.ts'
 import type { Host } from '../../../api/host.ts'
 
+const LANES: readonly Lane[] = ['suspect', 'normal']
 const OVERDUE_MS = 1_000
 const SURVEY_EVERY_MS = 1_000
 /** The pause after a start that was refused or got no response. */
@@ -21,6 +22,8 @@ export interface ShardTasksContext {
   timeMs(): number | undefined
   /** The tasks that this host implements. */
   readonly names: readonly string[]
+  /** How many more tasks this host can start. */
+  freeSlots(name: string, lane: Lane): number
   /** More tasks may be startable. */
   wake(): void
   /** No member that has responded implements a task that is due. */
@@ -49,7 +52,7 @@ export class ShardTasks {
     this.survey = new BackgroundJob(context.host.clock, {
       dueInMs: () => {
         const foreign = this.index.names().filter((name) => !this.#startsAsLeader(name))
-        return this.#firstDueInMs(foreign) + OVERDUE_MS
+        return this.#firstDueInMs(foreign, () => 1) + OVERDUE_MS
       },
       run: async () => {
         await this.#survey().catch(() => (this.#standIn = undefined))
@@ -65,16 +68,23 @@ export class ShardTasks {
   /** The time until this host has a task to start; `Infinity` without one. */
   dueInMs(): number {
     const pauseMs = this.#pausedUntilMs - this.#context.host.clock.now()
-    return Math.max(pauseMs, this.#firstDueInMs(this.#ownNames()))
+    return Math.max(pauseMs, this.#firstDueInMs(this.#ownNames(), this.#context.freeSlots))
   }
 
-  /** The idempotency keys of up to `countMax` due tasks per name. Names take turns, so a backlog of one delays no other. */
-  due(countMax: number): readonly string[] {
-    const nowMs = this.#context.timeMs()
-    if (nowMs === undefined || this.dueInMs() > 0) return []
+  /** The idempotency keys of the due tasks that have a slot. The caller must take each slot before it reads on. */
+  *due(): Generator<string> {
+    const { timeMs, freeSlots } = this.#context
+    const [{ index }, nowMs] = [this, timeMs()]
+    if (nowMs === undefined || this.dueInMs() > 0) return
     const names = this.#ownNames()
+    // Names take turns at a limit that they share.
     names.push(...names.splice(0, this.#turn++ % names.length))
-    return names.flatMap((name) => this.index.due(name, nowMs, countMax))
+    // The suspect that has crashed the host last is due last.
+    const byAge = [...names].sort(
+      (a, b) => index.nextAt(a, 'suspect') - index.nextAt(b, 'suspect') || 0,
+    )
+    for (const name of byAge) yield* index.due(name, nowMs, freeSlots(name, 'suspect'), 'suspect')
+    for (const name of names) yield* index.due(name, nowMs, freeSlots(name, 'normal'))
   }
 
   pause(): void {
@@ -96,11 +106,15 @@ export class ShardTasks {
     )
   }
 
-  #firstDueInMs(names: readonly string[]): number {
+  #firstDueInMs(names: readonly string[], freeSlots: ShardTasksContext['freeSlots']): number {
     if (names.length === 0 || this.#local.replica.status !== 'open') return Infinity
     const nowMs = this.#context.timeMs()
     if (nowMs === undefined || this.#local.program.machine.applying !== undefined) return PAUSE_MS
-    return names.reduce((at, name) => Math.min(at, this.index.nextAt(name)), Infinity) - nowMs
+    let at = Infinity
+    for (const name of names)
+      for (const lane of LANES)
+        if (freeSlots(name, lane) > 0) at = Math.min(at, this.index.nextAt(name, lane))
+    return at - nowMs
   }
 
   async #survey(): Promise<void> {

@@ -17,7 +17,8 @@ const ABORT_GRACE_MS = 10_000
 /** The functions that a host has for the tasks of a store, and how many may run at once. */
 export interface TaskSettings {
   readonly functions: Readonly<Record<string, (this: never, ...args: never[]) => unknown>>
-  readonly concurrency: number
+  readonly concurrency: number | undefined
+  readonly concurrencyByName: ReadonlyMap<string, number>
 }
 
 /** What a task gets as `this.use`: returns this host's client of a store. */

@@ -20,8 +20,8 @@ export class TaskLog {
   /** An `ApplicationError` that a `failed` command handles is a normal result. */
   outcome({ name, task }: StoredTask, outcome: TaskOutcome, thrown: unknown): void {
     if (outcome.step === 'succeed') return
-    const { error, isFinal } = outcome
-    const fields = { attempt: task.started + 1, error, stack: stackOf(thrown) }
+    const { error, cause, isFinal } = outcome
+    const fields = { attempt: task.started + 1, error, cause, stack: stackOf(thrown) }
     const isHandled = error.details !== undefined && task.failed !== undefined
     if (isFinal || (task.failures ?? 0) + 1 >= task.attempts)
       this.#write(isHandled ? 'debug' : 'error', name, 'a task has failed', fields)

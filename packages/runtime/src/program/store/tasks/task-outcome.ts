@@ -4,6 +4,7 @@ import { copyOf } from '../../../json/values.ts'
 import { ApplicationError } from '../../calls/application-error.ts'
 import { errorOf } from '../../calls/messages.ts'
 import type { Response } from '../../calls/messages.ts'
+import { causeText } from '../timers/failed-timers.ts'
 import type { StoredTask } from './stored-task.ts'
 
 /** The part of a request that is not its result or error. */
@@ -15,9 +16,17 @@ export type TaskError = NonNullable<Response['error']>
 /** How an attempt has ended. */
 export type TaskOutcome =
   | { readonly step: 'succeed'; readonly result?: unknown }
-  | { readonly step: 'fail'; readonly error: TaskError; readonly isFinal: boolean }
+  | {
+      readonly step: 'fail'
+      readonly error: TaskError
+      readonly isFinal: boolean
+      readonly cause?: string | undefined
+    }
 
-/** A result that cannot be stored fails the task at once: a retry would repeat the side effect, and return the same. */
+/**
+ * Converts a result as `JSON.stringify` does. One that still cannot be stored fails the task at once: a retry would repeat
+ * the side effect, and return the same.
+ */
 export function outcomeOfResult(
   { name, task }: StoredTask,
   result: unknown,
@@ -25,7 +34,9 @@ export function outcomeOfResult(
 ): TaskOutcome {
   if (task.done === undefined || result === undefined) return { step: 'succeed' }
   try {
-    const copy = copyOf(result, 'the result')
+    const json = JSON.stringify(result) as string | undefined
+    if (json === undefined) return { step: 'succeed' }
+    const copy = copyOf<unknown>(JSON.parse(json), 'the result')
     const [bytes, limit] = [jsonBytes(copy), requestBytesMax - ENVELOPE_BYTES]
     if (bytes <= limit) return { step: 'succeed', result: copy }
     throw new RangeError(`it has ${bytes} bytes, and the limit is ${limit}`)
@@ -38,7 +49,9 @@ export function outcomeOfResult(
 
 export function outcomeOfError(thrown: unknown, requestBytesMax: number): TaskOutcome {
   const error = shortened(errorOf(thrown), requestBytesMax)
-  return { step: 'fail', error, isFinal: thrown instanceof ApplicationError }
+  const text = causeText(thrown)
+  const cause = jsonBytes([error, text]) <= requestBytesMax - ENVELOPE_BYTES ? text : undefined
+  return { step: 'fail', error, cause, isFinal: thrown instanceof ApplicationError }
 }
 
 function shortened(error: TaskError, requestBytesMax: number): TaskError {

@@ -1,4 +1,4 @@
-// Runs the tasks of one store on a host, up to its concurrency.
+// Runs the tasks of one store on a host, as far as they have slots.
 //
 // A task that waits for a slot is only an entry of an index. A backlog therefore writes nothing to the log, and takes no turn
 // from timers or commands.
@@ -15,9 +15,14 @@ import type { LocalShard, ShardTasksContext } from './shard-tasks.ts'
 import { TaskAttempt, callTask } from './task-attempt.ts'
 import type { AttemptContext, TaskSettings, UseStore } from './task-attempt.ts'
 import { TaskLog } from './task-log.ts'
+import { TaskSlots } from './task-slots.ts'
+import { isSuspect, suspectTurnOf } from './suspects.ts'
+import type { SuspectTurn } from './suspects.ts'
 
 const RENEW_EVERY_MS = TASK_LEASE_MS / 4
 const REQUEST_MS = TASK_LEASE_MS / 2
+/** How long running tasks may continue when their host shuts down. */
+const DRAIN_MS = 3_000
 /** How long `close` waits for outcomes and released leases to be stored. */
 const CLOSE_MS = 1_000
 
@@ -27,6 +32,8 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
   readonly use: UseStore
   /** Sends a message of `requestBatcher` to the leader of a shard. */
   submit(shard: ShardId, requests: Uint8Array, options: CallOptions): Promise<Uint8Array>
+  /** An attempt is about to start. */
+  onStart(outcomeCommands: readonly (string | undefined)[]): void
   /** An attempt has returned, thrown or timed out. */
   onRun(hasFailed: boolean): void
 }
@@ -47,16 +54,22 @@ export class TaskRunner {
   readonly #random: Random
   /** The sources that have tasks. The first gets the next free slots, and then goes to the end. */
   readonly #sources = new Set<Source>()
-  readonly #slots = new Map<TaskAttempt, Promise<void>>()
+  readonly #attempts = new Map<TaskAttempt, Promise<void>>()
   readonly #closed = new AbortController()
   readonly #starter: BackgroundJob
   readonly #renewer: BackgroundJob
+  readonly #slots = new TaskSlots(() => this.#context.spec.tasks)
+  readonly #turn: SuspectTurn
+  readonly #wake = (): void => this.#starter.update()
   #renewAtMs = 0
+  #draining: Promise<unknown> | undefined
 
   constructor(context: RunnerContext) {
     const { host } = context
     const { clock } = host
     this.#context = context
+    this.#turn = suspectTurnOf(clock)
+    this.#turn.listeners.add(this.#wake)
     this.#log = new TaskLog(host, context.spec.name)
     this.#random = context.random.fork(`leases/${clock.wallNow()}`)
     this.#starter = new BackgroundJob(clock, {
@@ -68,9 +81,9 @@ export class TaskRunner {
     })
     // All leases are renewed at the same moment, so that those of a shard share one log entry.
     this.#renewer = new BackgroundJob(clock, {
-      dueInMs: () => (this.#slots.size === 0 ? Infinity : this.#renewAtMs - clock.now()),
+      dueInMs: () => (this.#attempts.size === 0 ? Infinity : this.#renewAtMs - clock.now()),
       run: async () => {
-        for (const attempt of this.#slots.keys()) attempt.renew().catch(() => {})
+        for (const attempt of this.#attempts.keys()) attempt.renew().catch(() => {})
         return RENEW_EVERY_MS
       },
     })
@@ -84,7 +97,12 @@ export class TaskRunner {
         host,
         timeMs,
         names: Object.keys(spec.tasks?.functions ?? {}),
-        wake: () => this.#starter.update(),
+        freeSlots: (name, lane) =>
+          Math.min(
+            this.#slots.free(name),
+            lane === 'suspect' ? Number(this.#turn.isFree) : Infinity,
+          ),
+        wake: this.#wake,
         onMissing: (name) => this.#log.missing(name),
       },
       local,
@@ -104,22 +122,27 @@ export class TaskRunner {
     }
   }
 
+  /** Starts no more tasks, and gives the running ones a few seconds. Returns `undefined` if none is running. */
+  drain(options?: AbortOptions): Promise<unknown> | undefined {
+    this.#starter.close()
+    if (this.#attempts.size === 0) return undefined
+    const ended = Promise.all(this.#attempts.values())
+    return (this.#draining ??= within(this.#context.host.clock, ended, DRAIN_MS, options))
+  }
+
   /** Aborts the running attempts, and hands their tasks to other hosts. */
   async close(options?: AbortOptions): Promise<void> {
     const { clock } = this.#context.host
     this.#starter.close()
     this.#renewer.close()
-    for (const attempt of this.#slots.keys()) attempt.release()
-    await within(clock, Promise.all(this.#slots.values()), CLOSE_MS, options)
+    this.#turn.listeners.delete(this.#wake)
+    for (const attempt of this.#attempts.keys()) attempt.release()
+    await within(clock, Promise.all(this.#attempts.values()), CLOSE_MS, options)
     this.#closed.abort()
   }
 
-  get #freeSlots(): number {
-    return (this.#context.spec.tasks?.concurrency ?? 0) - this.#slots.size
-  }
-
   #readySources(): readonly Source[] {
-    return this.#freeSlots === 0 ? [] : [...this.#sources].filter(({ starting }) => starting === 0)
+    return [...this.#sources].filter(({ starting }) => starting === 0)
   }
 
   #update(source: Source): void {
@@ -133,29 +156,32 @@ export class TaskRunner {
 
   #fillSlots(source: Source): void {
     const { tasks } = source
-    if (this.#freeSlots === 0) return
-    const due = tasks.due(this.#freeSlots).slice(0, this.#freeSlots)
-    if (due.length === 0) return
-    if (this.#slots.size === 0) this.#renewAtMs = this.#context.host.clock.now() + RENEW_EVERY_MS
-    for (const key of due) {
+    const running = this.#attempts.size
+    for (const key of tasks.due()) {
       const stored = tasks.index.copyOf(key)
+      this.#context.onStart([stored.task.done, stored.task.failed])
       const attempt = new TaskAttempt(this.#attemptContext(source, stored), stored)
+      const ended = this.#run(source, attempt, this.#slots.take(stored.name))
       source.attempts.set(attempt, key)
-      this.#slots.set(attempt, this.#run(source, attempt))
+      this.#attempts.set(attempt, ended)
+      if (isSuspect(stored.task)) this.#turn.take(stored.task, ended)
     }
+    if (this.#attempts.size === running) return
+    if (running === 0) this.#renewAtMs = this.#context.host.clock.now() + RENEW_EVERY_MS
     this.#sources.delete(source)
     this.#sources.add(source)
     this.#renewer.update()
   }
 
-  async #run(source: Source, attempt: TaskAttempt): Promise<void> {
+  async #run(source: Source, attempt: TaskAttempt, freeSlot: () => void): Promise<void> {
     source.starting++
     const hasLease = await attempt.start()
     if (!hasLease) source.tasks.pause()
     if (--source.starting === 0) this.#starter.update()
     if (hasLease) await attempt.run()
     source.attempts.delete(attempt)
-    this.#slots.delete(attempt)
+    this.#attempts.delete(attempt)
+    freeSlot()
     this.#starter.update()
   }
 

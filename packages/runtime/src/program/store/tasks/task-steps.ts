@@ -11,12 +11,12 @@ import type { TaskError, TaskOutcome } from './task-outcome.ts'
 
 /** Outlasts an election. After a crash, another host restarts the task within this time. */
 export const TASK_LEASE_MS = 6_000
-const BACKOFF_MS = { min: 1_000, max: 300_000 }
+export const BACKOFF_MS: Readonly<Record<'min' | 'max', number>> = { min: 1_000, max: 300_000 }
 /**
  * An expired lease does not count against `attempts`, because the function may never have started. It has a limit of its own,
  * or a task that crashes its process would crash the hosts in turn forever.
  */
-const EXPIRIES_MAX = 10
+export const EXPIRIES_MAX = 10
 
 /** `start` has the due time that its sender has seen, and is refused if another host was faster. */
 export type TaskStep =

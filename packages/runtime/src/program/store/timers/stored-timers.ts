@@ -16,6 +16,20 @@ export interface StoredTimer extends Invocation {
   readonly identity?: string | undefined
   /** Marks the `done` or `failed` command of a task. */
   readonly isOutcome?: true
+  readonly overdraft?: Overdraft
+}
+
+/** The bytes by which the result of a task was stored beyond the quota. Its command must free them, or wait for space. */
+export interface Overdraft {
+  readonly task: string
+  readonly bytes: number
+}
+
+/** What a retry puts back among the timers. It is text, which takes less memory and adds no depth to the state. */
+export interface KeptWork {
+  readonly type: 'timer' | 'outcome' | 'task'
+  /** A {@link StoredTimer} or {@link StoredTask}. */
+  readonly json: string
 }
 
 /** A timer whose command has thrown, or a task that has failed, at the time `at`. */
@@ -23,6 +37,10 @@ export interface FailedTimer extends Pick<StoredTimer, 'at' | 'name' | 'user' | 
   /** Absent for a timer. */
   readonly kind?: 'task' | undefined
   readonly error: string
+  /** The chain of the error's causes. */
+  readonly cause?: string | undefined
+  /** Absent if a command has handled the failure, or a host of release 0.4.0 was in the cluster. */
+  readonly work?: KeptWork | undefined
 }
 
 export interface FailureLog {

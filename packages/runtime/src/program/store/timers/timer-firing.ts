@@ -1,7 +1,14 @@
 // What a batch does with a timer that is due, or that an operator cancels.
 import { footprint } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
-import { cancelTimer, errorText, forgetFailure, recordFailure } from './failed-timers.ts'
+import {
+  cancelTimer,
+  causeText,
+  errorText,
+  forgetFailure,
+  keptWork,
+  recordFailure,
+} from './failed-timers.ts'
 import { isErrorResponse } from '../../calls/messages.ts'
 import { isTimer } from './stored-timers.ts'
 import type { StoredTimer } from './stored-timers.ts'
@@ -46,13 +53,17 @@ function runCommand(runner: CommandRunner, due: TimerId, timer: StoredTimer): vo
   const freed = allowance - runner.changeTimers(key, (timers) => delete timers[id])
   // The command may change its arguments, which are part of the applied state.
   const call = JSON.parse(JSON.stringify({ ...timer, identity })) as StoredTimer
-  const response = runner.invoke('timer', { ...call, key }, freed)
+  const response = runner.invoke('timer', { ...call, key }, freed - (timer.overdraft?.bytes ?? 0))
   const isUnknown = failure === undefined && !Object.hasOwn(machine.program.commands, timer.name)
   if (runner.refusals > refusals || isUnknown) postpone(runner, due, timer)
-  else if (isErrorResponse(response))
-    runner.changeTimers(key, (timers) =>
-      recordFailure(timers, id, { ...timer, at: runner.now(), error: errorText(response) }),
-    )
+  else if (isErrorResponse(response)) {
+    const failed = { ...timer, at: runner.now(), error: errorText(response) }
+    const kept = runner.keepsWork && {
+      cause: causeText(runner.outcomes.at(-1)?.thrown),
+      work: keptWork({ ...timer, identity }),
+    }
+    runner.changeTimers(key, (timers) => recordFailure(timers, id, { ...failed, ...kept }))
+  }
 }
 
 function postpone(runner: CommandRunner, { id, key }: TimerId, timer: StoredTimer): void {

@@ -1,9 +1,13 @@
 // The timers, tasks and failures of a shard, as operators see them.
 import type { ShardId } from '@quorate/core'
+import type { Invocation } from '../../calls/messages.ts'
 import { failedTimers } from './failed-timers.ts'
 import type { ProgramMachine } from '../../state/machine.ts'
-import { isTask, isTimer } from './stored-timers.ts'
+import { failureLogIn, isTask, isTimer } from './stored-timers.ts'
 import type { StoredTimers } from './stored-timers.ts'
+
+/** Larger work is kept and can be retried, but is not listed. */
+const SHOWN_LENGTH_MAX = 32_768
 
 /** Identifies a row. Timers and tasks share their ids. */
 export interface TimerRef {
@@ -14,7 +18,7 @@ export interface TimerRef {
   readonly key?: string | undefined
 }
 
-/** A timer or task as operators see it. Its arguments are left out, because they can be large. */
+/** A timer or task as operators see it. Only a failure shows its arguments. */
 export interface TimerRow extends TimerRef {
   readonly state: 'waiting' | 'running' | 'failed'
   /** The number of a task's attempts that have started. */
@@ -25,6 +29,21 @@ export interface TimerRow extends TimerRef {
   readonly atMs: number
   readonly user?: string | undefined
   readonly error?: string | undefined
+  readonly cause?: string | undefined
+  readonly canRetry?: true | undefined
+  readonly args?: readonly unknown[]
+  /** For an outcome command, the task's result or error. */
+  readonly result?: unknown
+}
+
+/** Adds the arguments and the result to the row of a failure. */
+export function withKeptWork(machine: ProgramMachine, row: TimerRow): TimerRow {
+  const work = row.canRetry && failureLogIn(machine.timersOf(row.key))?.failures[row.id]?.work
+  if (work === undefined || work.json.length > SHOWN_LENGTH_MAX) return row
+  const args = Array.from((JSON.parse(work.json) as Invocation).args)
+  return work.type === 'outcome'
+    ? { ...row, result: args[0], args: args.slice(1) }
+    : { ...row, args }
 }
 
 export function* timerRows(
@@ -36,10 +55,11 @@ export function* timerRows(
 }
 
 function* rowsOf(timers: StoredTimers, shard: ShardId, recordKey?: string): Generator<TimerRow> {
-  for (const [id, { kind = 'timer', key = recordKey, at, name, user, error }] of failedTimers(
-    timers,
-  ))
-    yield { kind, shard, id, key, state: 'failed', name, atMs: at, user, error }
+  for (const [id, failed] of failedTimers(timers)) {
+    const { kind = 'timer', key = recordKey, at: atMs, name, user, error, cause } = failed
+    const canRetry = failed.work && true
+    yield { kind, shard, id, key, state: 'failed', name, atMs, user, error, cause, canRetry }
+  }
   for (const id in timers) {
     const timer = timers[id]
     if (!isTimer(timer) && !isTask(timer)) continue

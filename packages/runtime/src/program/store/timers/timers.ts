@@ -28,17 +28,19 @@ export class TimerQueue {
     return this.#heap[0]?.at ?? Infinity
   }
 
-  add(timer: Timed, id: string, key?: string): void {
-    const slot = { at: timer.at, id, key, index: 0 }
+  add(timer: Timed, id: string, key?: string, delayMs: number = 0): void {
+    const slot = { at: timer.at + delayMs, id, key, index: 0 }
     this.#slots.set(timer, slot)
     this.#settle(slot, this.#heap.length)
   }
 
-  remove(timer: Timed): void {
+  /** Returns whether the timer was in the queue. */
+  remove(timer: Timed): boolean {
     const slot = this.#slots.get(timer)
-    if (slot === undefined) return
+    if (slot === undefined) return false
     this.#slots.delete(timer)
     this.#take(slot.index)
+    return true
   }
 
   /** The first timers that are due, in order of time. */

@@ -1,0 +1,39 @@
+// Warns if end users can call the `done` or `failed` command of a task, and so mark their own order as paid.
+//
+// A definition does not list these commands. The start finds those that a command names literally, and the first task
+// reveals any other.
+import type { Logger } from '@quorate/core'
+import type { StoreSpec } from '../spec.ts'
+
+const OUTCOME_OPTION = /\b(?:done|failed)['"]?\s*:\s*(['"`])(.+?)\1/g
+
+type Gateway = { readonly spec: StoreSpec }
+
+const served = new WeakMap<Gateway, { readonly logger: Logger; readonly seen: Set<string> }>()
+
+/** Call it when a store is opened to end users. */
+export function watchOutcomeCommands(gateway: Gateway, logger: Logger): void {
+  served.set(gateway, { logger, seen: new Set() })
+  const names = Object.values(gateway.spec.program.commands)
+    .map(String)
+    .filter((source) => /\btask\b/.test(source))
+    .flatMap((source) => Array.from(source.matchAll(OUTCOME_OPTION), (match) => match[2]))
+  checkOutcomeCommands(gateway, names)
+}
+
+/** Warns once of each of these commands that end users can call. */
+export function checkOutcomeCommands(
+  gateway: Gateway,
+  names: readonly (string | undefined)[],
+): void {
+  const watch = served.get(gateway)
+  if (watch === undefined) return
+  const { name: store, program } = gateway.spec
+  for (const command of names) {
+    if (command === undefined || watch.seen.has(command)) continue
+    watch.seen.add(command)
+    if (!Object.hasOwn(program.commands, command) || program.internal.includes(command)) continue
+    const message = `end users can call "${command}", and so forge the outcome of a task: list it in the option internal`
+    watch.logger.warn({ store, command }, message)
+  }
+}

@@ -1,0 +1,32 @@
+// Counts the running tasks of one store on a host against their limits.
+import type { TaskSettings } from './task-attempt.ts'
+
+/** The slots of each name, unless the application sets a limit. A service that hangs then delays only its own tasks. */
+const SLOTS_PER_NAME = 64
+
+export class TaskSlots {
+  readonly #settings: () => TaskSettings | undefined
+  readonly #used = new Map<string, number>()
+  #total = 0
+
+  constructor(settings: () => TaskSettings | undefined) {
+    this.#settings = settings
+  }
+
+  /** How many more tasks of a name may start. */
+  free(name: string): number {
+    const { concurrency, concurrencyByName } = this.#settings() ?? {}
+    const limit = concurrencyByName?.get(name) ?? concurrency ?? SLOTS_PER_NAME
+    return Math.min(limit - (this.#used.get(name) ?? 0), (concurrency ?? Infinity) - this.#total)
+  }
+
+  /** Returns the function that frees the slot. */
+  take(name: string): () => void {
+    const count = (change: number): void => {
+      this.#total += change
+      this.#used.set(name, (this.#used.get(name) ?? 0) + change)
+    }
+    count(1)
+    return () => count(-1)
+  }
+}

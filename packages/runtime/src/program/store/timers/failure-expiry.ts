@@ -1,0 +1,100 @@
+// Dismisses the failures of a shard that are too old or too many. It runs on the leader.
+import type { CallOptions } from '@quorate/core'
+import { RESOLVED } from '../../calls/messages.ts'
+import type { ResolveRequest } from '../../calls/messages.ts'
+import { requestBatcher } from '../../calls/request-batcher.ts'
+import type { BackgroundWork } from '../../replica/background.ts'
+import type { ProgramContext } from '../../replica/context.ts'
+import type { IndexedFailure } from './failure-index.ts'
+
+const TTL_MS = 30 * 86_400_000
+const FAILURES_MAX = 10_000
+const REQUESTS_MAX = 256
+const PAUSE_MS = 1_000
+const WITHIN: CallOptions = { timeoutMs: 2_000 }
+
+type Submit = (requests: Uint8Array, options: CallOptions) => Promise<Uint8Array>
+
+/**
+ * The failures to drop. Failures that can be retried are kept first, and the functions share the space equally, so that one
+ * that often fails cannot displace a nightly job. Each function keeps its latest failure until it expires, whatever its size.
+ */
+export function surplusOf(
+  all: readonly IndexedFailure[],
+  nowMs: number,
+  bytesMax: number,
+): readonly IndexedFailure[] {
+  const isExpired = ({ failed }: IndexedFailure): boolean => failed.at + TTL_MS <= nowMs
+  const [surplus, live] = [all.filter(isExpired), all.filter((one) => !isExpired(one))]
+  let [count, bytes] = [live.length, live.reduce((sum, one) => sum + one.bytes, 0)]
+  const fits = (): boolean => count <= FAILURES_MAX && bytes <= bytesMax
+  if (fits()) return surplus
+  const used = new Map<string, number>()
+  const candidates = live
+    .sort((a, b) => b.failed.at - a.failed.at)
+    .flatMap((one) => {
+      const isHandled = one.failed.work === undefined
+      const group = `${isHandled}/${one.failed.kind}/${one.failed.name}`
+      const newerBytes = used.get(group) ?? 0
+      used.set(group, newerBytes + one.bytes)
+      return newerBytes === 0 ? [] : { one, isHandled, newerBytes }
+    })
+    .sort((a, b) => Number(b.isHandled) - Number(a.isHandled) || b.newerBytes - a.newerBytes)
+  for (const { one } of candidates) {
+    if (fits()) break
+    surplus.push(one)
+    count--
+    bytes -= one.bytes
+  }
+  return surplus
+}
+
+export class FailureExpiry implements BackgroundWork {
+  readonly #context: ProgramContext
+  readonly #submit: Submit
+  /** The failures that were last found within their limits, and when the first of them expires. */
+  #checked: { readonly stamp: object; readonly untilMs: number } | undefined
+
+  constructor(context: ProgramContext, submit: Submit) {
+    this.#context = context
+    this.#submit = submit
+  }
+
+  dueInMs(): number {
+    const { machine, replica, isLeader, timeMs } = this.#context
+    const { isEmpty, stamp } = machine.timers.failures
+    if (isEmpty || !timeMs || !isLeader() || replica.status !== 'open') return Infinity
+    return this.#checked?.stamp === stamp ? this.#checked.untilMs - (timeMs() ?? 0) : 0
+  }
+
+  async run(): Promise<number> {
+    const { machine, host, logFields, timeMs, failureBytesMax } = this.#context
+    const nowMs = timeMs?.()
+    if (nowMs === undefined || machine.applying !== undefined) return PAUSE_MS
+    const { stamp, summary } = machine.timers.failures
+    const surplus = surplusOf(summary.all, nowMs, failureBytesMax?.() ?? Infinity)
+    const firstAt = summary.all.reduce((at, { failed }) => Math.min(at, failed.at), Infinity)
+    this.#checked = surplus.length === 0 ? { stamp, untilMs: firstAt + TTL_MS } : undefined
+    let count = 0
+    try {
+      for (let at = 0; at < surplus.length; at += REQUESTS_MAX)
+        count += await this.#dismiss(surplus.slice(at, at + REQUESTS_MAX))
+    } catch (error) {
+      host.logger.debug({ ...logFields, error }, 'the expiry of failures will be retried')
+    }
+    const message = 'failed timers or tasks were too old or too many, and can no longer be retried'
+    if (count > 0) host.logger.warn({ ...logFields, count }, message)
+    return PAUSE_MS
+  }
+
+  /** Resolves with the number of dismissed failures that could have been retried. */
+  async #dismiss(failures: readonly IndexedFailure[]): Promise<number> {
+    const { commandBytesMax } = this.#context.host.limits
+    const send = requestBatcher((requests) => this.#submit(requests, WITHIN), commandBytesMax)
+    const losses = failures.map(async ({ id, key, failed: { at, work } }) => {
+      const request: ResolveRequest = { type: 'resolve', action: 'dismiss', id, key, at }
+      return (await send(JSON.stringify(request), WITHIN)) === RESOLVED && work !== undefined
+    })
+    return (await Promise.all(losses)).filter(Boolean).length
+  }
+}
