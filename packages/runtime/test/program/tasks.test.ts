@@ -5,6 +5,7 @@ import { Batch } from '../../src/program/batches/batch.ts'
 import { encodeEntry } from '../../src/program/state/entries.ts'
 import { ProgramMachine } from '../../src/program/state/machine.ts'
 import { programOf } from '../../src/program/program.ts'
+import { invalidTimer } from '../../src/program/store/records/imported-timers.ts'
 
 type Self = Record<'task' | 'delete', (...args: unknown[]) => unknown>
 
@@ -98,6 +99,26 @@ test.each([true, false])(
     expect(machine.tasks.size).toBe(Number(keepsWork))
   },
 )
+
+test('an import validates kept work, and only one copy of a failed task is retried at a time', () => {
+  const { machine, run, step } = withTask()
+  run(step('start', 'a'), { ...step('fail', 'a'), error: {}, cause: 'why', isFinal: true })
+  const timers = machine.timersOf('k')
+  expect(invalidTimer(timers)).toBeUndefined()
+  expect(
+    invalidTimer(JSON.parse(JSON.stringify(timers).replace('attempts', 'x')) as never),
+  ).toBeDefined()
+  run({ type: 'write', documents: [{ key: 'copy', state: [], timers }] })
+  const retry = (key: string) => ({ type: 'resolve', action: 'retry', id: 't', key, at: 0 })
+  expect([run(retry('copy'), retry('k')), run(retry('k'))]).toEqual([[true, false], [false]])
+})
+
+test('a result beyond the quota waits with an overdraft, which an import accepts', () => {
+  const { machine, run, step } = withTask()
+  expect(run(step('succeed', 'a', 'x'.repeat(9_000)))).toEqual([true])
+  expect(machine.timersOf('k')['t']).toMatchObject({ overdraft: { task: 'work' } })
+  expect(invalidTimer(machine.timersOf('k'))).toBeUndefined()
+})
 
 test('beside a host of 0.4.0, a result beyond the quota is refused, and the task stays', () => {
   const { run, step } = withTask(false)

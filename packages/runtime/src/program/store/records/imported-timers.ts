@@ -50,13 +50,32 @@ function isTimerOrTask(member: unknown): boolean {
     args: isArguments,
     identity: maybeText,
     isOutcome: optional((value) => value === true),
+    overdraft: optional((value) => hasShape(value, { task: isText, bytes: isCount })),
     task: optional(isTaskState),
   })
 }
 
+/** A retry puts it among the timers. */
+function isKeptWork(work: unknown): boolean {
+  try {
+    return hasShape(work, {
+      type: (type) => type === 'timer' || type === 'outcome' || type === 'task',
+      json: (json) => typeof json === 'string' && isTimerOrTask(JSON.parse(json)),
+    })
+  } catch {
+    return false
+  }
+}
+
 function isFailureLog(member: unknown): boolean {
   const isFailure: Check = (failure) =>
-    hasShape(failure, { ...COMMON, kind: optional((kind) => kind === 'task'), error: isText })
+    hasShape(failure, {
+      ...COMMON,
+      kind: optional((kind) => kind === 'task'),
+      error: isText,
+      cause: maybeText,
+      work: optional(isKeptWork),
+    })
   return hasShape(member, {
     ...COMMON,
     args: isArguments,

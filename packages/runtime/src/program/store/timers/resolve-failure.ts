@@ -4,7 +4,12 @@ import type { ResolveRequest } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
 import { forgetFailure } from './failed-timers.ts'
 import { failureLogIn, isTask } from './stored-timers.ts'
-import type { KeptWork, StoredTimer } from './stored-timers.ts'
+import type { StoredTimer } from './stored-timers.ts'
+
+type Work = StoredTimer | StoredTask
+
+/** The idempotency keys that each batch has retried, which the index does not show yet. */
+const retried = new WeakMap<CommandRunner, Set<string>>()
 
 /** Returns whether the failure was resolved. A retry needs no quota, because the work may be what frees it. */
 export function resolveFailure(
@@ -14,8 +19,9 @@ export function resolveFailure(
   const current = runner.machine.timersOf(key)
   const failed = failureLogIn(current)?.failures[id]
   if (failed?.at !== at || current[id] !== undefined) return false
-  const work = action === 'retry' ? failed.work : undefined
-  if (action === 'retry' && work === undefined) return false
+  const work =
+    action === 'retry' && failed.work ? (JSON.parse(failed.work.json) as Work) : undefined
+  if (action === 'retry' && (work === undefined || isCopy(runner, work))) return false
   runner.atomically(false, () =>
     runner.changeTimers(key, (timers) => {
       forgetFailure(timers, id)
@@ -25,9 +31,19 @@ export function resolveFailure(
   return true
 }
 
+/** An import can copy a failed task to a second key, but a shard can run only one task per idempotency key. */
+function isCopy(runner: CommandRunner, work: Work): boolean {
+  if (!isTask(work)) return false
+  const { idempotencyKey } = work.task
+  const keys = retried.get(runner) ?? new Set()
+  if (keys.has(idempotencyKey) || runner.machine.tasks.get(idempotencyKey) !== undefined)
+    return true
+  retried.set(runner, keys.add(idempotencyKey))
+  return false
+}
+
 /** A task gets all its attempts again. Identities and idempotency keys stay. */
-function dueAgain({ json }: KeptWork, at: number): StoredTimer | StoredTask {
-  const member = JSON.parse(json) as StoredTimer | StoredTask
+function dueAgain(member: Work, at: number): Work {
   if (!isTask(member)) return { ...member, at }
   return { ...member, task: { ...member.task, at, failures: 0, expiries: 0, lease: undefined } }
 }
