@@ -220,7 +220,7 @@ export class CommandRunner {
   }
 
   /** Throws unless the writes since `before`, and `extra` bytes, fit the caller's limit and the quota. */
-  #admit(caller: Caller, before: Savepoint, extra: number, isOutcome: boolean): void {
+  #admit(caller: Caller, before: Savepoint, extra: number, isOutcome?: boolean): void {
     checkUserBytes(this.callers, caller, this.writes.growth + extra - before.growth)
     this.#reserve(extra, caller.isEndUser, isOutcome)
   }
