@@ -83,7 +83,7 @@ export function defineStore<
   PerKey = unknown,
   CommandName extends PropertyKey = never,
   QueryName extends PropertyKey = never,
-  Internal extends keyof Commands | QueryName = never,
+  Internal extends keyof Commands | (QueryName & string) = never,
   Tasks = unknown,
   Schemas extends SchemaLists = SchemaLists,
 >(

@@ -11,6 +11,7 @@ import {
 } from '../../src/index.ts'
 import type { Cluster, EndUserLimits, RemoteStoreOptions } from '../../src/index.ts'
 import { testStore } from '../../src/testing.ts'
+import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import { listenerOf, machineOf, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 
@@ -180,6 +181,26 @@ test('the bytes of a user are limited through all hosts, and released whoever de
     expect(await world.on('a').cluster.admin.verify({ restore: false })).toMatchObject([
       { problems: [] },
     ])
+  }))
+
+test("an admin's write releases the bytes of a user, and keeps idempotency keys", () =>
+  simulated(serving({ bytesPerShardMax: 10_000 }), async (world) => {
+    const ada = await connect(world, 'ada')
+    const { part } = world.on('a')
+    const write = (state: Record<string, unknown> | null, ...keys: string[]) =>
+      gatewayOf(part).records(
+        { op: 'write', documents: keys.map((key) => ({ key, state })), overwrite: true },
+        10_000,
+      )
+    for (const key of '12') await ada.key(key).write(4_000)
+    await write({}, '1')
+    await ada.key('3').write(4_000)
+    await write(null, '1', '2', '3')
+    await world.eventually(() => expect(machineOf(part).callers.bytesOf('ada')).toBe(0))
+    await ada.key('1', once('1')).write(10)
+    await write(null, '1')
+    await ada.key('1', once('1')).write(10)
+    expect(await part.keys()).toEqual({ keys: [] })
   }))
 
 test('end users leave a part of the quota to others, and see neither hosts nor bugs', () =>

@@ -34,7 +34,7 @@ const books = defineStore({
     extend(_book, _until: number) {},
     discard() {},
   },
-  internal: ['mailed'],
+  internal: ['mailed', 'due'],
   queries: {
     next(book) {
       return book.waiting.at(0)
@@ -103,13 +103,14 @@ export const MISTAKES: readonly Mistake[] = [
     'string, at?: Date): number',
     'arguments must be JSON',
   ],
-  ['an unknown internal command', "['mailed']", "['sent']", '"sent"'],
+  ['an unknown internal command', "['mailed',", "['sent',", '"sent"'],
   [
     'a remote call of an internal command',
     "lend('kim', 14)",
     'mailed(1)',
     "'mailed' does not exist",
   ],
+  ['an internal query in a page', '.extend(1)', '.due()', "'due' does not exist"],
   ['an internal command in a page', '.extend(1)', '.mailed(1)', "'mailed' does not exist"],
   ['a task function with another result', 'reader.length', 'reader', "type 'number'"],
   ['an unknown option', 'version: 2', 'verison: 2', "'verison'"],
