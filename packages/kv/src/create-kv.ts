@@ -76,7 +76,11 @@ import type { KvKey } from './tuple.ts'
 export interface KvOptions {
   /** The host that runs the store. Closing the store leaves the host open. */
   readonly host: Host
-  /** The algorithm that replicates each shard: `raft()` or `paxos()`, the same on every host. */
+  /**
+   * The algorithm that replicates each shard: `raft()` or `paxos()`, the same on every host.
+   *
+   * With `switchable(raft(), paxos())`, `admin.setConsensus` can change it while a managed store runs.
+   */
   readonly consensus: ConsensusFactory
   /**
    * Places keys on shards and shards on hosts; must be the same on every host.
@@ -404,6 +408,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     store,
     sets,
     options: layout,
+    consensus: options.consensus,
     earlierPlacement: () => earlierPlacement(store, layout),
     hosts: () => [...new Set([...store.hosts, ...(managed?.unlistedHosts() ?? mapHosts)])],
     rejoin: options.rejoin === true,

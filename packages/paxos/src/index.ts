@@ -91,7 +91,8 @@ export function paxos(options: PaxosOptions = {}): ConsensusFactory<PaxosMessage
   const resolved = resolveOptions(options)
   // With `alone`, a read barrier must prove that the replica leads. A quorum read does not.
   const alone = factory({ ...resolved, priority: 1, quorums: undefined, quorumReads: false })
-  return { ...factory(resolved), alone }
+  const { quorums, quorumReads: _, ...shared } = options
+  return { ...factory(resolved), alone, sharedOptions: quorums === undefined ? shared : undefined }
 }
 
 function factory(options: ResolvedOptions): ConsensusFactory<PaxosMessage> {

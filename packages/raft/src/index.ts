@@ -36,7 +36,7 @@ import { FORMAT } from './state/hard-state.ts'
 import { recovery } from './state/offline.ts'
 import type { RaftMessage } from './wire/messages.ts'
 import type { RaftOptions, ResolvedOptions } from './options.ts'
-import { resolveOptions } from './options.ts'
+import { resolveOptions, sharedOptions } from './options.ts'
 import { recover } from './recover.ts'
 import { commitQuorum } from './state/quorums.ts'
 
@@ -69,7 +69,8 @@ export type { RaftOptions } from './options.ts'
  */
 export function raft(options: RaftOptions = {}): ConsensusFactory<RaftMessage> {
   const resolved = resolveOptions(options)
-  return { ...factory(resolved), alone: factory({ ...resolved, priority: 1 }) }
+  const alone = factory({ ...resolved, priority: 1 })
+  return { ...factory(resolved), alone, sharedOptions: sharedOptions(options) }
 }
 
 function factory(options: ResolvedOptions): ConsensusFactory<RaftMessage> {

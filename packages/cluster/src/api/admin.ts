@@ -89,6 +89,28 @@ export interface HostAdmin {
    */
   setReplicas(replicas: number, options?: OrderOptions): Promise<void>
   /**
+   * Changes the consensus algorithm of all groups while they keep serving.
+   *
+   * The promise resolves once the shard map has recorded the algorithm. Groups then change in the
+   * background, and `consensus` in the status shows their progress. Call it with the previous
+   * algorithm to reverse a change, even an unfinished one.
+   *
+   * Hosts of `openStore` and `quorate serve` can change between `'raft'` and `'paxos'`. With
+   * `createKv` or `createCluster`, pass `switchable(raft(), paxos())` as `consensus`. The method is
+   * optional only for other implementations of this interface.
+   *
+   * @throws `NOT_SUPPORTED` if a host cannot run the algorithm, or is down before the first change to
+   *   that algorithm. The message names the host, and nothing has changed.
+   * @throws `INVALID_ARGUMENT` if `algorithm` is not a name.
+   *
+   * @example
+   * ```ts
+   * await cluster.admin.setConsensus?.('paxos')
+   * console.log((await cluster.status()).consensus)
+   * ```
+   */
+  setConsensus?(algorithm: string, options?: OrderOptions): Promise<void>
+  /**
    * Pauses automatic moves. Moves in progress still complete.
    *
    * @example

@@ -151,6 +151,8 @@ export interface ClusterStatus {
   readonly zones?: readonly ZoneStatus[] | undefined
   /** The preferred zone for leaders; absent if no responding host has the option `leaderZone`. */
   readonly leaderZone?: LeaderZoneStatus | undefined
+  /** The consensus algorithm, and the progress of a change; absent if the responding host cannot change it. */
+  readonly consensus?: ConsensusProgress | undefined
   /** The sets, in order of creation. */
   readonly sets: readonly SetStatus[]
   /** The services that place their data themselves, such as blobs. */
@@ -159,6 +161,18 @@ export interface ClusterStatus {
   readonly failuresTolerated: number
   /** The first 11 groups of `replicate` or `createReplica`, which status, verification and backups omit; absent if there is none. */
   readonly omittedGroups?: readonly string[] | undefined
+}
+
+/** The consensus algorithm of a cluster, and how many groups have yet to change to it. */
+export interface ConsensusProgress {
+  /** The algorithm that `admin.setConsensus` has chosen, or else the initial one. */
+  readonly algorithm: string
+  /** The number of groups: the shard map, and the shards of keys, topics and custom stores. */
+  readonly groups: number
+  /** The number of groups that are not known to run `algorithm` on all of their responding voters. */
+  readonly pending: number
+  /** Why a pending group cannot change now. The change is retried. */
+  readonly waitingFor?: string | undefined
 }
 
 /** Options of a verification. */

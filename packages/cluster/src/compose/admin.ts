@@ -8,6 +8,7 @@ import { encodeRequest } from '../protocol/admin.ts'
 import type { AnyRequest, PlacementRequest } from '../protocol/admin.ts'
 import { decodeChangeResult } from '../protocol/map-changes.ts'
 import type { PlacementChange, ShardMapResult } from '../protocol/map-changes.ts'
+import { isAlgorithmName } from '../protocol/shard-map.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { AskLeader } from '../reconcile/map-reader.ts'
 import type { LeaderRouter } from '../routing/peer-channel.ts'
@@ -83,6 +84,17 @@ export class PlacementAdmin implements ClusterAdmin {
         await this.#sender.askNewer(request, options, 'cannot change the replication factor'),
       ),
     )
+  }
+
+  async setConsensus(algorithm: string, options: OrderOptions = {}): Promise<void> {
+    if (!isAlgorithmName(algorithm)) {
+      const message = "the consensus algorithm must be a name, such as 'raft' or 'paxos'"
+      throw new QuorateError('INVALID_ARGUMENT', message)
+    }
+    const operation = this.#sender.operation(options)
+    const request = { op: 'set-consensus', algorithm, operation } as const
+    const lack = 'cannot change the consensus algorithm'
+    checkChanged(decodeChangeResult(await this.#sender.askNewer(request, options, lack)))
   }
 
   pause(options?: OrderOptions): Promise<void> {

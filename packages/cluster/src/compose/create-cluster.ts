@@ -31,7 +31,11 @@ import { checkQuotaBytes } from '../hosts/memory-limits.ts'
 export interface ClusterOptions extends PlacementOptions {
   /** The local host, which stays open when the cluster is closed. */
   readonly host: Host
-  /** Consensus algorithm, such as `raft()` or `paxos()`. Must be the same on every host. */
+  /**
+   * Consensus algorithm, such as `raft()` or `paxos()`. Must be the same on every host.
+   *
+   * With `switchable(raft(), paxos())`, `admin.setConsensus` can change it while the cluster runs.
+   */
   readonly consensus: ConsensusFactory
   /** The initial members, the same on every host. A later host passes this list too, and is added with `admin.join`. */
   readonly members: readonly NodeId[]
@@ -207,6 +211,7 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
   const identity = new HostIdentity({
     store,
     sets,
+    consensus,
     options: {
       consensus: consensus.name,
       managed: true,
@@ -234,7 +239,6 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
       await sets.quota.peers.load()
       managed = await managedPlacement({
         ...parts,
-        consensus,
         rejoin,
         administration,
         shards: { startReplica: noShard, dropReplica: noShard },

@@ -203,8 +203,9 @@ export class HostCluster implements Cluster {
       .catch(() => {})
     const { placement } = follower
     const timeoutMs = Math.min(options.timeoutMs ?? Infinity, STATUS_MAP_MS)
+    const { store, sets, zones, identity } = this.#parts
     const [status, groups] = await Promise.all([
-      clusterStatus(this.#parts.store, this.#parts.sets, placement, this.#parts.zones, options),
+      clusterStatus(store, sets, placement, { zones, consensus: identity.consensus }, options),
       omittedGroups(this, Object.keys(placement.hosts), { ...options, timeoutMs }),
     ])
     return groups.length === 0 ? status : { ...status, omittedGroups: groups }

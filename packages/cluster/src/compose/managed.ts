@@ -107,7 +107,6 @@ export interface ManagedPlacement {
 /** What a managed placement is made of. */
 export interface PlacementParts {
   readonly store: PlacedStore
-  readonly consensus: ConsensusFactory
   readonly snapshots?: SnapshotPolicy | undefined
   readonly rejoin?: boolean | undefined
   readonly options: PlacementOptions
@@ -125,9 +124,10 @@ export interface PlacementParts {
 
 /** Starts a host's part in a managed placement. */
 export async function managedPlacement(parts: PlacementParts): Promise<ManagedPlacement> {
-  const { store, consensus, snapshots, rejoin, options, administration } = parts
+  const { store, snapshots, rejoin, options, administration } = parts
   const { shards, identity, sets, zones, initial } = parts
   const { host, partitioner } = store
+  const { consensus } = identity
   const mapHostsAsked = options.mapHosts?.length ?? MAP_HOSTS
   const mapHosts = initial.map?.hosts ?? []
   const group = `${store.name}-map`
@@ -170,6 +170,8 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
       initial,
       sets,
       consensus,
+      usedAlgorithms: () => identity.record.algorithms,
+      recordAlgorithm: (name) => identity.recordAlgorithm(name),
       disk: votingDisk(host, record.disk),
       zone: options.zone,
       zones,

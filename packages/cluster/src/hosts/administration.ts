@@ -1,7 +1,8 @@
 // What a store does about its placement, from the moment that other hosts can ask for it.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, LogIndex, NodeId, ShardId } from '@quorate/core'
-import type { ClusterStatus, LeaderZoneStatus } from '../api/status.ts'
+import type { ClusterStatus, ConsensusProgress, LeaderZoneStatus } from '../api/status.ts'
+import type { ConsensusReport } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** What one host knows of the running jobs. */
@@ -16,6 +17,7 @@ export interface JobReport {
   readonly stuck: readonly (readonly [subject: string, cause: string])[]
   /** The zone to which the host wants leaders to move. */
   readonly leaderZone?: string | undefined
+  readonly consensus?: ConsensusReport | undefined
 }
 
 /** Answers for the placement of a store on this host. */
@@ -30,6 +32,7 @@ export interface Administration {
   jobReport?(): JobReport | undefined
   /** The preferred zone for leaders, from the reports of all hosts that respond. */
   leaderZone?(reports: ReadonlyMap<NodeId, JobReport | undefined>): LeaderZoneStatus | undefined
+  consensus?(reports: ReadonlyMap<NodeId, JobReport | undefined>): ConsensusProgress | undefined
   /** The routes seem to be outdated. */
   refresh(): void
   /** Called before the map is sent to others, which may know of a newer one. */
@@ -74,6 +77,10 @@ export class StartingAdministration implements Administration {
 
   leaderZone(reports: ReadonlyMap<NodeId, JobReport | undefined>): LeaderZoneStatus | undefined {
     return this.#started?.leaderZone?.(reports)
+  }
+
+  consensus(reports: ReadonlyMap<NodeId, JobReport | undefined>): ConsensusProgress | undefined {
+    return this.#started?.consensus?.(reports)
   }
 
   refresh(): void {

@@ -1,6 +1,6 @@
 // Gathers the facts for `decideStart`, carries out its decisions, and keeps the host record current while the store runs.
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { GroupId, NodeId, Replica, Timer } from '@quorate/core'
+import type { ConsensusFactory, GroupId, NodeId, Replica, Timer } from '@quorate/core'
 import type { GuardHandle } from '@quorate/runtime'
 import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '@quorate/runtime/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
@@ -19,10 +19,12 @@ import {
   diskOf,
   isEstablished,
   isSolitary,
+  withAlgorithms,
   withDisks,
   withPeer,
   withUnknownDisks,
 } from './record.ts'
+import { algorithmConflict, startingWith } from './algorithms.ts'
 import type { Hello, HostRecord, KvDiskState } from './record.ts'
 
 const TICK_MS = 250
@@ -30,7 +32,8 @@ const TICK_MS = 250
 const CONNECT_TURNS = 3
 const WAIT_FOR_OWNERS: Decision = {
   action: 'wait',
-  reason: 'its disk is empty, and it is waiting for a host that knows the owners of the shards',
+  reason:
+    'its disk is empty, and it is waiting for a host that knows the owners of the shards and their algorithm',
 }
 
 /**
@@ -59,6 +62,8 @@ export interface KvIdentityStatus {
   readonly replacesDisk: boolean
   /** Identifies the cluster's last recovery from quorum loss, which may have lost writes; absent if there was none. */
   readonly recoveryId?: string | undefined
+  /** Every consensus algorithm that the cluster has used, the initial one first; absent until its first change. */
+  readonly algorithms?: readonly string[] | undefined
 }
 
 /** The identity of a host in its cluster. */
@@ -90,6 +95,7 @@ export interface IdentityContext extends Pick<
 > {
   readonly store: PlacedStore
   readonly options: Layout
+  readonly consensus: ConsensusFactory
   /** Computes the placement that the same program had up to release 0.3.0, if it differs. */
   readonly earlierPlacement?: (() => EarlierPlacement | undefined) | undefined
   /** The groups of sets, which the record protects too. */
@@ -187,16 +193,30 @@ export class HostIdentity implements KvIdentity {
     return this.#writer.latest
   }
 
+  /** The factory for the store's replicas. On an empty disk, it is final only once the host has decided how to start. */
+  get consensus(): ConsensusFactory {
+    return this.#context.consensus
+  }
+
   status(): KvIdentityStatus {
     const { cluster, disk, state, replacesDisk = false } = this.published
     const recoveryId = this.published.recoveries?.at(-1)
-    return { clusterId: cluster[0], diskId: disk, state, replacesDisk, recoveryId }
+    const { algorithms } = this.record
+    return {
+      clusterId: cluster[0],
+      diskId: disk,
+      state,
+      replacesDisk,
+      recoveryId,
+      ...(algorithms && { algorithms }),
+    }
   }
 
   /** Loads the record, and throws if the record alone is a reason to refuse the start. */
   async open(): Promise<void> {
     await this.#loaded
-    const decision = decideStart({ ...this.#facts(), peers: [] })
+    const decision =
+      this.#adoptAlgorithms(this.record) ?? decideStart({ ...this.#facts(), peers: [] })
     if (decision.action === 'refuse') throw this.#errorOf(decision)
   }
 
@@ -245,6 +265,14 @@ export class HostIdentity implements KvIdentity {
     if (this.record.excludesLegacy === true) return
     this.#writer.latest = { ...this.record, excludesLegacy: true }
     this.#schedule()
+  }
+
+  /** Records that the cluster changes to an algorithm, so that the options of hosts may name it from now on. */
+  recordAlgorithm(name: string): void {
+    if (this.#isStopped || this.record.algorithms?.includes(name) === true) return
+    this.#writer.latest = withAlgorithms(this.record, [this.consensus.name, name])
+    this.excludeLegacyHosts()
+    this.#save()
   }
 
   /** Records that a backup has just completed. */
@@ -457,12 +485,27 @@ export class HostIdentity implements KvIdentity {
     if (known === undefined || known.placement === this.#context.options.placement) return false
     const earlier = this.#earlierPlacement()
     if (earlier?.layout.placement !== known.placement) return false
-    this.#context = { ...this.#context, options: earlier.layout }
+    this.#context = {
+      ...this.#context,
+      options: { ...earlier.layout, consensus: this.consensus.name },
+    }
     earlier.adopt()
     return true
   }
 
-  /** An empty disk first learns from a peer which placement the store was created with. */
+  /** Puts the cluster's initial algorithm first, if the options begin with one that it has changed to. */
+  #adoptAlgorithms({ algorithms }: HostRecord): Refusal | undefined {
+    const reason = algorithmConflict(this.consensus, algorithms)
+    if (reason !== undefined)
+      return { action: 'refuse', code: 'STORAGE_ALGORITHM_MISMATCH', reason }
+    if (algorithms?.includes(this.consensus.name) !== true) return undefined
+    const consensus = startingWith(this.consensus, algorithms[0])
+    const options = { ...this.#context.options, consensus: consensus.name }
+    this.#context = { ...this.#context, consensus, options }
+    return undefined
+  }
+
+  /** An empty disk first learns from a peer which placement and algorithm the store was created with. */
   #decide(): Decision {
     if (this.record.state !== 'new') return decideStart(this.#facts())
     const { own, peers, legacy } = this.#facts()
@@ -470,11 +513,21 @@ export class HostIdentity implements KvIdentity {
       (peer) => isEstablished(peer.record) && relationOf(own, peer) !== 'unrelated',
     )
     const known = this.record.layout ?? witness?.record.layout ?? witness?.options
-    if (this.#adoptPlacement(known)) this.#exchange.broadcast()
+    const changed = peers.find(
+      (peer) => peer.record.algorithms && relationOf(own, peer) !== 'unrelated',
+    )
+    const refusal = changed && this.#adoptAlgorithms(changed.record)
+    if (refusal !== undefined) return refusal
+    if (this.#adoptPlacement(known) || own.options.consensus !== this.consensus.name)
+      this.#exchange.broadcast()
     const decision = decideStart(this.#facts())
     // Only `rejoin` starts without a peer. An unmanaged store has no shard map that would correct the owners later.
-    const isUninformed = known === undefined && legacy.length === 0 && !own.options.managed
-    const waits = decision.action === 'rejoin' && isUninformed && this.#earlierPlacement()
+    // A managed store may have changed its algorithm, and its replicas must be created with the initial one.
+    const isUninformed = known === undefined && legacy.length === 0
+    const waits =
+      decision.action === 'rejoin' &&
+      isUninformed &&
+      (own.options.managed ? this.consensus.algorithms : this.#earlierPlacement())
     return waits ? WAIT_FOR_OWNERS : decision
   }
 

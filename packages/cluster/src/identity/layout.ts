@@ -3,6 +3,7 @@ import type { NodeId } from '@quorate/core'
 
 /** The initial layout of a store. */
 export interface Layout {
+  /** The initial algorithm, which the groups may have changed since. */
   readonly consensus: string
   readonly managed: boolean
   readonly shards: number | 'ranges'
@@ -24,6 +25,8 @@ const LABELS: Partial<Record<keyof Layout, string>> = {
   placement: 'placement checksum (zones, weights, splits)',
 }
 const HINTS: Partial<Record<keyof Layout, string>> = {
+  consensus:
+    '; to change the algorithm, then call admin.setConsensus, for which createKv and createCluster need switchable()',
   members: '; to add hosts, join them to a managed store',
   placement:
     '; if its table was changed by with() up to release 0.3.0, add keepOwners: false to that change',

@@ -54,6 +54,8 @@ export interface HostRecord {
   readonly recoveries?: readonly string[] | undefined
   /** Whether the cluster has used a command that release 0.1.0 would ignore. Hosts without a record are then rejected. */
   readonly excludesLegacy?: true | undefined
+  /** Every consensus algorithm that the cluster has used, the initial one first; absent until its first change. */
+  readonly algorithms?: readonly string[] | undefined
   readonly backup?: LastBackup | undefined
   /** In state `foreign`: the cause and the remedy. */
   readonly reason?: string | undefined
@@ -132,13 +134,22 @@ export function withUnknownDisks(record: HostRecord, hosts: readonly NodeId[]): 
   )
 }
 
+/** Adds algorithms that the cluster has used. The list must begin with the initial one. */
+export function withAlgorithms(
+  record: HostRecord,
+  used: readonly string[] | undefined,
+): HostRecord {
+  if (used === undefined) return record
+  return { ...record, algorithms: [...new Set([...(record.algorithms ?? []), ...used])] }
+}
+
 /** Adds what an accepted peer knows. A new disk belongs to no cluster yet, so only its id is exchanged. */
 export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
   const met = withDisks(own, [{ host, disk: record.disk, generation: 0 }])
   if (own.state === 'new' || record.state === 'new') return met
   const cluster = [...new Set([...own.cluster, ...record.cluster])].sort()
   return {
-    ...withDisks(met, record.disks),
+    ...withAlgorithms(withDisks(met, record.disks), record.algorithms),
     cluster,
     backup: laterBackup(own.backup, record.backup),
     layout: own.layout ?? record.layout,
@@ -191,7 +202,9 @@ export function decodeHello(bytes: Uint8Array, from: NodeId): Hello {
 function isRecord(record: Partial<HostRecord> | undefined): record is HostRecord {
   return (
     typeof record?.disk === 'string' &&
-    [record.cluster, record.disks, record.recoveries ?? []].every(Array.isArray) &&
+    [record.cluster, record.disks, record.recoveries ?? [], record.algorithms ?? []].every(
+      Array.isArray,
+    ) &&
     (record.layout === undefined || Array.isArray(record.layout?.members)) &&
     record.disks?.every((known) => Number.isSafeInteger(known?.generation)) === true
   )

@@ -12,7 +12,7 @@ import {
 import type { Command, NodeId, ShardId, StateMachine } from '@quorate/core'
 import { memoized } from '../memoized.ts'
 import type { PlacementChange, ShardMapResult } from '../protocol/map-changes.ts'
-import { isRangeJson, isZone } from '../protocol/shard-map.ts'
+import { isAlgorithmName, isRangeJson, isZone } from '../protocol/shard-map.ts'
 import type { HostState, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import { canonicalMap } from './canonical-map.ts'
 import { inNextEpoch } from './first-voters.ts'
@@ -58,6 +58,7 @@ export function placementChanged(
     return withZones({ ...placement, version }, { [command.id]: command.zone })
   }
   if (command.type === 'replicas') return withReplicas({ ...placement, version }, command.replicas)
+  if (command.type === 'consensus') return { ...placement, version, consensus: command.algorithm }
   if (isMapChange(command)) return mapChanged(placement, command, index)
   if (isSetChange(command)) return setChanged(placement, command, index)
   const { shard } = command
@@ -168,8 +169,7 @@ export class MapMachine implements StateMachine {
     const bytes = encodeUtf8(
       JSON.stringify({ ...canonicalMap(this.#placement), operations, ...kept }),
     )
-    const { zones, kinds } = this.#placement
-    const format = zones ? 'zones' : kinds ? 'sets' : kept ? 'users' : 'first'
+    const format = formatOf(this.#placement, kept !== undefined)
     // Not a generator, which would read the state only when its first chunk is asked for.
     return [encodeUtf8(`${checksumOf(bytes, MASKS[format])}\n`), bytes]
   }
@@ -234,10 +234,21 @@ export class MapMachine implements StateMachine {
 }
 
 /**
- * Early 0.0.0 builds would ignore users, 0.1.0 would ignore sets, and 0.2.0 would ignore zones. The mask
+ * Early 0.0.0 builds would ignore users, 0.1.0 would ignore sets, 0.2.0 zones, and 0.4.0 a change of algorithm. The mask
  * of the checksum makes them refuse such a snapshot.
  */
-const MASKS = { first: 0, users: 0xffff_ffff, sets: 0x5e75_5e75, zones: 0x20e5_20e5 }
+const MASKS = {
+  first: 0,
+  users: 0xffff_ffff,
+  sets: 0x5e75_5e75,
+  zones: 0x20e5_20e5,
+  consensus: 0xc025_c025,
+}
+
+function formatOf({ consensus, zones, kinds }: ShardMap, hasUsers: boolean): keyof typeof MASKS {
+  if (consensus !== undefined) return 'consensus'
+  return zones ? 'zones' : kinds ? 'sets' : hasUsers ? 'users' : 'first'
+}
 
 function checksumOf(bytes: Uint8Array, mask: number): string {
   return ((crc32c(bytes) ^ mask) >>> 0).toString(16).padStart(8, '0')
@@ -296,6 +307,8 @@ function isChange(value: PlacementChange): boolean {
       return isShard(value.shard) && Number.isSafeInteger(value.move)
     case 'replicas':
       return Number.isSafeInteger(value.replicas) && value.replicas >= 1
+    case 'consensus':
+      return isAlgorithmName(value.algorithm)
     case 'map-plan':
     case 'map-shrink':
       return ids(value.to)

@@ -2,7 +2,7 @@
 import { QuorateError, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
 import type { LogIndex, Membership, NodeId, ShardId } from '@quorate/core'
 import type { PlacementChange, SetChange } from './map-changes.ts'
-import { isZone } from './shard-map.ts'
+import { isAlgorithmName, isZone } from './shard-map.ts'
 
 /** A request about placement, for the host that can carry it out. */
 export type PlacementRequest<Change = PlacementChange> =
@@ -25,6 +25,7 @@ export type PlacementRequest<Change = PlacementChange> =
     }
   /** Not a `change`: a leader of release 0.1.0 would propose that unread, and only newer followers would apply it. */
   | { readonly op: 'set-replicas'; readonly replicas: number; readonly operation: string }
+  | { readonly op: 'set-consensus'; readonly algorithm: string; readonly operation: string }
   | { readonly op: 'set-zone'; readonly host: NodeId; readonly zone: string }
   | { readonly op: 'outcome'; readonly operation: string }
   /** The {@link ShardWeights} that it balances by, or `null`. Release 0.2.0 refuses the request. */
@@ -61,6 +62,8 @@ export type PlacementRequest<Change = PlacementChange> =
   | { readonly op: 'prepare-map' }
   /** To any host: its features, see `hosts/features.ts`. A host of the first 0.0.0 build refuses the request. */
   | { readonly op: 'features' }
+  /** To any host: why it cannot change to an algorithm, or `null`. Releases up to 0.4.0 refuse the request. */
+  | { readonly op: 'consensus-check'; readonly algorithm: string }
   /** To any host: which of its replicas have stopped for good; see {@link FailedReplicas}. */
   | { readonly op: 'failed' }
   /** To any host: the reasons why its other services, such as topics, still need `host`. */
@@ -135,6 +138,15 @@ export interface ReplicaProgress {
   readonly problem?: 'stalled' | 'joining' | 'behind' | undefined
 }
 
+/** A host's progress towards the algorithm in its copy of the shard map. */
+export interface ConsensusReport {
+  readonly algorithm: string
+  /** The shards whose local replica runs that algorithm, and is not changing to another. */
+  readonly done: readonly ShardId[]
+  /** Why one of the groups that it leads has not changed yet. */
+  readonly waitingFor?: string | undefined
+}
+
 /** The map, among the shards of {@link FailedReplicas}. */
 export const THE_MAP = -1
 
@@ -201,6 +213,8 @@ export function decodeRequest(
       command !== null &&
       (operation === undefined || isId(operation))) ||
     (op === 'set-replicas' && whole(value['replicas']) && isId(operation)) ||
+    (op === 'set-consensus' && isAlgorithmName(value['algorithm']) && isId(operation)) ||
+    (op === 'consensus-check' && isAlgorithmName(value['algorithm'])) ||
     (op === 'set-zone' && isId(value['host']) && isZone(value['zone'])) ||
     (op === 'leave-objections' && isId(value['host'])) ||
     (op === 'outcome' && isId(operation)) ||

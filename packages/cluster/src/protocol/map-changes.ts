@@ -27,6 +27,8 @@ export type PlacementChange =
   | { readonly type: 'pause'; readonly paused: boolean }
   /** Sets the replication factor. Needs the feature `resizing`. */
   | { readonly type: 'replicas'; readonly replicas: number }
+  /** Sets the algorithm of all groups. Every host must have passed the request `consensus-check`. */
+  | { readonly type: 'consensus'; readonly algorithm: string }
   | MapChange
   | SetChange
 

@@ -65,6 +65,8 @@ export interface ShardMap {
   readonly replicas?: number | undefined
   /** The replication factor that `setReplicas` has set. It overrides `replicas` and the options of all hosts. */
   readonly replicationFactor?: number | undefined
+  /** The algorithm that `setConsensus` has chosen for all groups; absent if it was never changed. */
+  readonly consensus?: string | undefined
   /** The shards, by number. */
   readonly shards: readonly ShardPlacement[]
   /** The hosts, in order of name. */
@@ -173,4 +175,9 @@ export function isRangeJson(value: unknown): value is RangeJson {
 /** Whether a value can name a zone. Every non-empty Kubernetes label value can. */
 export function isZone(value: unknown): value is string {
   return typeof value === 'string' && /^[\w.-]{1,64}$/.test(value)
+}
+
+/** Whether a value can name a consensus algorithm. */
+export function isAlgorithmName(value: unknown): value is string {
+  return typeof value === 'string' && value.length >= 1 && value.length <= 64
 }

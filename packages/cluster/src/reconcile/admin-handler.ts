@@ -18,6 +18,7 @@ import type { FailedReplicas, PlacementRequest } from '../protocol/admin.ts'
 import type { PlacementChange } from '../protocol/map-changes.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { hostsForResizing } from '../map/map-group.ts'
+import { consensusObjection, proposeConsensus } from './consensus-requests.ts'
 import type { ReconcilerContext, ReconcilerHooks } from './context.ts'
 import { notLeader } from './group-leader.ts'
 import type { LocalReplicas } from './local-replicas.ts'
@@ -78,6 +79,10 @@ export class AdminHandler {
       }
       case 'set-replicas':
         return this.#setReplicas(request.replicas, request.operation, timeoutMs)
+      case 'set-consensus':
+        return proposeConsensus(this.#context, mapReplica, request, timeoutMs)
+      case 'consensus-check':
+        return encodeAnswerJson(consensusObjection(this.#context, request.algorithm))
       case 'weights':
         return this.#weights()
       case 'set-zone':
@@ -139,7 +144,10 @@ export class AdminHandler {
   }
 
   async #checkChange(command: PlacementChange, timeoutMs: number): Promise<void> {
-    if (['replicas', 'map-shrink', 'zone'].includes(command.type) || isSetChange(command)) {
+    if (
+      ['replicas', 'map-shrink', 'zone', 'consensus'].includes(command.type) ||
+      isSetChange(command)
+    ) {
       throw new QuorateError(
         'MALFORMED',
         `only the leader of the shard map proposes "${command.type}"`,

@@ -44,8 +44,11 @@ export interface ReconcilerContext {
   readonly initial: ShardMap
   /** The kinds, services and replicas of sets on this host. */
   readonly sets: LocalSets
-  /** The default algorithm of sets. */
+  /** The algorithm of the cluster's groups. */
   readonly consensus: ConsensusFactory
+  /** Every algorithm that the cluster has used; `undefined` until its first change. */
+  usedAlgorithms(): readonly string[] | undefined
+  recordAlgorithm(name: string): void
   /** Changes whenever this host may have lost votes. */
   readonly disk: string
   /** The zone to record for this host. */

@@ -8,16 +8,18 @@
 // A map is installed when this host learns of it, perhaps from a replica that lags. It is confirmed
 // when it was read from a quorum.
 import type { CallOptions, NodeId, Timer } from '@quorate/core'
-import type { ClusterStatus, LeaderZoneStatus } from '../api/status.ts'
+import type { ClusterStatus, ConsensusProgress, LeaderZoneStatus } from '../api/status.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { PlacementRequest } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { Administration, JobReport } from '../hosts/administration.ts'
 import { isMapHost } from '../map/map-group.ts'
 import { leaderZoneOf } from '../plan/leader-zone.ts'
+import { consensusProgress } from '../sets/consensus-progress.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import { clusterStatus } from '../sets/status.ts'
 import { AdminHandler } from './admin-handler.ts'
+import { ConsensusChanger } from './consensus-changer.ts'
 import type { ReconcilerContext, ReconcilerHooks } from './context.ts'
 import { MapFollower } from './map-follower.ts'
 import type { MapListener } from './map-follower.ts'
@@ -56,6 +58,7 @@ export class Reconciler implements Administration {
   readonly #replicas: StoreReplicas
   readonly #handler: AdminHandler
   readonly #zone: ZoneRecord
+  readonly #changer: ConsensusChanger
   #timer: Timer | undefined
 
   constructor(context: ReconcilerContext, extend: (tools: ReconcilerTools) => ReconcilerHooks) {
@@ -69,7 +72,8 @@ export class Reconciler implements Administration {
     })
     const replicas = new StoreReplicas(context, follower, mapReplica, hooks)
     const setReplicas = new SetReplicas(context, follower)
-    const setRequests = new SetRequests(context, follower, mapReplica)
+    this.#changer = new ConsensusChanger(context, follower)
+    const setRequests = new SetRequests(context, follower, mapReplica, this.#changer)
     this.#handler = new AdminHandler(context, {
       follower,
       replicas,
@@ -129,12 +133,16 @@ export class Reconciler implements Administration {
   setStatus(options: CallOptions): Promise<ClusterStatus> | undefined {
     const isUsed = this.placement.kinds !== undefined || this.sets.services.size > 0
     return isUsed
-      ? clusterStatus(this.#context.store, this.sets, this.placement, this.#context.zones, options)
+      ? clusterStatus(this.#context.store, this.sets, this.placement, this.#context, options)
       : undefined
   }
 
   jobReport(): JobReport {
-    return jobReport(this.#context, this.placement)
+    return { ...jobReport(this.#context, this.placement), consensus: this.#changer.report() }
+  }
+
+  consensus(reports: ReadonlyMap<NodeId, JobReport | undefined>): ConsensusProgress | undefined {
+    return consensusProgress(this.placement, this.#context.consensus, reports)
   }
 
   leaderZone(reports: ReadonlyMap<NodeId, JobReport | undefined>): LeaderZoneStatus | undefined {
@@ -168,6 +176,7 @@ export class Reconciler implements Administration {
   /** Stops following the map and waits for current work. */
   async close(): Promise<void> {
     this.follower.close()
+    this.#changer.close()
     this.#timer?.cancel()
     await this.#mapReplica.idle
     await this.#replicas.idle
@@ -178,6 +187,7 @@ export class Reconciler implements Administration {
     return {
       installed: (placement, reconciles) => {
         this.#hooks.installed(placement)
+        this.#changer.follow(placement.consensus)
         if (this.sets.install(placement)) this.reconcileSets()
         if (placement.map !== undefined && isMapHost(placement, host.id))
           this.#mapReplica.hold(true)
@@ -206,6 +216,7 @@ export class Reconciler implements Administration {
       this.setReplicas.poll()
       this.setRecords.update()
       this.#zone.update()
+      this.#changer.update()
       this.sets.measure(this.setReplicas.failed())
       this.#poll(count + 1)
     })

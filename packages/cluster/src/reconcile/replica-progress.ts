@@ -94,7 +94,8 @@ async function appliesSoon(
   return true
 }
 
-function replicaOf(context: ReconcilerContext, shard: ShardId): Replica | undefined {
+/** This host's replica of a shard, or of {@link THE_MAP}. */
+export function replicaOf(context: ReconcilerContext, shard: ShardId): Replica | undefined {
   if (shard === THE_MAP) return context.map()?.replica
   return (isSetShard(shard) ? context.sets.running(shard) : context.store.replica(shard))?.replica
 }

@@ -2,6 +2,7 @@
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { AbortOptions, CallOptions, NodeId, Replica, ShardId } from '@quorate/core'
 import type { SetShard, ShardKind } from '../api/sets.ts'
+import { consensusOfKind } from '../identity/algorithms.ts'
 import { createStoreReplica } from '../hosts/store-groups.ts'
 import {
   groupOfShard,
@@ -158,7 +159,7 @@ export class SetReplicas extends LocalReplicas {
     named: SetShard,
     voters: readonly NodeId[] | undefined,
   ): Promise<void> {
-    const { store, sets, consensus } = this.context
+    const { store, sets, consensus: ofCluster } = this.context
     const onFailed = (error: unknown): void => {
       if (isCorruption(error)) this.#corrupt.add(shard)
     }
@@ -168,13 +169,14 @@ export class SetReplicas extends LocalReplicas {
       const opened = await kind.open({
         ...named,
         createReplica: async (options) => {
-          if ((options.consensus ?? consensus).name !== consensus.name) {
-            throw new QuorateError(
-              'INVALID_OPTIONS',
-              `the shards of "${kind.name}" must use the cluster's algorithm, ${consensus.name}`,
-            )
-          }
-          created = await createStoreReplica(store.host, { consensus, ...options, ...own })
+          const { consensus: given = ofCluster } = options
+          const consensus = consensusOfKind(
+            kind.name,
+            given,
+            ofCluster,
+            this.context.usedAlgorithms(),
+          )
+          created = await createStoreReplica(store.host, { ...options, ...own, consensus })
           return created
         },
       })

@@ -13,6 +13,7 @@ import type { KindRequest, PlacementRequest, SetRequest } from '../protocol/admi
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { askKind, runsNowhere, setReport } from '../sets/status.ts'
 import type { SetReport } from '../sets/status.ts'
+import type { ConsensusChanger } from './consensus-changer.ts'
 import type { ReconcilerContext } from './context.ts'
 import { changeGroup, groupView, notLeader } from './group-leader.ts'
 import type { MapFollower } from './map-follower.ts'
@@ -26,11 +27,18 @@ export class SetRequests {
   readonly #context: ReconcilerContext
   readonly #follower: MapFollower
   readonly #mapReplica: MapReplica
+  readonly #changer: ConsensusChanger
 
-  constructor(context: ReconcilerContext, follower: MapFollower, mapReplica: MapReplica) {
+  constructor(
+    context: ReconcilerContext,
+    follower: MapFollower,
+    mapReplica: MapReplica,
+    changer: ConsensusChanger,
+  ) {
     this.#context = context
     this.#follower = follower
     this.#mapReplica = mapReplica
+    this.#changer = changer
   }
 
   async answer(request: SetRequest, timeoutMs: number): Promise<Uint8Array> {
@@ -49,6 +57,7 @@ export class SetRequests {
             this.#context.store.host.health().progress,
           ),
           leaderZone: this.#context.leaderZone,
+          consensus: this.#changer.report(),
         })
       default:
         return encodeAnswerJson(await this.#answerForKind(request, timeoutMs))

@@ -25,6 +25,11 @@ export function placedGroups(placement: ShardMap): readonly Group[] {
   return [[THE_MAP, { voters, move }], ...allShards(placement)]
 }
 
+/** Names a shard or the shard map for operators. */
+export function groupName(map: ShardMap, shard: ShardId): string {
+  return shard === THE_MAP ? 'shard map' : shardName(map, shard)
+}
+
 /** The running jobs. */
 export function jobsOf(map: ShardMap, facts: JobFacts): readonly JobStatus[] {
   const jobs = [
@@ -59,7 +64,7 @@ function moveJob(
   const from = voters.filter((id) => !move.to.includes(id))
   return {
     kind: move.dead !== undefined || to.length > from.length ? 'repair' : 'move',
-    subject: shard === THE_MAP ? 'shard map' : shardName(map, shard),
+    subject: groupName(map, shard),
     detail: `${from.join(' ') || 'new replica'} → ${to.join(' ') || 'removed'}: ${move.reason}`,
     ...moveStep(move, to, facts),
   }

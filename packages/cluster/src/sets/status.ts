@@ -1,6 +1,6 @@
 // Builds the status of sets and services from the shard map and the reports of the hosts that respond.
 import { compareIds, finishesWithin, isQuorateError } from '@quorate/core'
-import type { CallOptions, NodeId, Replica, ShardId } from '@quorate/core'
+import type { CallOptions, ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { HostProgress } from '@quorate/runtime'
 import type { ClusterStatus, ServiceHealth, ServiceStatus, SetStatus } from '../api/status.ts'
 import { askJson } from '../hosts/placed-store.ts'
@@ -10,8 +10,9 @@ import { holdersOf, liveSets, shardsOfSet } from '../map/shards.ts'
 import { leaderZoneOf } from '../plan/leader-zone.ts'
 import { zoneStatus } from '../plan/zone-status.ts'
 import type { HostZones } from '../plan/zones.ts'
-import type { KindRequest } from '../protocol/admin.ts'
+import type { ConsensusReport, KindRequest } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
+import { consensusProgress } from './consensus-progress.ts'
 import type { LocalSets } from './local-sets.ts'
 import type { QuotaReport } from './store-quota.ts'
 import { isStoreSet } from './store-report.ts'
@@ -32,6 +33,7 @@ export interface SetReport extends QuotaReport {
   readonly stores?: readonly StoreReport[] | undefined
   /** Its option `leaderZone`. */
   readonly leaderZone?: string | undefined
+  readonly consensus?: ConsensusReport | undefined
 }
 
 interface IndexedReport extends Omit<SetReport, 'voters' | 'leads'> {
@@ -115,7 +117,10 @@ export async function clusterStatus(
   store: PlacedStore,
   local: LocalSets,
   map: ShardMap,
-  zones: HostZones | undefined,
+  {
+    zones,
+    consensus,
+  }: { readonly zones?: HostZones | undefined; readonly consensus: ConsensusFactory },
   { timeoutMs = Infinity }: CallOptions,
 ): Promise<ClusterStatus> {
   const recorded = (map.kinds ?? []).flatMap(({ name, isService }) => (isService ? name : []))
@@ -139,12 +144,14 @@ export async function clusterStatus(
     ),
   )
   const leaderZone = leaderZoneOf(map, zones, reports)
+  const progress = consensusProgress(map, consensus, reports)
   return {
     sets,
     services,
     failuresTolerated,
     ...zoneStatus(map),
     ...(leaderZone && { leaderZone }),
+    ...(progress && { consensus: progress }),
   }
 }
 

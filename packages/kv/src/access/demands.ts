@@ -100,6 +100,7 @@ export const ADMINISTRATION: Readonly<
   change: 'admin',
   outcome: 'admin',
   'set-replicas': 'admin',
+  'set-consensus': 'admin',
   transfer: 'admin',
   capture: 'admin',
   captured: 'admin',
@@ -131,6 +132,7 @@ export const ADMINISTRATION: Readonly<
   progress: 'hosts',
   failed: 'hosts',
   'set-zone': 'hosts',
+  'consensus-check': 'hosts',
   'set-change': 'hosts',
   'set-report': 'hosts',
   'kind-verify': 'hosts',
@@ -272,6 +274,16 @@ export function demandOfAdmin(request: AdminRequest): Demand {
         const subject = String(request.replicas)
         return {
           operation: 'placement-replicas',
+          needs: ALL,
+          isNoted: true,
+          subject,
+          isChange: true,
+        }
+      }
+      if (op === 'set-consensus') {
+        const subject = request.algorithm
+        return {
+          operation: 'placement-consensus',
           needs: ALL,
           isNoted: true,
           subject,

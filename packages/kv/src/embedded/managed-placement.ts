@@ -20,7 +20,7 @@ export async function startManagedPlacement(
   parts: Omit<PlacementParts, Own>,
 ): Promise<ManagedPlacement> {
   const { partitioner } = store
-  const usersMark = new HostMark(store, parts.consensus, 'users')
+  const usersMark = new HostMark(store, parts.identity.consensus, 'users')
   await keepUsersOnDisk(store, usersMark.exists)
   return managedPlacement({
     ...parts,

@@ -24,7 +24,6 @@ const RANGES_EXPECTED = 16
 
 /** The options of a store that concern its replicas. */
 export interface ShardReplicasOptions extends DiskShardsOptions {
-  readonly consensus: ConsensusFactory
   readonly leaveDatabase?: boolean | undefined
   readonly snapshots?: SnapshotPolicy | undefined
   readonly history?: Partial<HistoryLimits> | undefined
@@ -62,7 +61,7 @@ export class ShardReplicas {
     const store = this.#store
     const { host, name, partitioner } = store
     const record = (token?: string): HostMark =>
-      new HostMark(store, this.#options.consensus, 'disk', token)
+      new HostMark(store, this.#identity.consensus, 'disk', token)
     const mark = {
       get exists() {
         return record().exists
@@ -106,7 +105,7 @@ export class ShardReplicas {
       if (stateMachine.appliedIndex === 0) continue
       const group = {
         group: store.group(machine.shard),
-        consensus: this.#options.consensus,
+        consensus: this.#identity.consensus,
         snapshots: { initial: store.routes.ranged },
       }
       const onDisk = await createStoreReplica(store.host, { ...group, stateMachine })
@@ -130,7 +129,7 @@ export class ShardReplicas {
     shard: ShardId,
     members?: readonly NodeId[],
     isSplitOff = false,
-  ): Promise<void> => this.#start(this.#options.consensus, shard, members, isSplitOff)
+  ): Promise<void> => this.#start(this.#identity.consensus, shard, members, isSplitOff)
 
   /**
    * Starts a stored replica before this host knows the shard map.
@@ -139,7 +138,7 @@ export class ShardReplicas {
    * replayed from its initial range, and only the map tells whether that range was empty.
    */
   readonly reopenReplica = (shard: ShardId): Promise<void> => {
-    const { consensus } = this.#options
+    const { consensus } = this.#identity
     const checked = this.#store.routes.ranged ? onlyWithState(consensus) : consensus
     return this.#start(checked, shard, undefined, false)
   }
@@ -240,6 +239,7 @@ function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
     codec,
     hasOrderedEpochs,
     electionTimeoutMs,
+    algorithms: consensus.algorithms,
     create,
     isCommitNotice: (message) => consensus.isCommitNotice?.(message) === true,
   }

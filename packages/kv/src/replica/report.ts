@@ -21,6 +21,7 @@ export interface ReplicaReport extends ShardReplicaStatus {
   readonly leader: NodeId | undefined
   /** The epoch of that leader's reign. */
   readonly term: number
+  readonly algorithm?: string | undefined
   /** Its known voters. */
   readonly voters: readonly NodeId[]
   /** Whether its vote does not count yet. */
@@ -81,6 +82,7 @@ export function replicaReport(
     role,
     leader,
     term: status.epoch,
+    algorithm: status.algorithm,
     epoch,
     voters: membership.voters,
     isJoining: status.isJoining,
@@ -216,6 +218,7 @@ function shardStatus(
     epoch: best?.epoch ?? 0,
     leader: leading?.host ?? leaderByHearsay(sorted, parts.reports),
     term: best?.term ?? 0,
+    ...(best?.algorithm !== undefined && { algorithm: best.algorithm }),
     voters: best?.voters ?? [],
     learners: best?.learners ?? [],
     owners,

@@ -101,8 +101,10 @@ export class StoreReports {
       state === 'cordoned' ? id : [],
     )
     const leaderZone = this.#context.administration.leaderZone?.(byHost)
+    const consensus = this.#context.administration.consensus?.(byHost)
     const keys = {
       ...own,
+      ...(consensus && { consensus }),
       ...(leaderZone && { leaderZone }),
       ...(jobs.length > 0 && { jobs }),
       ...(placement?.paused === true && { paused: true }),

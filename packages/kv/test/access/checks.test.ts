@@ -228,6 +228,11 @@ describe('a request', () => {
     [{ op: 'capture', shard: 3 }, 'root', 'capture 3'],
     [{ op: 'compare', shard: 3, restore: false }, 'root', 'compare 3'],
     [{ op: 'set-replicas', replicas: 5, operation: 'o' }, 'root', 'placement-replicas 5'],
+    [
+      { op: 'set-consensus', algorithm: 'paxos', operation: 'o' },
+      'root',
+      'placement-consensus paxos',
+    ],
     [{ op: 'transfer', shard: 3, to: 'b' }, 'root', 'transfer 3'],
     [{ op: 'change', command: { type: 'merge', shard: 3, epoch: 1 } }, 'root', 'placement-merge 3'],
     [

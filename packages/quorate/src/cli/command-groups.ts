@@ -171,6 +171,11 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: LOOK_AFTER,
+    commands: { 'consensus [options] [name]': 'show or change the consensus algorithm' },
+    load: () => import('./cluster/consensus.ts').then(({ addConsensus }) => addConsensus),
+  },
+  {
+    heading: LOOK_AFTER,
     commands: {
       'user [options]': 'list the users of the cluster; subcommands change them',
       'token [options]': 'list access tokens',

@@ -1,6 +1,6 @@
-// A start that is refused for another algorithm, storage or partitioner gets the steps of that change in its error: as
+// A start that is refused for another storage or partitioner gets the steps of that change in its error: as
 // code from here, or as shell commands from the CLI. A replicated store swaps its storage host by host; all other
-// changes take a backup and a restore.
+// changes take a backup and a restore. An algorithm needs that only if other parts change too, or it cannot change live.
 import { existsSync } from 'node:fs'
 import { join, resolve, sep } from 'node:path'
 import { isQuorateError, QuorateError } from '@quorate/core'
@@ -75,6 +75,23 @@ export function canSwapByHost(
   return differing({ ...expected, replicas: undefined }, plan) === undefined
 }
 
+/** Whether only the algorithm is to change. The refusal then names the command that does so in the running store. */
+export function isAlgorithmOnly(
+  { plan, storage }: StoredParts,
+  expected: ExpectedPlan,
+  chosen: string | undefined,
+): boolean {
+  if (plan === undefined || storage !== chosen || differing(expected, plan) !== 'consensus')
+    return false
+  const areBuiltIn = [plan, expected].every(
+    ({ consensus }) => consensus === 'raft' || consensus === 'paxos',
+  )
+  return (
+    areBuiltIn &&
+    differing({ ...expected, consensus: undefined, replicas: undefined }, plan) === undefined
+  )
+}
+
 function isStorageRefusal({ details, message }: QuorateError): boolean {
   return details['mismatch'] === 'storage' || OTHER_FILES.test(message)
 }
@@ -97,6 +114,14 @@ export async function withConversionCode(
   const stored = data === undefined ? {} : await storedParts(data, idOf(options))
   if (data !== undefined && canSwapByHost(error, stored, expectedOf(options)))
     return withSwapCode(error, { ...options, data }, stored)
+  const canChangeLive = options.consensus === undefined || options.consensus.recovery?.takeOver
+  if (
+    canChangeLive &&
+    !isStorageRefusal(error) &&
+    !partitioner &&
+    isAlgorithmOnly(stored, expectedOf(options), chosenStorage(options))
+  )
+    return error
   const { plan } = stored
   const { directory, backup } = conversionPaths(data ?? 'store')
   const isStorageNew =

@@ -99,7 +99,7 @@ function fromTable(options: StartOptions, table: HostFile): Found {
   const name = differing(given, plan)
   if (name === undefined) return { plan, hosts: withAddresses(table.hosts, peers), exists: true }
   const remedies: Partial<Record<typeof name, string>> = {
-    consensus: 'use the algorithm that made it, or another directory',
+    consensus: `use the algorithm that made it, or another directory. To change the algorithm and keep the data, start the store with ${plan.consensus}, and run "quorate consensus ${given.consensus}" or call kv.admin.setConsensus('${given.consensus}')`,
     replicas: 'omit the option, and change the replication factor with "quorate replicas"',
   }
   throw new QuorateError(

@@ -315,7 +315,10 @@ export interface StoreOptions {
    */
   readonly quotaBytes?: number | undefined
   /**
-   * Consensus algorithm, which must be the same on every host.
+   * Consensus algorithm of a new store, which must be the same on every host.
+   *
+   * `kv.admin.setConsensus` changes a running store between Raft and Paxos, and keeps the timeouts of
+   * this option. Afterwards, the option may name either algorithm.
    *
    * @defaultValue `raft()`
    */

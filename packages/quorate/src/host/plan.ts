@@ -11,6 +11,7 @@ import { webSockets } from '@quorate/transport-ws'
 import { presentHosts } from '../membership/host-table.ts'
 import { boundTo, endpointOf, isLoopback, withScheme } from '../net/address.ts'
 import { idOf, invalid } from './checks.ts'
+import { withBothAlgorithms } from './consensus.ts'
 import type { LiveCredentials } from './credentials.ts'
 import { errorLogger } from './error-logger.ts'
 import type { Layout } from './layout.ts'
@@ -77,7 +78,7 @@ export function planStore(
       bootstrapDelayMs: options.kv?.bootstrapDelayMs ?? bootstrapDelayOf(options),
       refusesSeparateStores: options.transport !== undefined && layout !== undefined,
       managed: layout?.plan.shards === 'auto' ? withAutoRanges(managed) : managed,
-      consensus,
+      consensus: withBothAlgorithms(consensus, layout?.plan.consensus),
       partitioner,
       rejoin,
     },

@@ -20,6 +20,7 @@ import { afterDecision } from './after-decision.ts'
 import { metadataStore, planBlobs } from './blobs.ts'
 import { loadCredentials } from './credentials.ts'
 import { HostFailure } from './failure.ts'
+import { currentPlan, followPlan } from './follow-plan.ts'
 import type { HostParts } from './host-parts.ts'
 import type { Layout } from './layout.ts'
 import { checkAutoShards, checkNotEmptied, checkStored, layoutOf, tablePath } from './layout.ts'
@@ -34,7 +35,6 @@ import { planStores } from './stores.ts'
 import { planTopics } from './topics.ts'
 import { recordUnreplicated } from './unreplicated.ts'
 
-const FOLLOW_MS = 1_000
 const JOIN_TIMEOUT_MS = 60_000
 const REMOVED = { code: 'REMOVED', message: 'this host has left the cluster: stop it' } as const
 
@@ -151,7 +151,13 @@ async function openDirectory(
   const file = { plan, hosts, topicHosts, ...ports, isVolatile: options.isVolatile || undefined }
   const path = tablePath(options)
   if (peers === undefined) {
-    if (path !== undefined) await whenStarted(() => writeHostFile(path, file))
+    if (path === undefined) return undefined
+    await whenStarted(async (opened) => {
+      await writeHostFile(path, file)
+      opened.push(
+        followPlan({ host, kv }, plan, (next) => writeHostFile(path, { ...file, plan: next })),
+      )
+    })
     return undefined
   }
   const directory = hostDirectory({
@@ -162,28 +168,16 @@ async function openDirectory(
     areTopicsMigrated: async () => areTopicsMigrated(await kv.admin.placement()),
     placed: () => placedHosts(kv.admin),
   })
-  open.push(directory, followReplicas(host, kv, directory))
-  if (path !== undefined) await whenStarted(() => directory.saveTo(path))
+  open.push(
+    directory,
+    followPlan({ host, kv }, plan, (next) => directory.setPlan(next)),
+  )
+  if (path !== undefined)
+    await whenStarted(() => {
+      directory.setPlan(currentPlan(plan, kv))
+      return directory.saveTo(path)
+    })
   return directory
-}
-
-function followReplicas(
-  host: Host,
-  kv: HostedKv,
-  directory: HostDirectory,
-): Pick<Closeable, 'close'> {
-  const record = (): void => {
-    if (kv.replicasOverride !== undefined) directory.setReplicas(kv.replicasOverride)
-    if (host.status === 'open') timer = host.clock.setTimer(FOLLOW_MS, record)
-  }
-  let timer = host.clock.setTimer(FOLLOW_MS, record)
-  return {
-    close() {
-      timer.cancel()
-      if (kv.replicasOverride !== undefined) directory.setReplicas(kv.replicasOverride)
-      return Promise.resolve()
-    },
-  }
 }
 
 function joinInBackground(host: Host, kv: HostedKv): Pick<Closeable, 'close'> {

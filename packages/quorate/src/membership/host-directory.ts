@@ -71,8 +71,8 @@ export interface HostDirectory {
   forget(id: NodeId): Promise<void>
   /** Writes the table to a file, now and after each change. */
   saveTo(path: string): Promise<void>
-  /** Records a changed replication factor: the next start needs it before it can read the shard map. */
-  setReplicas(replicas: number): void
+  /** Records a changed replication factor or algorithm. */
+  setPlan(plan: ClusterPlan): void
   /** Waits for current requests. */
   close(): Promise<void>
 }
@@ -199,9 +199,9 @@ class Directory implements HostDirectory {
     return this.#save()
   }
 
-  setReplicas(replicas: number): void {
-    if (replicas === this.#plan.replicasOverride) return
-    this.#plan = { ...this.#plan, replicasOverride: replicas }
+  setPlan(plan: ClusterPlan): void {
+    if (JSON.stringify(plan) === JSON.stringify(this.#plan)) return
+    this.#plan = plan
     this.#later(() => this.#save())
   }
 

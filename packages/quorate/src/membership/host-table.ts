@@ -23,7 +23,10 @@ export interface HostEntry {
 /** The data that a host needs to join, besides its own options. */
 export interface ClusterPlan {
   readonly cluster: string
+  /** The initial algorithm. */
   readonly consensus: string
+  /** Every algorithm that the cluster has used, if it was changed after the bootstrap. */
+  readonly algorithms?: readonly string[] | undefined
   /** The number of hash shards, or `auto` for sorted ranges. */
   readonly shards: number | 'auto'
   /** How many replicas each has. */
@@ -38,7 +41,7 @@ export interface ClusterPlan {
 
 /** The expected options of a cluster: any of those that are the same for all hosts. */
 export type ExpectedPlan = {
-  readonly [Name in Exclude<keyof ClusterPlan, 'members' | 'replicasOverride'>]?:
+  readonly [Name in Exclude<keyof ClusterPlan, 'members' | 'replicasOverride' | 'algorithms'>]?:
     | ClusterPlan[Name]
     | undefined
 }
@@ -49,7 +52,8 @@ export function differing(
   plan: ClusterPlan,
 ): keyof ExpectedPlan | undefined {
   const names = ['cluster', 'consensus', 'shards', 'replicas', 'redisSlots'] as const
-  const current = { ...plan, replicas: plan.replicasOverride }
+  const consensus = plan.algorithms?.find((name) => name === expected.consensus)
+  const current = { ...plan, consensus, replicas: plan.replicasOverride }
   return names.find((name) => ![undefined, plan[name], current[name]].includes(expected[name]))
 }
 
@@ -146,12 +150,19 @@ export function isHostEntry(value: unknown): value is HostEntry {
 /** Whether received data is a plan. */
 export function isClusterPlan(value: unknown): value is ClusterPlan {
   if (typeof value !== 'object' || value === null) return false
-  const { cluster, consensus, shards, replicas, redisSlots, members } = value as Partial<
-    Record<keyof ClusterPlan, unknown>
-  >
+  const {
+    cluster,
+    consensus,
+    algorithms = [],
+    shards,
+    replicas,
+    redisSlots,
+    members,
+  } = value as Partial<Record<keyof ClusterPlan, unknown>>
   return (
     isId(cluster) &&
-    typeof consensus === 'string' &&
+    Array.isArray(algorithms) &&
+    [consensus, ...(algorithms as unknown[])].every((name) => typeof name === 'string') &&
     (shards === 'auto' || Number.isSafeInteger(shards)) &&
     Number.isSafeInteger(replicas) &&
     (redisSlots === undefined || redisSlots === true) &&

@@ -18,6 +18,7 @@ import type { OfflineGroups, SurvivingReplica } from '@quorate/runtime'
 import { offlineGroups } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { choose, consensusChoices, storageChoices } from '../host/choices.ts'
+import { withBothAlgorithms } from '../host/consensus.ts'
 import { ringOf } from '../host/plan.ts'
 import { checkPairing, storedStorage } from '../host/storage-pairing.ts'
 import type { HostEntry } from '../membership/host-table.ts'
@@ -97,7 +98,7 @@ export async function withSurvivors<T>(
       })
       storages.push(storage)
       await checkPairing(storage, join(data, host))
-      const groups = offlineGroups(host, storage, consensus)
+      const groups = offlineGroups(host, storage, withBothAlgorithms(consensus, algorithm))
       const kv = offlineKv(groups, ringOf(file), options.name)
       const log = offlineLog(groups, join(data, `${host}.topics`), LOG_NAME)
       const report = {

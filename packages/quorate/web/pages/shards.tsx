@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { ClusterView, ShardSummary } from '../../src/server/console/view.ts'
 import { useParameter } from '../data/use-route.ts'
-import { counted, figure, size } from '../ui/format.ts'
+import { counted, figure, partName, size } from '../ui/format.ts'
 import type { Column, Tone } from '../ui/parts.tsx'
 import { Badge, Card, Empty, Pager, Segments, Table } from '../ui/parts.tsx'
 import { Moves } from './moves.tsx'
@@ -94,10 +94,13 @@ export function Shards({ cluster: { view } }: PageProps): JSX.Element {
     )
     .toSorted((a, b) => weight(b) - weight(a))
   const page = paging.filter === filter && paging.page * ROWS < rows.length ? paging.page : 0
+  const isChanging = all.some(({ algorithm = view.consensus }) => algorithm !== view.consensus)
+  const consensus: Column<Row> = ['Consensus', ({ algorithm = '' }) => partName(algorithm)]
   const columns: readonly Column<Row>[] = [
     ['Shard', ({ shard }) => <b>{shard}</b>],
     ['State', ({ state }) => <Badge tone={STATES[state]}>{state}</Badge>],
     ['Replicas', ({ replicas }) => <Replicas replicas={replicas} />],
+    ...(isChanging ? [consensus] : []),
     ['Lag', ({ lag }) => figure(lag), 'number'],
     [view.consensus === 'paxos' ? 'Ballot' : 'Term', ({ term }) => figure(term), 'number minor'],
     ['Commit index', ({ commitIndex }) => figure(commitIndex), 'number minor'],

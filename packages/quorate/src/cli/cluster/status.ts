@@ -7,6 +7,7 @@ import {
   missingQuorums,
   votersOf,
 } from '../../membership/availability.ts'
+import { consensusText } from '../../membership/consensus.ts'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
 import {
   failedTimerLines,
@@ -306,6 +307,7 @@ export function statusLines(status: KvStatus): string[] {
     missing,
     ...redundancyLines(status),
     ...versionLines(status),
+    ...(status.consensus ? [`consensus: ${consensusText(status.consensus)}`] : []),
     ...zoneLines(status),
     ...leaderZoneLines(status),
     ...(status.cordoned ?? []).map((id) => `host ${id} is cordoned`),

@@ -3,7 +3,12 @@
 import { basename, join } from 'node:path'
 import type { QuorateError } from '@quorate/core'
 import type { NodeOptions } from '../../config/host-options.ts'
-import { canSwapByHost, conversionPaths, storedParts } from '../../host/conversion.ts'
+import {
+  canSwapByHost,
+  conversionPaths,
+  isAlgorithmOnly,
+  storedParts,
+} from '../../host/conversion.ts'
 import { namesToSetAside, setAsidePath } from '../../host/storage-swap.ts'
 import { urlHost } from '../../net/address.ts'
 import { freePort } from '../../net/ports.ts'
@@ -54,6 +59,7 @@ export async function withHostCommands(
   const { plan, hasPeers, isOnDisk, storage } = stored
   if (plan === undefined || storage === 'custom') return error
   const expected = Object.fromEntries(Object.entries(flags).filter(([name]) => isGiven(name)))
+  if (isAlgorithmOnly(stored, expected, flags.storage)) return error
   const isVolatile = flags.storage === 'memory'
   if (canSwapByHost(error, stored, expected)) {
     const keepsState = isOnDisk === true && !isGiven('state') && !isVolatile

@@ -29,7 +29,7 @@ export function withCluster(command: Command): Command {
     .option('--cluster <name>', "the cluster's name", 'playground')
     .option(
       '--consensus <name>',
-      `the algorithm: ${Object.keys(consensusChoices).join(', ')}`,
+      `the initial algorithm: ${Object.keys(consensusChoices).join(', ')}`,
       'raft',
     )
     .option('--storage <name>', `the storage: ${Object.keys(storageChoices).join(', ')}`, 'fs')

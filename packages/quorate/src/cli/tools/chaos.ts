@@ -28,6 +28,8 @@ import { integer, integerOr, withOutput } from '../options/options.ts'
 const CALLS_MAX = 1_000_000
 /** Windows cannot pause a process by a signal. */
 const POSSIBLE = faultKinds.filter((kind) => kind !== 'pause' || process.platform !== 'win32')
+/** With a swap, a run would no longer test only the algorithm of `--consensus`. */
+const DEFAULT_FAULTS = POSSIBLE.filter((kind) => kind !== 'swap')
 const REPEATED = [
   'seed',
   'consensus',
@@ -71,9 +73,12 @@ export function addChaos(program: Command): void {
         .default(randomSeed(), 'a random one'),
     )
     .addOption(
-      new Option('--faults <list>', 'the kinds of faults, separated by commas')
+      new Option(
+        '--faults <list>',
+        'the kinds of faults, separated by commas; add swap to change the algorithm',
+      )
         .argParser(parseFaults)
-        .default(POSSIBLE, POSSIBLE.join(',')),
+        .default(DEFAULT_FAULTS, DEFAULT_FAULTS.join(',')),
     )
     .option('--nodes <count>', 'hosts', integer(3, 9), 3)
     .option(

@@ -1,7 +1,8 @@
 // Injects the faults of a schedule into real processes and links, and heals each one.
 import type { Random } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
+import { consensusText } from '../../membership/consensus.ts'
 import { tellOfLeaving } from '../../membership/join.ts'
 import { replicasLeft } from '../../membership/overview.ts'
 import type { ChaosHosts } from './hosts.ts'
@@ -25,6 +26,7 @@ export interface NemesisContext {
   readonly hosts: ChaosHosts
   readonly proxy: LinkProxy
   readonly admin: KvClient['admin']
+  readonly observer: Pick<KvClient, 'status'>
   readonly faults: readonly FaultKind[]
   readonly random: Random
   /** Aborted when the faults have to heal. */
@@ -114,6 +116,8 @@ function injectionOf(
       const ms = 50 + random.below(600)
       return links(`delay the links of ${host} by ${ms} ms`, (ends) => ends.includes(host), ms)
     }
+    case 'swap':
+      return { description: 'swap the consensus algorithm', run: () => swap(context) }
     case 'replace': {
       const joining = hosts.add()
       return {
@@ -144,4 +148,24 @@ async function replace(
     if (await tellOfLeaving(hosts.addresses, leaving)) return
     throw new QuorateError('UNAVAILABLE', `no host has confirmed that ${leaving} has left`)
   }, giveUp)
+}
+
+/** Changes all groups from Raft to Paxos or back, as `quorate consensus --wait` does. */
+async function swap({ admin, observer, giveUp }: NemesisContext): Promise<void> {
+  const call = { timeoutMs: 3_000 }
+  const settled = async (): Promise<string> => {
+    const { consensus: wanted } = await admin.placement(call)
+    const { consensus: now } = await observer.status(call)
+    if (now?.pending === 0 && now.algorithm === (wanted ?? now.algorithm)) return now.algorithm
+    throw new QuorateError('UNAVAILABLE', `consensus is ${now ? consensusText(now) : 'unknown'}`)
+  }
+  const next = (await retry(settled, giveUp)) === 'raft' ? 'paxos' : 'raft'
+  await retry(async () => {
+    await admin.setConsensus?.(next, call).catch((cause: unknown) => {
+      // The first change is refused while another fault keeps a host down.
+      if (!isQuorateError(cause, 'NOT_SUPPORTED')) throw cause
+      throw new QuorateError('UNAVAILABLE', cause.message, { cause })
+    })
+  }, giveUp)
+  await retry(settled, giveUp)
 }

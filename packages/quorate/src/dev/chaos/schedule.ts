@@ -1,4 +1,4 @@
-// Which faults a seed draws, and for how long. Faults of processes, links and membership run on three tracks
+// Which faults a seed draws, and for how long. Faults of processes, links, membership and consensus run on four tracks
 // at the same time, so they overlap.
 import type { Random } from '@quorate/core'
 
@@ -6,6 +6,7 @@ const TRACKS = {
   process: ['kill', 'kill-all', 'pause'],
   network: ['isolate', 'cut', 'one-way', 'slow'],
   membership: ['replace'],
+  consensus: ['swap'],
 } as const
 
 /** A sequence of faults, one at a time. */

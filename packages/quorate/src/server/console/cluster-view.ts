@@ -16,7 +16,7 @@ export function clusterViewOf(
 ): ClusterView {
   const replicasOf = new Map(overview.hosts.map(({ id }): [string, ShardView[]] => [id, []]))
   const shards = status.shards.map((one): ShardSummary => {
-    const { shard, term, keys, bytes, replicas } = one
+    const { shard, term, algorithm, keys, bytes, replicas } = one
     for (const { host, role, commitIndex, appliedIndex } of replicas)
       replicasOf.get(host)?.push({ shard, role, epoch: term, commitIndex, appliedIndex, keys })
     const hasQuorum = !lacksQuorum(status, one)
@@ -24,7 +24,7 @@ export function clusterViewOf(
     const leader =
       hasQuorum && replicas.some(({ host }) => host === one.leader) ? one.leader : undefined
     const commitIndex = Math.max(0, ...replicas.map((replica) => replica.commitIndex))
-    return { shard, leader, hasQuorum, term, keys, bytes, commitIndex }
+    return { shard, leader, hasQuorum, term, algorithm, keys, bytes, commitIndex }
   })
   const hosts = overview.hosts.map(({ id, state, reachable, address, shards: holds }): HostView => {
     const { pid = 0, upSeconds = 0, memoryBytes = 0, activity } = reports.get(id) ?? {}
@@ -53,6 +53,7 @@ export function clusterViewOf(
   const view = {
     cluster,
     ...choice,
+    consensus: status.consensus?.algorithm ?? choice.consensus,
     hosts,
     shards,
     stores,

@@ -1,6 +1,7 @@
 // The console's diagnosis: what is wrong with a cluster, and what an operator should do about it.
 import type { KvStatus } from '@quorate/kv'
 import { awaitedStart } from '../../membership/availability.ts'
+import { consensusText } from '../../membership/consensus.ts'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
 import { storeLimitShare, storesOf } from '../../membership/stores.ts'
 import { leaderZoneProblems, zoneRisks } from '../../membership/zones.ts'
@@ -32,6 +33,7 @@ export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
     ...resources(status),
     ...stores(status),
     ...placement(view),
+    ...consensusChange(status),
   ]
     .map(([level, text, advice]) => ({ level, text, advice }))
     .toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
@@ -100,6 +102,15 @@ function* availability(view: Facts, status: KvStatus): Found {
       'One host failure would cause an outage',
       'Run at least three hosts, and set `quorate replicas 3`.',
     ]
+}
+
+function* consensusChange({ consensus }: KvStatus): Found {
+  if (consensus === undefined || consensus.pending === 0) return
+  yield [
+    'notice',
+    `Consensus is ${consensusText(consensus)}`,
+    'A group changes while all of its hosts run. Follow it with `quorate consensus --wait`.',
+  ]
 }
 
 function* slowHosts({ hosts }: KvStatus): Found {

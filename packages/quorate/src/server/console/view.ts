@@ -66,6 +66,8 @@ export interface ShardSummary {
   readonly leader?: string | undefined
   readonly hasQuorum: boolean
   readonly term: number
+  /** Differs from the cluster's algorithm until the shard has changed. */
+  readonly algorithm?: string | undefined
   readonly keys: number
   readonly bytes: number
   /** The highest commit index among the replicas. */
