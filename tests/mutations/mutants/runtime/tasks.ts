@@ -56,7 +56,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/runtime/test/program/task-keys.test.ts', name: 'chain' }],
   },
   {
-    id: 'failures-retry-handled',
+    id: 'tasks-retry-handled',
     file: `${source}/store/tasks/task-request.ts`,
     find: 'timer === undefined ? keptWork(current) : undefined',
     replace: 'keptWork(current)',
@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: operator, name: 'applies it once' }],
   },
   {
-    id: 'failures-stale-request',
+    id: 'tasks-stale-request',
     file: `${source}/store/timers/resolve-failure.ts`,
     find: 'failed?.at !== at',
     replace: 'failed === undefined',
@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file, name: 'retried once' }],
   },
   {
-    id: 'failures-old-hosts',
+    id: 'tasks-old-hosts',
     file: `${source}/store/tasks/task-request.ts`,
     find: 'runner.keepsWork && {',
     replace: '{',
@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file, name: 'retried once' }],
   },
   {
-    id: 'failures-deleted-key',
+    id: 'tasks-deleted-key',
     file: `${source}/store/records/record-writes.ts`,
     find: 'kept.length > 0',
     replace: 'false',
@@ -88,7 +88,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: isolation, name: 'deleted keys' }],
   },
   {
-    id: 'failures-unbounded',
+    id: 'tasks-unbounded',
     file: `${source}/store/timers/failure-expiry.ts`,
     find: ' && bytes <= bytesMax',
     replace: '',
@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: isolation, name: 'deleted keys' }],
   },
   {
-    id: 'failures-no-suspects',
+    id: 'tasks-no-suspects',
     file: `${source}/store/tasks/suspects.ts`,
     find: 'interruptionsOf(task) >= SUSPECT_FROM',
     replace: 'false',
@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: isolation, name: 'fails alone' }],
   },
   {
-    id: 'failures-overdraft-unpaid',
+    id: 'tasks-overdraft-unpaid',
     file: `${source}/store/timers/timer-firing.ts`,
     find: ' - (timer.overdraft?.bytes ?? 0)',
     replace: '',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: isolation, name: 'far beyond' }],
   },
   {
-    id: 'failures-overdraft-endless',
+    id: 'tasks-overdraft-endless',
     file: `${source}/store/tasks/task-index.ts`,
     find: 'isOverdrawn ? undefined : ',
     replace: '',
@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: isolation, name: 'far beyond' }],
   },
   {
-    id: 'failures-no-headroom',
+    id: 'tasks-no-headroom',
     file: `${source}/batches/command-runner.ts`,
     find: '(call as StoredTimer).isOutcome === true',
     replace: 'false',
