@@ -31,7 +31,7 @@ export interface Transfer {
 }
 
 /** What has happened to the records of a store, or would happen. */
-export interface Totals extends Record<'records' | 'created' | 'replaced' | 'unchanged', number> {
+interface Totals extends Record<'records' | 'created' | 'replaced' | 'unchanged', number> {
   readonly store: string
 }
 
