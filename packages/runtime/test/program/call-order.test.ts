@@ -34,6 +34,7 @@ function setUp(send: (deliver: () => Uint8Array) => ReturnType<SendRequests>) {
 }
 
 function setTimer(delayMs: number, run: () => void) {
+  // The timers are fake, so no real time passes.
   const timer = setTimeout(run, delayMs)
   return { cancel: () => clearTimeout(timer) }
 }
