@@ -1,85 +1,56 @@
-// Swaps parts. One algorithm cannot read another's log, so a swap saves the links in a checkpoint
-// file and rebuilds the cluster from them. The links stay in the file until the new hosts have
-// them on disk, and a start that finds links in the file rebuilds again: a crash loses nothing.
+// Starts the cluster. A checkpoint file records its parts, and also its links while a host
+// runs in memory. A start that finds links in the file adds them to an empty cluster.
 import { existsSync, promises as fs } from 'node:fs'
-import { noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
-import { call, kill, start, status } from './cluster.ts'
+import { noMetrics, silentLogger, systemClock } from '@quorate/core'
+import { kill, start, untilReady } from './cluster.ts'
 import { members, parts, type Choice } from './compose.ts'
 import { samples, type Link } from './links.ts'
 import { data, fail, wanted } from './options.ts'
 import { checkRing, layout } from './ring-check.ts'
-import { add, hasQuorum, list } from './router.ts'
-
-type Checkpoint = { choice: Choice; ring?: string; links?: Link[] }
+import { add, list } from './router.ts'
 
 const file = `${data}/checkpoint.json`
 const secret = crypto.randomUUID()
-export let choice: Choice = { consensus: 'raft', storage: 'fs', ...wanted }
-export let previous: Choice = choice
+const allWith = (each: Choice) => Object.fromEntries(members.map((id) => [id, { ...each }]))
+
+/** The parts that the user chose last. */
+export const choice: Choice = { consensus: 'raft', storage: 'fs' }
+/** What each host starts with: the algorithm that created the shards, and its current storage. */
+export let hostParts = allWith(choice)
+export const usesMemory = () => members.some((id) => hostParts[id]!.storage === 'memory')
+export const pathOf = (id: string) => `${data}/link-hosts/${id}`
+export const startHost = (id: string) => start({ ...hostParts[id]!, id, path: pathOf(id), secret })
 
 export async function open(): Promise<void> {
   // An open storage locks its directory, which keeps a second copy of the app out.
   const context = { clock: systemClock(), logger: silentLogger, metrics: noMetrics }
   await parts.storage.fs(`${data}/lock`).open({ cluster: 'example', host: 'web', ...context })
-  if (!existsSync(file)) return rebuild(choice, samples)
-  const saved: Checkpoint = JSON.parse(await fs.readFile(file, 'utf8'))
-  previous = choice = saved.choice
-  if (saved.links) await rebuild(choice, saved.links)
-  else {
-    checkRing(data, saved.ring)
-    await Promise.all(members.map(startHost))
-  }
-  await swap(wanted)
+  const saved = existsSync(file) ? JSON.parse(await fs.readFile(file, 'utf8')) : { links: samples }
+  Object.assign(choice, saved.choice, wanted)
+  if (saved.links) return rebuild(saved.links)
+  checkRing(data, saved.ring)
+  hostParts = saved.hostParts ?? allWith(saved.choice)
+  await Promise.all(members.map(startHost)).then(untilReady)
+  // Unlike a live swap, a copy also works with fewer than three replicas.
+  if (choice.storage !== saved.choice.storage) await rebuild(await list('quorum'))
 }
 
-export async function swap(change: Partial<Choice>): Promise<void> {
-  const [old, next] = [choice, { ...choice, ...change }]
-  if (next.consensus === old.consensus && next.storage === old.storage) return
-  const links = await list('quorum')
+async function rebuild(links: Link[]): Promise<void> {
   await save(links)
-  await rebuild(next, links).catch(async (error) => {
-    await rebuild(old, links).catch(fail)
-    throw error
-  })
-  previous = old
-}
-
-export async function exit(): Promise<never> {
-  if (choice.storage === 'memory') await save(await list('quorum'))
-  process.exit()
-}
-
-export function startHost(id: string): Promise<void> {
-  return start(choice, { id, path: `${data}/link-hosts/${id}`, secret })
-}
-
-export async function killHost(id: string): Promise<void> {
-  const others = await Promise.all(members.filter((other) => other !== id).map(status))
-  if (choice.storage === 'memory' && !hasQuorum(others))
-    throw new QuorateError(
-      'CONFLICT',
-      'in memory, this loses data unless each shard keeps a quorum',
-    )
-  await kill(id)
-}
-
-async function rebuild(next: Choice, links: Link[]): Promise<void> {
   await Promise.all(members.map(kill))
   await fs.rm(`${data}/link-hosts`, { recursive: true, force: true })
-  choice = next
-  await Promise.all(members.map(startHost))
-  await Promise.all(members.map((id) => call(id, 'ready')))
-  for (let at = 0; at < links.length; at += 100)
-    await Promise.all(links.slice(at, at + 100).map(add))
-  await save(choice.storage === 'memory' ? links : undefined)
+  hostParts = allWith(choice)
+  await Promise.all(members.map(startHost)).then(untilReady)
+  while (links.length > 0) await Promise.all(links.splice(0, 100).map(add))
+  await save()
 }
 
 /** Replaces the checkpoint atomically. If this rejects, the file is unchanged. */
-async function save(links?: Link[]): Promise<void> {
+export async function save(links?: Link[]): Promise<void> {
+  if (usesMemory()) links ??= await list('quorum')
   await using directory = await fs.open(data)
-  await fs.writeFile(`${file}.new`, JSON.stringify({ choice, ring: layout, links }), {
-    flush: true,
-  })
+  const checkpoint = JSON.stringify({ choice, hostParts, ring: layout, links })
+  await fs.writeFile(`${file}.new`, checkpoint, { flush: true })
   await fs.rename(`${file}.new`, file)
   if (process.platform !== 'win32') await directory.sync().catch(fail)
 }

@@ -1,14 +1,14 @@
 // One host process. It serves the shards that it owns, and each forwards commands to its leader.
 import type { ReadMode } from '@quorate/core'
-import { compose, type Choice, type Setup } from './compose.ts'
+import { compose, ring, type Setup } from './compose.ts'
 import type { Link } from './links.ts'
 
 let self: Awaited<ReturnType<typeof compose>>
 const owned = (shard: number) => self.shards.get(shard)!
 
 const api = {
-  async open(choice: Choice, setup: Setup): Promise<string> {
-    self = await compose(choice, setup)
+  async open(setup: Setup): Promise<string> {
+    self = await compose(setup)
     self.host.on('replicaFailed', ({ error }) => {
       console.error(`Host ${setup.id} has failed: ${error.message}`)
       process.exit(1)
@@ -17,16 +17,20 @@ const api = {
   },
   setPeer: async (id: string, address?: string) => self.host.setPeer(id, address),
   ready: () => self.host.ready({ timeoutMs: 20_000 }),
-  async status() {
-    const leaders = [...self.shards].filter(
-      ([, { replica }]) => replica.consensus().role === 'leader',
-    )
-    return { canVote: !self.host.health().pendingGroups, leads: leaders.map(([shard]) => shard) }
+  async close(): Promise<void> {
+    // A quorum read shows each leader that the previous host votes again, and can take over.
+    await Promise.all([...self.shards.values()].map(({ replica }) => replica.readBarrier('quorum')))
+    await Promise.all([...self.shards.values()].map((links) => links.close()))
+    await self.host.close()
   },
-  add: (shard: number, link: Link) => owned(shard).add(link),
-  click: (shard: number, name: string) => owned(shard).click(name),
-  list: (shard: number, mode: ReadMode): Promise<Link[]> =>
-    owned(shard).read((links) => Object.values(links), { mode }),
+  async status() {
+    const replicas = [...self.shards.values()].map(({ replica }) => replica.consensus())
+    return { canVote: !self.host.health().pendingGroups, replicas }
+  },
+  changeConsensus: (shard: number, name: string) => owned(shard).changeConsensus(name),
+  add: (link: Link) => owned(ring.shardOf(link.name)).add(link),
+  click: (name: string) => owned(ring.shardOf(name)).click(name),
+  list: (shard: number, mode: ReadMode) => owned(shard).read(Object.values<Link>, { mode }),
 }
 export type Api = typeof api
 

@@ -4,11 +4,12 @@ import { readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { members } from './compose.ts'
-import { exit, killHost, open, startHost, swap } from './deployment.ts'
+import { open, save, startHost } from './deployment.ts'
 import { newLink } from './links.ts'
 import { choiceOf, fail, oneOf, port } from './options.ts'
 import { render } from './page/render.ts'
 import { add, click } from './router.ts'
+import { killHost, swap } from './swap.ts'
 
 type Reply = [status: number, body?: string, headers?: Record<string, string>]
 
@@ -22,21 +23,9 @@ const read = (path: string): string => readFileSync(new URL(path, import.meta.ur
 const ok = (type: string, body: string): Reply => [200, body, { 'content-type': type }]
 const source = read('../src/compose.ts')
 
-// A readers-writer lock: requests run concurrently, but a swap, a kill or the exit runs alone.
-const inFlight = new Set<Promise<unknown>>()
-let unlocked: Promise<unknown> = Promise.resolve()
-
-function shared<T>(work: () => Promise<T>): Promise<T> {
-  const result = unlocked.then(work)
-  inFlight.add(result)
-  return result.finally(() => inFlight.delete(result))
-}
-
-function exclusive(work: () => Promise<void>): Promise<void> {
-  const result = Promise.allSettled([unlocked, ...inFlight]).then(work)
-  unlocked = Promise.allSettled([result])
-  return result
-}
+// Swaps, kills, restarts and the exit run one at a time. Other requests never wait for them.
+let lastChange: Promise<unknown> = Promise.resolve()
+const inTurn = (change: () => Promise<void>) => (lastChange = lastChange.then(change, change))
 
 async function route(request: IncomingMessage): Promise<Reply> {
   // The Host check stops DNS rebinding, and the Origin check stops forms on other sites.
@@ -49,22 +38,22 @@ async function route(request: IncomingMessage): Promise<Reply> {
 
   switch (`${request.method} /${action}`) {
     case 'GET /go': {
-      const location = await shared(() => click(name))
+      const location = await click(name)
       return location ? [302, '', { location }] : [404, 'no such link']
     }
     case 'POST /links': {
       const link = newLink(query.name || crypto.randomUUID().slice(0, 8), query.url ?? '')
-      const isAdded = await shared(() => add(link))
-      return isAdded ? [201, `${origin}/go/${link.name}`] : [409, `the name ${link.name} is taken`]
+      if (await add(link)) return [201, `${origin}/go/${link.name}`]
+      return [409, `the name ${link.name} is taken`]
     }
     case 'POST /swap':
-      return exclusive(() => swap(choiceOf(query))).then(() => [204])
+      return inTurn(() => swap(choiceOf(query))).then(() => [204])
     case 'POST /kill':
-      return exclusive(() => killHost(oneOf('the host', name, members))).then(() => [204])
+      return inTurn(() => killHost(oneOf('the host', name, members))).then(() => [204])
     case 'POST /restart':
-      return shared(() => startHost(oneOf('the host', name, members))).then(() => [204])
+      return inTurn(() => startHost(oneOf('the host', name, members))).then(() => [204])
     case 'GET /':
-      return ok('text/html; charset=utf-8', await shared(() => render(source)))
+      return ok('text/html; charset=utf-8', await render(source))
     case 'GET /page.js':
       return ok('text/javascript', read('page.js'))
     case 'GET /page.css':
@@ -75,6 +64,7 @@ async function route(request: IncomingMessage): Promise<Reply> {
 }
 
 await open().catch(fail)
+await swap({}).catch(fail)
 const server = createServer((request, response) => {
   const send = ([status, body, headers]: Reply) =>
     response.writeHead(status, { ...HEADERS, ...headers }).end(body)
@@ -82,5 +72,8 @@ const server = createServer((request, response) => {
 })
 await once(server.listen(port, '127.0.0.1'), 'listening').catch(fail)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
-  process.on(signal, () => void exclusive(exit).catch(fail))
+  process.on(signal, () => {
+    server.close().closeAllConnections() // so that no write is acknowledged after the checkpoint
+    inTurn(() => save().then(() => process.exit())).catch(fail)
+  })
 console.log(`Short links: http://127.0.0.1:${(server.address() as AddressInfo).port}`)

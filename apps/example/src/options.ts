@@ -21,6 +21,8 @@ export function choiceOf(input: Record<string, string>): Partial<Choice> {
     oneOf('the part', part, Object.keys(parts))
     oneOf(part, name, Object.keys(parts[part as keyof Choice]))
   }
+  // Making a storage touches no file, but reports a missing driver.
+  if (input.storage) parts.storage[input.storage as Choice['storage']]('unused')
   return input
 }
 

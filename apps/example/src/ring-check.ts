@@ -1,5 +1,4 @@
 // Refuses data that another ring has placed, because requests would look in the wrong shards.
-import { QuorateError } from '@quorate/core'
 import { members, ring } from './compose.ts'
 
 /** Version 0.4.0 did not store its ring. */
@@ -9,11 +8,10 @@ export const layout = `members ${members.join()}; shards ${ring.shards}; replica
 
 export function checkRing(data: string, stored = ORIGINAL): void {
   if (stored === layout) return
-  const message = `The ring has changed since the links in ${data} were stored.
+  throw new Error(`The ring has changed since the links in ${data} were stored.
   stored:     ${stored}
   compose.ts: ${layout}
 To start without the links, delete that directory or pass another one with --data.
 To keep the links, undo the edit, start with --storage memory, stop the app, and edit again.
-Then start with --storage fs or --storage sqlite.`
-  throw new QuorateError('CONFLICT', message)
+Then start with --storage fs or --storage sqlite.`)
 }

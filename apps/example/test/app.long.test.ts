@@ -28,19 +28,44 @@ const lacksBrowser = executablePath === '' && process.env.QUORATE_REQUIRE_TOOLS 
 const data = mkdtempSync(join(tmpdir(), 'quorate-example-'))
 const hosts = join(data, 'link-hosts')
 const noDriver = join(data, 'no-driver')
+const gate = join(data, 'gate')
 const acknowledged: Record<string, number> = {}
 let app: ChildProcess
 let origin: string
 let written = 0
 
-/** Hides both SQLite drivers from processes that start while the file `noDriver` exists. */
-const HIDE_DRIVERS = `
-  const load = process.getBuiltinModule
-  if (load('fs').existsSync(${JSON.stringify(noDriver)}))
-    process.getBuiltinModule = (name) => /^node:(sqlite|module)$/.test(name) ? undefined : load(name)`
+/** Hides both SQLite drivers while the file `noDriver` exists, and delays host calls that match the file `gate`. */
+const HOOKS = `
+  const { getBuiltinModule: load, emit } = process
+  const fs = load('fs')
+  const gate = ${JSON.stringify(gate)}
+  process.getBuiltinModule = (name) =>
+    /^node:(sqlite|module)$/.test(name) && fs.existsSync(${JSON.stringify(noDriver)}) ? undefined : load(name)
+  process.emit = (name, ...args) => {
+    const pattern = name === 'message' && fs.existsSync(gate) && fs.readFileSync(gate, 'utf8')
+    if (!pattern || !JSON.stringify(args).includes(pattern)) return emit.call(process, name, ...args)
+    fs.writeFileSync(gate + '.reached', '')
+    setTimeout(() => process.emit(name, ...args), 20)
+  }`
+const FOURTH_SHARD = '"changeConsensus",[3,'
+const SECOND_HOST = '"id":"b"'
+
+/** Begins a swap, and runs `meanwhile` while the swap is paused at a call to a host. */
+async function halfway<T>(
+  call: string,
+  swap: () => Promise<T>,
+  meanwhile: () => Promise<void>,
+): Promise<T> {
+  rmSync(`${gate}.reached`, { force: true })
+  writeFileSync(gate, call)
+  const result = swap()
+  await expect.poll(() => existsSync(`${gate}.reached`), PATIENT).toBe(true)
+  await meanwhile().finally(() => writeFileSync(gate, ''))
+  return result
+}
 
 async function start(program: string, ...flags: string[]): Promise<void> {
-  const preload = `--import=data:text/javascript,${encodeURIComponent(HIDE_DRIVERS)}`
+  const preload = `--import=data:text/javascript,${encodeURIComponent(HOOKS)}`
   const args = [
     preload,
     resolve(import.meta.dirname, program),
@@ -66,7 +91,7 @@ function withRing(options: Record<string, unknown>): string {
     symlinkSync(join(root, path), join(copy, path))
   const file = join(copy, 'apps/example/src/compose.ts')
   const source = readFileSync(file, 'utf8')
-  writeFileSync(file, source.replace('replicas: 3,', `$& ...${JSON.stringify(options)}`))
+  writeFileSync(file, source.replace('replicas: 3', `$&, ...${JSON.stringify(options)}`))
   return join(copy, 'apps/example/run.mjs')
 }
 
@@ -83,6 +108,16 @@ async function shown(pattern: RegExp): Promise<string[][]> {
 
 const states = async (): Promise<string[]> => (await shown(/"badge \w+">(\w+)/g)).flat()
 const choice = async (): Promise<string[]> => (await shown(/aria-pressed="true">(\w+)/g)).flat()
+const storages = async (): Promise<string[]> => (await shown(/Storage: <b>(\w+)/g)).flat()
+const algorithms = async (): Promise<string[]> => (await shown(/Shard \d: <b>(\w+)/g)).flat()
+const checkpoint = (): string => readFileSync(join(data, 'checkpoint.json'), 'utf8')
+
+/** Checks the switches, and what each replica and host runs. */
+async function expectParts(consensus: string, storage: string): Promise<void> {
+  expect(await choice()).toEqual([consensus, storage])
+  expect(new Set(await storages())).toEqual(new Set([storage]))
+  await expect.poll(async () => new Set(await algorithms()), PATIENT).toEqual(new Set([consensus]))
+}
 
 async function post(path: string, headers = {}): Promise<string> {
   const reply = await fetch(origin + path, { method: 'POST', headers })
@@ -128,17 +163,21 @@ it('refuses other origins, other host names, invalid input and a second copy', a
   await expect(start(BUILT)).rejects.toThrow(join(data, 'lock'))
 })
 
-it('a host that restarts empty has no vote until a majority readmits it', async () => {
+it('a host that restarts empty has no vote until a majority readmits it, and swaps are refused meanwhile', async () => {
   for (const id of ['a', 'b']) await post(`/kill/${id}`)
+  const before = checkpoint()
+  expect(await post('/swap?consensus=paxos')).toBe('409 host a must be up, but is down')
   rmSync(join(hosts, 'a'), { recursive: true })
   await post('/restart/a')
   expect(await states()).toEqual(['joining', 'down', 'up'])
+  expect(await post('/swap?storage=memory')).toBe('409 host a must be up, but is joining')
+  expect(checkpoint()).toBe(before)
   await post('/restart/b')
   await expect.poll(states, PATIENT).toEqual(['up', 'up', 'up'])
 })
 
 // Skipped without Chromium, except where tools are required.
-it.skipIf(lacksBrowser)('the page swaps both parts under writes, and loses none', async () => {
+it.skipIf(lacksBrowser)('the page swaps both parts, and no write fails or waits', async () => {
   const browser = await chromium.launch({ executablePath, args: CHROMIUM_TEST_FLAGS })
   onTestFinished(() => browser.close())
   const page = await browser.newPage({ reducedMotion: 'reduce' })
@@ -146,28 +185,41 @@ it.skipIf(lacksBrowser)('the page swaps both parts under writes, and loses none'
   await page.goto(origin)
   await page.getByLabel('URL').fill(`${TARGET}?&lt;b&gt;`)
   await page.getByRole('button', { name: 'Shorten' }).click()
-  await page.getByRole('row', { name: /\?&lt;b&gt; [0-5] [abc] 0$/ }).waitFor()
+  await page.getByRole('row', { name: /\?&lt;b&gt; [0-5] 0$/ }).waitFor()
   const source = readFileSync(new URL('../src/compose.ts', import.meta.url), 'utf8')
-  expect((await page.locator('pre').textContent())?.replaceAll('  ← in use', '')).toBe(source)
+  expect(await page.locator('pre').textContent()).toBe(source)
 
-  for (const name of ['paxos', 'memory']) {
+  const succeeded = async () => parseInt((await page.locator('#writer').textContent())!, 10)
+  const swaps = [
+    ['memory', SECOND_HOST, /Host a up.*Storage: memory.*Host b down.*Host c up.*Storage: fs/s],
+    ['paxos', FOURTH_SHARD, /Shard 2: paxos.*Shard 3: raft/s],
+  ] as const
+  for (const [name, call, progress] of swaps) {
     const swap = { isDone: false }
     const writer = async (): Promise<void> => {
       while (!swap.isDone) await write()
     }
-    await Promise.all([
-      writer(),
-      writer(),
-      page.waitForResponse(/swap/).finally(() => (swap.isDone = true)),
-      page.getByRole('button', { name }).click(),
-    ])
-    await page.locator('mark', { hasText: 'swapped in' }).getByText(`${name}:`).waitFor()
+    const press = () =>
+      Promise.all([page.waitForResponse(/swap/), page.getByRole('button', { name }).click()])
+    // A request that waited for the swap would never complete here.
+    const swapped = halfway(call, press, async () => {
+      await page.locator('.hosts', { hasText: progress }).waitFor()
+      await Promise.all(Array.from({ length: 30 }, () => write()))
+      await expect.poll(succeeded, PATIENT).toBeGreaterThan((await succeeded()) + 1)
+    }).finally(() => (swap.isDone = true))
+    const [[reply]] = await Promise.all([swapped, writer(), writer()])
+    expect(reply.status()).toBe(204)
+    await page.locator('mark').getByText(`${name}:`).waitFor()
     expect(await page.locator(':focus').textContent()).toBe(name)
   }
+  await expectParts('paxos', 'memory')
+  expect(await page.locator('#writer').textContent()).toMatch(/^\d+ succeeded, 0 failed$/)
   const host = page.getByRole('region', { name: 'Host c' })
   await host.getByRole('button', { name: 'Kill' }).click()
   await host.getByRole('button', { name: 'Restart' }).click()
   await host.getByText('up', { exact: true }).waitFor()
+  await page.route('**/go/ring', (route) => route.fulfill({ status: 503 }))
+  await page.getByText(/succeeded, [1-9]\d* failed/).waitFor()
 })
 
 it('hosts in memory rejoin one at a time, and a majority cannot be killed', async () => {
@@ -181,37 +233,40 @@ it('hosts in memory rejoin one at a time, and a majority cannot be killed', asyn
   }
 })
 
-it('a swap to SQLite without a driver gives the remedy, and the app continues', async () => {
+it('a swap to SQLite without a driver gives the remedy, and changes nothing', async () => {
+  const before = checkpoint()
   writeFileSync(noDriver, '')
-  expect(await post('/swap?storage=sqlite')).toContain('npm run setup:sqlite')
+  expect(await post('/swap?consensus=paxos&storage=sqlite')).toContain('npm run setup:sqlite')
   rmSync(noDriver)
-  expect(await choice()).toEqual(['raft', 'memory'])
+  expect(checkpoint()).toBe(before)
+  await expectParts('raft', 'memory')
   await write()
 })
 
 it.each([
-  ['memory', 'fs'],
-  ['fs', 'memory'],
-])('a crash during a swap from %s to %s loses nothing', async (_, to) => {
+  ['raft', 'fs', SECOND_HOST],
+  ['paxos', 'fs', FOURTH_SHARD],
+  ...(hasSqlite ? [['raft', 'sqlite', SECOND_HOST]] : []),
+  ['raft', 'memory', SECOND_HOST],
+])('a start completes a swap to %s and %s after a crash', async (consensus, storage, call) => {
   await write()
-  const swap = post(`/swap?storage=${to}`).catch(() => 'interrupted')
-  // By then, the old hosts and their data are gone.
-  await expect.poll(() => existsSync(hosts), { ...PATIENT, interval: 5 }).toBe(to === 'fs')
-  await stop('SIGKILL')
-  await swap
-  await start(BUILT, `--storage=${to}`)
+  const swap = () => post(`/swap?consensus=${consensus}&storage=${storage}`).catch(() => 'crashed')
+  expect(await halfway(call, swap, () => stop('SIGKILL'))).toBe('crashed')
+  await start(BUILT)
+  await expectParts(consensus, storage)
 })
 
 it('restarts with other flags keep the links of memory and of a disk', async () => {
   const restarts = [
-    ['SIGINT', 'raft', hasSqlite ? 'sqlite' : 'fs'],
+    ['SIGINT', 'paxos', hasSqlite ? 'sqlite' : 'fs'],
     ['SIGKILL', 'paxos', 'fs'],
+    ['SIGKILL', 'raft', 'fs'],
   ] as const
   for (const [signal, consensus, storage] of restarts) {
     await write()
     await stop(signal)
     await start(BUILT, '--consensus', consensus, '--storage', storage)
-    expect(await choice()).toEqual([consensus, storage])
+    await expectParts(consensus, storage)
   }
 })
 
@@ -224,10 +279,11 @@ it('refuses a changed ring with the remedy, also on the data of 0.4.0', async ()
   await start(BUILT, '--storage=memory')
 })
 
-it('a shard with one replica in memory cannot be killed, but a host without shards can', async () => {
+it('a shard with one replica in memory cannot be killed or moved, but a host without shards can be killed', async () => {
   await stop('SIGINT')
   await start(withRing({ members: ['a', 'b'], shards: 1, replicas: 1 }))
   expect(await states()).toEqual(['up', 'up'])
+  expect(await post('/swap?storage=fs')).toMatch(/^409 a live swap needs three replicas/)
   const replies = [await post('/kill/a'), await post('/kill/b')]
   expect(replies.toSorted()).toEqual(['204', expect.stringMatching(/^409/)])
 })

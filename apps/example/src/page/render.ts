@@ -1,7 +1,7 @@
 // Renders the page on the server: the switches, the hosts, the links and the composing code.
 import { status, type HostStatus } from '../cluster.ts'
 import { members, parts, ring, type Choice } from '../compose.ts'
-import { choice, previous } from '../deployment.ts'
+import { choice, hostParts } from '../deployment.ts'
 import type { Link } from '../links.ts'
 import { hasQuorum, list } from '../router.ts'
 
@@ -10,8 +10,7 @@ const TONES = { up: 'good', joining: 'warn', down: 'bad' }
 const escape = (text: string): string => text.replace(/[&<>"]/g, (c) => `&#${c.charCodeAt(0)};`)
 
 export async function render(source: string): Promise<string> {
-  const hosts = await Promise.all(members.map(status))
-  const links = await list('local')
+  const [hosts, links] = await Promise.all([Promise.all(members.map(status)), list('local')])
   return `<!doctype html><html lang="en"><title>Short links · Quorate</title>
     <meta name="viewport" content="width=device-width"><link rel="icon" href="data:,">
     <link rel="stylesheet" href="/page.css"><script type="module" src="/page.js"></script>
@@ -20,6 +19,7 @@ export async function render(source: string): Promise<string> {
       <div class="columns">
         <div class="stack">
           <form class="toolbar bar" data-live>${PARTS.map(partSwitch).join('')}</form>
+          <p class="callout info">This page keeps clicking /go/ring: <b id="writer"></b></p>
           <form class="hosts" data-live>${hosts.map(hostCard).join('')}</form>
           <p class="callout warn" data-live ${hasQuorum(hosts) ? 'hidden' : ''}>No quorum: restart a host.</p>
           <section class="card">
@@ -29,10 +29,9 @@ export async function render(source: string): Promise<string> {
               <button class="primary" formaction="/links">Shorten</button>
             </form>
             <table class="rows" data-live>
-              <thead><tr><th>Link</th><th>Shard</th><th>Leader</th><th>Clicks</th></tr></thead>
-              ${links.map((link) => linkRow(link, hosts)).join('')}
+              <thead><tr><th>Link</th><th>Shard</th><th>Clicks</th></tr></thead>
+              ${links.map(linkRow).join('')}
             </table>
-            <p class="soft">Open a link to count a click.</p>
           </section>
         </div>
         <section class="card">
@@ -48,36 +47,31 @@ function partSwitch(part: keyof Choice): string {
   const button = (name: string): string => `<button id="${name}" formaction="/swap?${part}=${name}"
     aria-pressed="${name === choice[part]}">${name}</button>`
   return `<div class="buttons" role="group" aria-label="${part}">
-    <b>${part}</b><div class="segments">${Object.keys(parts[part]).map(button).join('')}</div>
+    <b>Swap ${part}</b><div class="segments">${Object.keys(parts[part]).map(button).join('')}</div>
   </div>`
 }
 
-function hostCard({ id, state, leads }: HostStatus): string {
-  const kill = `<button id="${id}" formaction="/kill/${id}" class="danger">Kill</button>`
-  const restart = `<button id="${id}" formaction="/restart/${id}">Restart</button>`
+function hostCard({ id, state, replicas }: HostStatus): string {
+  const { holds } = ring.shardsOf(id)
+  const row = ({ algorithm, role }: HostStatus['replicas'][number], at: number): string =>
+    `<li>Shard ${holds[at]}: <b>${algorithm}</b> ${role === 'leader' ? role : ''}</li>`
+  const action = state === 'down' ? 'Restart' : 'Kill'
   return `<section class="card" aria-label="Host ${id}">
-    <h2 class="bar"><span class="dotted host-${id}">Host ${id}</span>
-      <span class="badge ${TONES[state]}">${state}</span></h2>
-    <p class="soft">Leads ${leads.length} of ${ring.shardsOf(id).holds.length} shards</p>
-    ${state === 'down' ? restart : kill}
+    <h2 class="bar">Host ${id} <span class="badge ${TONES[state]}">${state}</span></h2>
+    <button id="${id}" formaction="/${action.toLowerCase()}/${id}">${action}</button>
+    <p>Storage: <b>${hostParts[id]!.storage}</b></p><ul class="soft">${replicas.map(row).join('')}</ul>
   </section>`
 }
 
-function linkRow({ name, url, clicks }: Link, hosts: HostStatus[]): string {
+function linkRow({ name, url, clicks }: Link): string {
   const path = escape(`/go/${name}`)
-  const shard = ring.shardOf(name)
-  const leader = hosts.find(({ leads }) => leads.includes(shard))?.id ?? 'none'
   return `<tr>
     <td class="grow"><a id="${path}" href="${path}" target="_blank">${path}</a><p>${escape(url)}</p></td>
-    <td class="number">${shard}</td>
-    <td class="number"><span class="dotted host-${leader}">${leader}</span></td>
-    <td class="number">${clicks}</td>
+    <td class="number">${ring.shardOf(name)}</td><td class="number">${clicks}</td>
   </tr>`
 }
 
 function codeLine(line: string): string {
-  const part = PARTS.find((each) => line.trim().startsWith(`${choice[each]}:`))
-  if (!part) return line
-  const [tone, note] = choice[part] === previous[part] ? ['info', 'in use'] : ['good', 'swapped in']
-  return `<mark class="${tone}"><b>${line}</b>  ← ${note}</mark>`
+  const isChosen = PARTS.some((part) => line.trim().startsWith(`${choice[part]}:`))
+  return isChosen ? `<mark class="good"><b>${line}</b></mark>` : line
 }
