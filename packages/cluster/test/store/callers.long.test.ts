@@ -247,3 +247,14 @@ test('commands above the rate limit keep their order and the rate', () =>
     for (; calls.length < 700; await world.pass(1)) calls.push(note.add())
     expect(await Promise.all(calls)).toEqual(calls.map((_, at) => at + 1))
   }))
+
+test('commands that were made without a connection apply in call order', () =>
+  simulated(serving(), async (world) => {
+    const note = (await connect(world, 'ada')).key('k', { timeoutMs: 30_000 })
+    const calls = [note.add()]
+    await calls[0]
+    world.sim.crash('a')
+    for (; calls.length < 30; await world.pass(20)) calls.push(note.add())
+    await world.start('a')
+    expect(await Promise.all(calls)).toEqual(calls.map((_, at) => at + 1))
+  }))

@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/cluster/test/store/callers.long.test.ts',
-        name: 'commands above the rate limit',
+        name: 'commands that were made without',
       },
     ],
   },
