@@ -79,6 +79,7 @@ const manual: DefaultTheme.SidebarItem[] = [
       'import-and-export',
       'records',
       'upgrades',
+      'change-consensus',
       'on-disk-state',
     ]),
     collapsed: false,

@@ -1,4 +1,4 @@
-// Runs the three hosts of a custom store suite in processes of their own, and passes orders to them.
+// Runs the three hosts of a suite in processes of their own, and passes orders to them.
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -24,6 +24,7 @@ export interface HostSettings {
 /** The hosts as the parent process sees them. */
 export interface Hosts<Orders> {
   readonly start: (id: string, version: number) => Promise<unknown>
+  readonly kill: (id: string) => Promise<unknown>
   /** Calls a method of a host's orders. A host takes one order at a time. */
   readonly order: (id: string, name: keyof Orders | 'close', ...args: number[]) => Promise<unknown>
 }
@@ -46,8 +47,15 @@ export async function withHosts<Orders>(
       const settings: HostSettings = { id, data, peers, version, library }
       const child = fork(fileURLToPath(suiteUrl), ['--host', JSON.stringify(settings)])
       children.set(id, child)
-      child.once('exit', (code) => code === 0 || crashed.abort(`host ${id} has crashed`))
+      child.once(
+        'exit',
+        (code) => code === 0 || child.killed || crashed.abort(`host ${id} has crashed`),
+      )
       return reply(id)
+    },
+    kill(id) {
+      children.get(id)!.kill('SIGKILL')
+      return once(children.get(id)!, 'exit')
     },
     order(id, name, ...args) {
       children.get(id)!.send([name, args])

@@ -93,8 +93,18 @@ export class PlacementAdmin implements ClusterAdmin {
     }
     const operation = this.#sender.operation(options)
     const request = { op: 'set-consensus', algorithm, operation } as const
-    const lack = 'cannot change the consensus algorithm'
-    checkChanged(decodeChangeResult(await this.#sender.askNewer(request, options, lack)))
+    try {
+      checkChanged(decodeChangeResult(await this.#sender.ask(request, options)))
+    } catch (cause) {
+      if (!isQuorateError(cause, 'MALFORMED')) throw cause
+      // An old host cannot read the request, but reports the versions of hosts as `version=0.4.0@a`.
+      const report = await this.#sender.ask({ op: 'features' }, options).then(decodeUtf8, () => '')
+      const versions = [...report.matchAll(/"version=([^"@]+)@([^"]+)"/g)].map(
+        ([, version, host]) => `; host ${host} runs ${version}`,
+      )
+      const message = `a host runs an earlier release, which cannot change the consensus algorithm: upgrade all hosts first${versions.sort().join('')}`
+      throw new QuorateError('NOT_SUPPORTED', message, { cause })
+    }
   }
 
   pause(options?: OrderOptions): Promise<void> {

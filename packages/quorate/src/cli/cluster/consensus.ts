@@ -1,7 +1,7 @@
 // `quorate consensus`: shows or changes the consensus algorithm of a running cluster.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConsensusProgress } from '@quorate/cluster'
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import type { Command } from 'commander'
@@ -23,7 +23,7 @@ export function addConsensus(program: Command): void {
     (name: string | undefined, options: WaitOptions) =>
       withConnection(options, async (client) => {
         const within = { timeoutMs: options.timeout }
-        if (name !== undefined) await change(client, name, within)
+        if (name !== undefined) await client.admin.setConsensus?.(name, within)
         const first = await readProgress(client, within)
         const last =
           options.wait === true
@@ -32,19 +32,6 @@ export function addConsensus(program: Command): void {
         printResult(options, last, () => `consensus: ${consensusText(last)}`)
       }),
   )
-}
-
-async function change(client: KvClient, name: string, within: CallOptions): Promise<void> {
-  try {
-    await client.admin.setConsensus?.(name, within)
-  } catch (cause) {
-    if (!isQuorateError(cause, 'NOT_SUPPORTED') || !isQuorateError(cause.cause, 'MALFORMED'))
-      throw cause
-    // An old host cannot read the request, so its refusal names no host.
-    const { hosts } = await client.status(within)
-    const versions = hosts.map(({ id, version = 'an unknown release' }) => `${id} runs ${version}`)
-    throw new QuorateError('NOT_SUPPORTED', `${cause.message} (${versions.join(', ')})`, { cause })
-  }
 }
 
 async function readProgress(client: KvClient, within: CallOptions): Promise<ConsensusProgress> {
