@@ -189,6 +189,7 @@ describe('the table of rules', () => {
       appliedIndex: 1,
       isVoter: true,
       zone: 'z',
+      algorithm: 'paxos',
     }
     const payload = encodeAdmin(filled as unknown as AdminRequest)
     const demand = demandOf({ kind: 'admin', timeoutMs: 1, payload })

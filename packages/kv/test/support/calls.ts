@@ -98,6 +98,7 @@ export const adminCalls: Readonly<Record<string, Call>> = {
   merge: ['admin', ({ admin }) => admin.merge(key, order())],
   transferLeader: ['admin', ({ admin }) => admin.transferLeader(0, 'gone', { timeoutMs: 200 })],
   compareReplicas: ['admin', ({ admin }) => admin.compareReplicas({ restore: false })],
+  setConsensus: ['admin', ({ admin }) => admin.setConsensus!('raft', order())],
   setReplicas: ['admin', ({ admin }) => admin.setReplicas(3, order())],
   // Without kinds it only reads the map.
   verify: ['user', async ({ admin }) => admin.verify?.()],
