@@ -116,8 +116,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'records-trial-ready',
     file: `${source}/store/migrations/migrator.ts`,
-    find: 'this.hasWork && this.heldAt !== undefined',
-    replace: 'false',
+    find: 'this.heldAt === undefined',
+    replace: 'true',
     breaks: 'A host is not ready before its trial has passed.',
     killedBy: [{ file: trial, name: 'stop the first' }],
   },

@@ -89,9 +89,11 @@ export class Migrator {
     return ledger.version < program.version || this.#hasClaim
   }
 
-  /** Whether a rolling restart must wait at this host, because the next host may be the last that can serve the state. */
+  /**
+   * Whether a rolling restart must wait at this host, because the next host may be the last that can serve the state.
+   * A host surveys the others only after its trial has passed, so it is always awaited until then.
+   */
   get isAwaited(): boolean {
-    if (this.hasWork && this.heldAt !== undefined) return true
     return this.hasWork && !this.#isEarly && this.#silentSurveys < SILENT_SURVEYS_MAX
   }
 
