@@ -4,11 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@quorate/core'
 import { connectStore, defineStore, openStore } from 'quorate'
-import type { Store } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
 import { hasReleases, V0_4_0 } from '../../../../scripts/releases.mjs'
 import { freePorts } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
+
+type Store = Awaited<ReturnType<typeof openStore>>
 
 const CALL = { timeoutMs: 60_000 }
 const ONCE = { ...CALL, idempotencyKey: 'one' }
