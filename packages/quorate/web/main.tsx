@@ -46,7 +46,7 @@ function Console(): JSX.Element {
     setRevision((count) => count + 1)
     refresh()
   }
-  const demo = useDemo(onChange)
+  const demo = useDemo(onChange, cluster?.view.consensus)
   const view = cluster?.view
   const [health, tone] = error
     ? ([error instanceof SignInRequired ? error.message : 'Disconnected', 'bad'] as const)

@@ -6,6 +6,21 @@ import { differingNames } from '../../src/dev/demo/part-names.ts'
 import { Alert, Dialog } from '../ui/parts.tsx'
 import type { Demo } from './use-demo.ts'
 
+const METHODS = {
+  consensus: {
+    how: 'A few shards at a time change their algorithm, while clients keep working. No host restarts, and no data is copied.',
+    done: 'Every shard runs the new algorithm.',
+  },
+  storage: {
+    how: 'One host at a time restarts with the new storage and copies its data from the others, while clients keep working.',
+    done: 'Every host has its data again.',
+  },
+  backup: {
+    how: 'This swap starts a new cluster and carries the data over by backup and restore. Clients are disconnected meanwhile.',
+    done: 'The new cluster has your data.',
+  },
+}
+
 /** Every variant has the same number of lines, so that they compare line by line. */
 function programOf(
   { consensus, storage, partitioner }: Parts,
@@ -35,9 +50,14 @@ export function SwapDialog({
 }): JSX.Element {
   const { view, isBusy, problem, run } = demo
   const [from] = useState(view)
-  const result = view.generation !== from.generation && !isBusy ? view.lastSwap : undefined
+  const result = view.swaps !== from.swaps && !isBusy ? view.lastSwap : undefined
   const before = programOf(from, view.hashShards)
   const isStorageOnly = from.consensus === to.consensus && from.partitioner === to.partitioner
+  const isConsensus = from.consensus !== to.consensus
+  // The page's view of the other parts may be behind, and sending it would swap them back.
+  const changes = Object.entries(to).filter(([part, name]) => name !== from[part as keyof Parts])
+  const copy = (result?.isRolling ?? isStorageOnly) ? METHODS.storage : METHODS.backup
+  const method = isConsensus ? METHODS.consensus : copy
   return (
     <Dialog
       title={`${result ? 'Swapped' : 'Swap'} ${differingNames(from, to)} for ${differingNames(to, from)}`}
@@ -45,24 +65,26 @@ export function SwapDialog({
     >
       <div class="stack">
         <p>
-          {(result?.isRolling ?? isStorageOnly)
-            ? 'One host at a time restarts with the new storage and copies its data from the others, while clients keep working.'
-            : 'This swap starts a new cluster and carries the data over by backup and restore. Clients are disconnected meanwhile.'}
+          {method.how}
           {isStorageOnly &&
             !result &&
             ' With fewer than three replicas, the swap takes a short outage instead.'}{' '}
-          In your own program, these lines change:
+          In your own program, {isConsensus ? 'this is one call' : 'these lines change'}:
         </p>
         <pre class="diff" tabIndex={0}>
-          {programOf(to, view.hashShards).map((line, at) =>
-            line === before[at] ? (
-              <span>{line}</span>
-            ) : (
-              <>
-                <del class="bad">{before[at]}</del>
-                <ins class="good">{line}</ins>
-              </>
-            ),
+          {isConsensus ? (
+            <ins class="good">{`await store.kv.admin.setConsensus?.('${to.consensus}')`}</ins>
+          ) : (
+            programOf(to, view.hashShards).map((line, at) =>
+              line === before[at] ? (
+                <span>{line}</span>
+              ) : (
+                <>
+                  <del class="bad">{before[at]}</del>
+                  <ins class="good">{line}</ins>
+                </>
+              ),
+            )
           )}
         </pre>
         {to.storage === 'memory' && !result && (
@@ -79,11 +101,7 @@ export function SwapDialog({
         {result && (
           <>
             <p class="callout good" role="status">
-              <b>
-                {result.isRolling
-                  ? 'Every host has its data again.'
-                  : 'The new cluster has your data.'}
-              </b>{' '}
+              <b>{method.done}</b>{' '}
               {result.calls &&
                 `${result.calls.failed} of ${result.calls.total} calls failed during the swap. `}
               The charts of the overview continue, and mark the swap.
@@ -116,7 +134,7 @@ export function SwapDialog({
             <button
               class="primary"
               disabled={isBusy}
-              onClick={() => run({ action: 'swap', ...to })}
+              onClick={() => run({ action: 'swap', ...Object.fromEntries(changes) })}
             >
               Swap
             </button>

@@ -13,8 +13,8 @@ export interface Demo {
   readonly run: (action: DemoAction) => void
 }
 
-/** `onChange` is called after every action. */
-export function useDemo(onChange: () => void): Demo | undefined {
+/** `onChange` is called after every action. `consensus` is the cluster's algorithm, which a command can change too. */
+export function useDemo(onChange: () => void, consensus: string | undefined): Demo | undefined {
   const [isRunning, setRunning] = useState(false)
   const [problem, setProblem] = useState<string>()
   const { data: view, refresh } = usePoll<DemoView>(
@@ -37,7 +37,7 @@ export function useDemo(onChange: () => void): Demo | undefined {
   }
   return (
     view && {
-      view,
+      view: { ...view, consensus: consensus ?? view.consensus },
       isBusy: isRunning || view.step !== undefined,
       problem,
       dismiss: () => setProblem(undefined),

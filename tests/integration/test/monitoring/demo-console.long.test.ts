@@ -186,13 +186,13 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
   })
 
   it('swaps Raft for Paxos, and continues the charts', async () => {
+    await eventually(chartPoints, (all) => all.some(({ writes }) => writes > 0))
     await click('Paxos')
     expect(await page.locator('ins').allTextContents()).toEqual([
-      "import { paxos } from 'quorate/paxos'",
-      '  consensus: paxos(),',
+      "await store.kv.admin.setConsensus?.('paxos')",
     ])
     expect(await act('Swap')).toBeUndefined()
-    await see('The new cluster has your data.')
+    await see('Every shard runs the new algorithm.')
     expect(await violationsOf(page)).toEqual([])
     await click('Done')
     await see('playground · Paxos · Disk')
@@ -200,12 +200,10 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await see('Swapped Raft for Paxos')
     await page.getByRole('img', { name: /^Latency: .*; swapped to Paxos$/ }).waitFor()
     const points = await chartPoints()
-    const beforeSwap = points.slice(
-      0,
-      points.findIndex(({ swap }) => swap === 'Paxos'),
-    )
+    // A live swap marks the last point before it.
+    const beforeSwap = points.slice(0, points.findIndex(({ swap }) => swap === 'Paxos') + 1)
     expect(beforeSwap.some(({ writes }) => writes > 0)).toBe(true)
-    expect(await readdir(join(folder, 'data/a'))).toContain('log')
+    expect(await readdir(join(folder, 'data'))).not.toContain('swap-1')
   })
 
   it('continues with the swapped cluster after a restart', async () => {
@@ -226,7 +224,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
       await see('better-sqlite3')
       await click('Cancel')
       await click('Dismiss')
-      expect(await readdir(join(folder, 'data'))).not.toContain('swap-2')
+      expect(await readdir(join(folder, 'data'))).not.toContain('swap-1')
     },
   )
 
@@ -342,6 +340,23 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await click('Cancel')
     await click('Dismiss')
     expect(await act(`Start host ${leader}`)).toBeUndefined()
+  })
+
+  it('follows quorate consensus, and swaps back under traffic without a failed call', async () => {
+    const connect = ['--connect', `ws://127.0.0.1:${port}/client`]
+    expect(await act('Start traffic')).toBeUndefined()
+    // The first change is refused until the restarted host responds.
+    await eventually(
+      () => runCommand('consensus', 'paxos', '--wait', ...connect),
+      ({ code }) => code === 0,
+    )
+    await page.getByRole('button', { name: 'Paxos', pressed: true }).waitFor()
+    await click('Raft')
+    expect(await act('Swap')).toBeUndefined()
+    expect(await page.getByText('calls failed').innerText()).toMatch(/ 0 of [1-9]\d* calls failed/)
+    await click('Done')
+    expect((await runCommand('consensus', ...connect)).out).toContain('consensus: raft')
+    expect(await act('Stop traffic')).toBeUndefined()
   })
 
   it('swaps disk for memory under traffic, without a failed call or a gap in the charts', async () => {

@@ -142,8 +142,10 @@ async function checkLayout(options: DemoOptions): Promise<ClusterFile['hosts']> 
       `${options.data} holds a cluster made with ${layout}: start it with these, or choose another --data`,
     )
     if (options.storage === 'memory' || saved?.storage === 'memory') throw refusal
-    const isStorageOnly = layout.replace(/\w+$/, options.storage) === layoutOf(options)
-    const hint = isStorageOnly ? 'Its console swaps the storage while it runs. ' : ''
+    const isSameSize =
+      layout.split(' --consensus')[0] === layoutOf(options).split(' --consensus')[0]
+    const part = layout.endsWith(options.storage) ? 'algorithm' : 'storage'
+    const hint = isSameSize ? `Its console swaps the ${part} while it runs. ` : ''
     const flags = [...layout.matchAll(/--(\w+) (\w+)/g)].map(
       ([, name = '', value]) => [name, value] as const,
     )

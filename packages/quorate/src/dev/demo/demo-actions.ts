@@ -31,6 +31,7 @@ export class DemoActions {
   readonly #connectKv: typeof connect
   #step: string | undefined
   #lastSwap: SwapResult | undefined
+  #swaps = 0
   #traffic: Traffic | undefined
   #isClosed = false
 
@@ -44,6 +45,7 @@ export class DemoActions {
     const progress = {
       hasTraffic: this.#traffic !== undefined,
       step: this.#step,
+      swaps: this.#swaps,
       lastSwap: this.#lastSwap,
     }
     return {
@@ -87,7 +89,9 @@ export class DemoActions {
         case 'enable-services':
           return this.#withoutTraffic(user, () => this.#enableServices(user))
         case 'swap':
-          return this.#swap(request, user)
+          this.#lastSwap = await this.#swap(request, user)
+          this.#swaps++
+          return
         case 'start-traffic':
           return this.#startTraffic(user)
         case 'stop-traffic':
@@ -144,8 +148,13 @@ export class DemoActions {
     await retried(() => loadSampleBlobs(this.#running()[0]?.dashboard ?? '', user))
   }
 
-  async #swap(change: Partial<Parts>, user: Credentials): Promise<void> {
-    const { consensus, storage, partitioner } = { ...this.#cluster.parts, ...change }
+  async #swap(change: Partial<Parts>, user: Credentials): Promise<SwapResult> {
+    this.#requireAllHosts()
+    const map = await this.#withClient(user, (kv) => kv.admin.placement())
+    // The command `quorate consensus` changes the algorithm without the demo.
+    if (map.consensus !== undefined) await this.#cluster.recordAlgorithm(map.consensus)
+    const from = this.#cluster.parts
+    const { consensus, storage, partitioner } = { ...from, ...change }
     choose(consensusChoices, consensus, 'consensus')
     choose(PART_NAMES.partitioner, partitioner, 'partitioner')
     // Making a storage touches no file, but reports a missing driver while the cluster still serves.
@@ -154,8 +163,16 @@ export class DemoActions {
       storage,
       'storage',
     )({ directory: this.#cluster.directory, onDamage: 'halt' })
-    this.#requireAllHosts()
-    const members = await this.#members(user)
+    const onStep = (step: string): void => void (this.#step = step)
+    if (
+      consensus !== from.consensus &&
+      storage === from.storage &&
+      partitioner === from.partitioner
+    )
+      return this.#withClient(user, (kv) =>
+        this.#countingCalls(() => this.#cluster.swapConsensus(kv, consensus, onStep)),
+      )
+    const members = Object.keys(map.hosts)
     const foreign = members.find((id) => !Object.hasOwn(this.view().hosts, id))
     // Its clients could write after the backup.
     if (foreign !== undefined)
@@ -163,24 +180,19 @@ export class DemoActions {
         'CONFLICT',
         `the demo does not run host ${foreign}: drain and remove it before a swap`,
       )
-    const onStep = (step: string): void => void (this.#step = step)
-    const from = this.#cluster.parts
     const isStorageOnly = consensus === from.consensus && partitioner === from.partitioner
     // A host that has left the cluster would never become ready.
     const areAllMembers = members.length === Object.keys(this.view().hosts).length
-    if (isStorageOnly && areAllMembers && (await this.#withClient(user, isReplicated))) {
-      this.#traffic?.takeCounts()
-      const result = await this.#cluster.swapStorage(storage, onStep)
-      this.#lastSwap = { ...result, calls: this.#traffic?.takeCounts() }
-      return
-    }
-    await this.#withoutTraffic(user, async () => {
-      this.#lastSwap = await this.#cluster.swap(
-        { consensus, storage, partitioner },
-        onStep,
-        members[0],
-      )
-    })
+    if (isStorageOnly && areAllMembers && (await this.#withClient(user, isReplicated)))
+      return this.#countingCalls(() => this.#cluster.swapStorage(storage, onStep))
+    return this.#withoutTraffic(user, () =>
+      this.#cluster.swap({ consensus, storage, partitioner }, onStep, members[0]),
+    )
+  }
+
+  async #countingCalls(swap: () => Promise<SwapResult>): Promise<SwapResult> {
+    this.#traffic?.takeCounts()
+    return { ...(await swap()), calls: this.#traffic?.takeCounts() }
   }
 
   #requireAllHosts(): void {
@@ -192,11 +204,11 @@ export class DemoActions {
         )
   }
 
-  async #withoutTraffic(user: Credentials, job: () => Promise<void>): Promise<void> {
+  async #withoutTraffic<T>(user: Credentials, job: () => Promise<T>): Promise<T> {
     const hadTraffic = this.#traffic !== undefined
     await this.#stopTraffic()
     try {
-      await job()
+      return await job()
     } finally {
       // If the traffic does not start again, its button shows that.
       if (hadTraffic) await this.#startTraffic(user).catch(() => {})

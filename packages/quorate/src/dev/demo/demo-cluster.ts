@@ -1,10 +1,11 @@
-// The changing cluster of a demo: it gains hosts and services, and swaps its storage host by host. Any other swap
-// replaces it with a new cluster on the same ports.
+// The changing cluster of a demo: it gains hosts and services, and swaps its algorithm or storage while it serves.
+// Any other swap replaces it with a new cluster on the same ports.
 import { existsSync, rmSync } from 'node:fs'
 import { copyFile, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { QuorateError } from '@quorate/core'
+import type { KvClient } from '@quorate/kv'
 import type { ClusterOptions } from '../../config/host-options.ts'
 import { isUsed } from '../../host/storage-pairing.ts'
 import { namesToSetAside } from '../../host/storage-swap.ts'
@@ -23,6 +24,7 @@ import {
   writeDemoFile,
 } from './demo-file.ts'
 import type { Parts, SwapResult } from './demo-view.ts'
+import { untilConsensus } from './swap-consensus.ts'
 import { withSwap } from './swap-history.ts'
 
 const BACKUP = 'previous.backup'
@@ -91,9 +93,9 @@ export class DemoCluster {
   }
 
   get parts(): Parts {
-    const { consensus, storage } = this.file
+    const { consensus, algorithm, storage } = this.file
     return {
-      consensus,
+      consensus: algorithm ?? consensus,
       storage,
       partitioner: this.shardsOf(this.file) === 'auto' ? 'ranges' : 'hash',
     }
@@ -158,6 +160,24 @@ export class DemoCluster {
     }
   }
 
+  /** Records the algorithm that the running cluster has been told to use. */
+  async recordAlgorithm(algorithm: string): Promise<void> {
+    if (algorithm !== this.parts.consensus) await this.#save({ ...this.file, algorithm })
+  }
+
+  /** Changes the algorithm of every group, while clients keep working. No host restarts. */
+  async swapConsensus(
+    kv: KvClient,
+    name: string,
+    onStep: (step: string) => void,
+  ): Promise<SwapResult> {
+    const from = this.parts
+    await kv.admin.setConsensus?.(name)
+    await this.recordAlgorithm(name)
+    await untilConsensus(kv, name, onStep)
+    return { ...(await this.#markLiveSwap(from)), oldDirectories: [], newDirectory: this.directory }
+  }
+
   /**
    * Restarts one host at a time with an empty storage, while clients keep working. Every shard must have three replicas.
    * After a failure the cluster serves with mixed storages, and the swap can be repeated.
@@ -178,10 +198,14 @@ export class DemoCluster {
       })
     }
     await this.#save({ ...this.file, storage, generation, swapped: undefined })
+    return { ...(await this.#markLiveSwap(from)), oldDirectories, newDirectory: directory, backup }
+  }
+
+  async #markLiveSwap(from: Parts): Promise<Pick<SwapResult, 'from' | 'to' | 'isRolling'>> {
     const swap = { from, to: this.parts, isRolling: true }
     const reply = await this.processes.order({ type: 'history' }).catch(() => undefined)
     await this.#passOn(reply?.history && withSwap(reply.history, swap))
-    return { ...swap, oldDirectories, newDirectory: directory, backup }
+    return swap
   }
 
   async #swapHost(id: string, place: HostPlace): Promise<void> {
@@ -244,7 +268,8 @@ export class DemoCluster {
     const swap = { from: this.parts, to, isRolling: false }
     const { generation, directory } = await this.#newGeneration()
     const backup = join(directory, BACKUP)
-    const next = { ...old, ...to, generation, initial: this.#ids, added: [], swapped: undefined }
+    const hosts = { initial: this.#ids, added: [], swapped: undefined }
+    const next = { ...old, ...to, ...hosts, generation, algorithm: undefined }
     await writeDemoFile(join(directory, 'previous-demo.json'), old)
     try {
       onStep('Backing up the data')

@@ -13,6 +13,8 @@ export const HOSTS_MAX = 26
 
 /** The current cluster of a demo. */
 export interface DemoFile extends Omit<Parts, 'partitioner'> {
+  /** The algorithm after a live swap. Hosts still start with `consensus`, which created the cluster. */
+  readonly algorithm?: string | undefined
   /** Default: as the flag `--shards` says. */
   readonly partitioner?: string | undefined
   /** The flags that the demo was first started with. */
@@ -42,7 +44,8 @@ export function afterStop(file: DemoFile): DemoFile {
   const inMemory = Object.values(file.swapped ?? {}).filter(({ storage }) => storage === 'memory')
   if (file.storage !== 'memory' && inMemory.length <= 1) return file
   const initial = [...file.initial, ...file.added]
-  return { ...file, ...inMemory[0], initial, added: [], swapped: undefined }
+  const consensus = file.algorithm ?? file.consensus
+  return { ...file, ...inMemory[0], consensus, initial, added: [], swapped: undefined }
 }
 
 /** The directory of a cluster's hosts. */
@@ -77,6 +80,7 @@ export async function readDemoFile(path: string): Promise<DemoFile | undefined> 
       typeof file.layout === 'string' &&
       typeof file.hasServices === 'boolean' &&
       Object.hasOwn(consensusChoices, file.consensus) &&
+      Object.hasOwn(consensusChoices, file.algorithm ?? file.consensus) &&
       Object.hasOwn(PART_NAMES.partitioner, file.partitioner ?? 'hash') &&
       [file, ...Object.values(file.swapped ?? {})].every(
         ({ storage, generation }) =>

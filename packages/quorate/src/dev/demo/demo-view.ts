@@ -12,7 +12,7 @@ export interface Parts {
 export interface SwapResult {
   readonly from: Parts
   readonly to: Parts
-  /** Whether the hosts were swapped one at a time, without an outage. */
+  /** Whether the hosts or groups were swapped in turn, without an outage. */
   readonly isRolling: boolean
   /** The calls of the sample traffic, if it ran during the swap. */
   readonly calls?: CallCounts | undefined
@@ -30,8 +30,10 @@ export interface CallCounts {
 
 /** The state of a demo. */
 export interface DemoView extends Parts {
-  /** The number of the current cluster, which grows with every swap. */
+  /** The number of the current cluster, which grows with every swap that moves the data. */
   readonly generation: number
+  /** The number of swaps that have completed since the demo started. */
+  readonly swaps: number
   /** The number of shards with the partitioner `hash`. */
   readonly hashShards: number
   readonly hosts: Readonly<Record<string, 'running' | 'paused' | 'stopped'>>

@@ -122,10 +122,32 @@ it('takes the backup through a member after the first host has left', async () =
   ])
   const order = vi.spyOn(cluster.processes, 'order')
   await new DemoActions(cluster, async () => client as unknown as KvClient).run(
-    { action: 'swap', consensus: 'paxos', storage: 'fs' },
+    { action: 'swap', partitioner: 'ranges' },
     {},
   )
   expect(order).toHaveBeenCalledWith(expect.objectContaining({ type: 'backup' }), 'b')
+})
+
+it.each([
+  ['fs', 'raft'],
+  ['memory', 'paxos'],
+])('after a live swap to Paxos, hosts on %s restart with %s', async (storage, flag) => {
+  const cluster = await startDemo()
+  await cluster.swap({ ...PAXOS, consensus: 'raft', storage }, () => {})
+  const progress = [
+    { algorithm: 'raft', groups: 5, pending: 0 },
+    { algorithm: 'paxos', groups: 5, pending: 3 },
+    { algorithm: 'paxos', groups: 5, pending: 0 },
+  ]
+  const kv = {
+    admin: { async setConsensus() {} },
+    status: async () => ({ consensus: progress.shift() }),
+  }
+  const steps: string[] = []
+  await cluster.swapConsensus(kv as unknown as KvClient, 'paxos', (text) => steps.push(text))
+  expect(steps).toEqual(['The cluster is changing to paxos, 2 of 5 groups done'])
+  expect((await startDemo()).parts.consensus).toBe('paxos')
+  expect(vi.mocked(supervisor.startLocalCluster).mock.lastCall?.[2].consensus).toBe(flag)
 })
 
 /** Three fake hosts. Returns their restarts and readiness checks, in order. */
