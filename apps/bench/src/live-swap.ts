@@ -1,5 +1,5 @@
-// What a change between Raft and Paxos costs the callers of three processes with 16 shards, and what `switchable` costs
-// between changes. Two clusters take turns: the second first runs plain Raft, and then holds the large data set.
+// What a change between Raft and Paxos costs the callers of three processes with 16 shards. With --overhead, what
+// `switchable` costs between changes. Two clusters take turns: the second holds the large data set, or runs plain Raft.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { HOSTS, withHosts } from './custom-store/processes.ts'
@@ -14,9 +14,10 @@ type Cluster = Hosts<Orders>
 const { values } = parseArgs({
   options: {
     host: { type: 'string' },
+    overhead: { type: 'boolean', default: false },
     port: { type: 'string', default: '7801' },
     rate: { type: 'string', default: '500' },
-    rounds: { type: 'string', default: '6' },
+    rounds: { type: 'string', default: '4' },
     megabytes: { type: 'string', default: '500' },
   },
 })
@@ -52,8 +53,8 @@ async function kill(cluster: Cluster): Promise<Calls> {
 async function compareRates(clusters: readonly Cluster[]): Promise<object> {
   const slice = (cluster: Cluster) =>
     cluster.order('a', 'throughput', 250) as ReturnType<Orders['throughput']>
-  await alternate(clusters, 2 * rounds, slice)
-  const [wrapped = [], plain = []] = await alternate(clusters, 5 * rounds, slice)
+  await alternate(clusters, 3 * rounds, slice)
+  const [wrapped = [], plain = []] = await alternate(clusters, 12 * rounds, slice)
   return {
     perSecond: medianOf(wrapped, 'perSecond'),
     toUnwrapped: ratio(wrapped, plain, 'perSecond'),
@@ -67,13 +68,22 @@ function medianOf<Figure extends string>(
   return round(median(slices.map((slice) => slice[figure])))
 }
 
-async function measure(first: Cluster, second: Cluster): Promise<void> {
+async function measureOverhead(first: Cluster, second: Cluster): Promise<void> {
   await Promise.all([restart(first, 1), restart(second, UNWRAPPED)])
-  const putsBeforeSwap = await compareRates([first, second])
-  const firstSwaps = [await swap(first), await swap(first)]
-  const putsAfterSwaps = await compareRates([first, second])
+  // Until the hosts have compiled their code, the cluster that waits takes CPU time from the other.
+  await alternate([first, second], 4, (cluster) => cluster.order('a', 'throughput', 4_000))
+  const neverSwapped = await compareRates([first, second])
+  await swap(first)
+  await swap(first)
+  const results = { neverSwapped, afterTwoSwaps: await compareRates([first, second]) }
+  console.log(results)
+  record('live-swap-overhead', results)
+}
 
-  await restart(second, 1)
+async function measureSwaps(first: Cluster, second: Cluster): Promise<void> {
+  for (const cluster of [first, second]) await cluster.order('a', 'spreadLeaders')
+  await first.order('a', 'throughput', 10_000)
+  const firstSwaps = [await swap(first), await swap(first)]
   await first.order('a', 'fill', 5)
   await second.order('a', 'fill', megabytes)
   await second.order('a', 'throughput', 3_000)
@@ -99,14 +109,13 @@ async function measure(first: Cluster, second: Cluster): Promise<void> {
       largeMs: medianOf(large, 'durationMs'),
       ratio: ratio(large, small, 'durationMs'),
     },
-    putsBeforeSwap,
-    putsAfterSwaps,
   }
   console.log(results)
   record('live-swap', results)
 }
 
 if (values.host === undefined) {
+  const measure = values.overhead ? measureOverhead : measureSwaps
   const port = Number(values.port)
   await withHosts<Orders>(import.meta.url, port, (first) =>
     withHosts<Orders>(import.meta.url, port + HOSTS.length, (second) => measure(first, second)),
