@@ -126,7 +126,7 @@ it('is refused with the name of a host that is down or lacks the algorithm, and 
   })
   await set('raft')
   expect(await run(on('a').kv.admin.placement())).not.toHaveProperty('consensus')
-  expect(on('a').kv.identity.status()).not.toHaveProperty('algorithms')
+  expect(on('a').kv.identity!.status()).not.toHaveProperty('algorithms')
   expect(running(['a', 'b'])).toEqual(['raft'])
 })
 

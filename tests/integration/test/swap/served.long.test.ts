@@ -13,7 +13,7 @@ const POLL = { timeout: 60_000, interval: 200 }
 
 async function succeed(...args: string[]): Promise<string> {
   const result = await runCommand(...args)
-  expect(result, result.err).toMatchObject({ code: 0 })
+  if (result.code !== 0) throw new Error(`quorate ${args.join(' ')} failed: ${result.err}`)
   return result.out
 }
 
