@@ -53,7 +53,9 @@ async function kill(cluster: Cluster): Promise<Calls> {
 async function compareRates(clusters: readonly Cluster[]): Promise<object> {
   const slice = (cluster: Cluster) =>
     cluster.order('a', 'throughput', 250) as ReturnType<Orders['throughput']>
-  await alternate(clusters, 3 * rounds, slice)
+  // Until the hosts have compiled their code, the cluster that waits takes CPU time from the other.
+  await alternate(clusters, 4, (cluster) => cluster.order('a', 'throughput', 3_500))
+  for (const cluster of clusters) await cluster.order('a', 'spreadLeaders')
   const [wrapped = [], plain = []] = await alternate(clusters, 12 * rounds, slice)
   return {
     perSecond: medianOf(wrapped, 'perSecond'),
@@ -70,8 +72,6 @@ function medianOf<Figure extends string>(
 
 async function measureOverhead(first: Cluster, second: Cluster): Promise<void> {
   await Promise.all([restart(first, 1), restart(second, UNWRAPPED)])
-  // Until the hosts have compiled their code, the cluster that waits takes CPU time from the other.
-  await alternate([first, second], 4, (cluster) => cluster.order('a', 'throughput', 4_000))
   const neverSwapped = await compareRates([first, second])
   await swap(first)
   await swap(first)

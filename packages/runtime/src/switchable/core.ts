@@ -77,11 +77,11 @@ export class SwitchableCore implements ConsensusCore {
 
   status(): ConsensusStatus {
     const status = statusOf(this.r)
-    return {
-      ...status,
+    // A status is a new object, and stores ask for one with every write.
+    return Object.assign(status, {
       algorithm: this.r.latest.algorithm,
       algorithmChange: changeOf(this.r, status),
-    }
+    })
   }
 
   appliedPosition(): SnapshotPosition {

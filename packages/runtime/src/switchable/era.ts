@@ -52,7 +52,9 @@ export function algorithmOf(algorithms: Algorithms, name: string): Algorithm {
 export const MARK: Uint8Array = Uint8Array.of(0xff, 0x71, 0x73, 0x77, 0x01)
 
 export function isMarked(bytes: Uint8Array | undefined): boolean {
-  return bytes?.[0] === 0xff && MARK.every((byte, at) => bytes[at] === byte)
+  if (bytes === undefined || bytes.length < MARK.length) return false
+  for (let at = 0; at < MARK.length; at++) if (bytes[at] !== MARK[at]) return false
+  return true
 }
 
 export function sealCommand(algorithm: string): Uint8Array {

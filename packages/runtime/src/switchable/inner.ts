@@ -33,11 +33,20 @@ export function stepInner(r: SwitchState, core: ConsensusCore, input: Input): Ef
   track(r, effects)
   const persist = effects.persist && batchOf(r, effects.persist, seal)
   if (isPlain(r)) return persist === effects.persist ? effects : { ...effects, persist }
+  // With the fields of `Outbox` in their order, the driver sees objects of one shape.
   return {
-    ...effects,
     persist,
     send: marked(r, effects.send),
     sendAfterPersist: marked(r, effects.sendAfterPersist),
+    apply: effects.apply,
+    reads: effects.reads,
+    completed: effects.completed,
+    rejected: effects.rejected,
+    install: effects.install,
+    fetchSnapshot: effects.fetchSnapshot,
+    takeSnapshot: effects.takeSnapshot,
+    readEntries: effects.readEntries,
+    statusChanged: effects.statusChanged,
   }
 }
 
@@ -63,12 +72,15 @@ function batchOf(r: SwitchState, batch: WriteBatch, seal: Era | undefined): Writ
     return r.batchOf({ ...batch, append: batch.append.map(asStored) })
   }
   if (batch.hardState !== undefined) return r.batchOf(batch)
-  return ++r.seq === batch.seq ? batch : { ...batch, seq: r.seq }
+  if (++r.seq === batch.seq) return batch
+  const onlyAppends = (batch.truncateFrom ?? batch.snapshot ?? batch.compactTo) === undefined
+  return onlyAppends ? { seq: r.seq, append: batch.append } : { ...batch, seq: r.seq }
 }
 
 /** Records the work that would be unfinished if the core stopped now. */
 function track(r: SwitchState, effects: Effects): void {
-  r.applying = effects.apply.at(-1)?.index ?? effects.install?.index ?? r.applying
+  const { apply, install } = effects
+  r.applying = (apply.length > 0 ? apply[apply.length - 1] : install)?.index ?? r.applying
   r.pendingReads += effects.readEntries.length
   if (r.calls !== undefined && r.calls.size > 0)
     for (const answers of [effects.reads, effects.completed, effects.rejected])

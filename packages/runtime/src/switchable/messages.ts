@@ -104,7 +104,8 @@ export function messageCodec(algorithms: Algorithms): Codec<unknown> {
     read(outer) {
       const bytes = outer.raw(outer.remaining)
       if (!isMarked(bytes)) return decode(algorithms[0].codec, bytes)
-      const reader = new ByteReader(bytes.subarray(MARK.length))
+      const reader = new ByteReader(bytes)
+      while (reader.offset < MARK.length) reader.uint8()
       const m = readMessage(reader, algorithms)
       reader.end()
       return m
