@@ -1,4 +1,4 @@
-// Eras, and the seals that begin them.
+// An era is the part of a log that one algorithm writes. This file defines eras and their seals.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type {
   Codec,

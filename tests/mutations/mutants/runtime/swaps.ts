@@ -5,7 +5,7 @@ const RULES = 'tests/integration/test/swap/rules.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
-    id: 'swap-uncommitted-seal',
+    id: 'swaps-uncommitted-seal',
     file: 'packages/runtime/src/switchable/inner.ts',
     find: 'core.status().commitIndex >= seal.index',
     replace: 'core.status().commitIndex >= seal.index - 1 && r.seal !== undefined',
@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'only its leader' }],
   },
   {
-    id: 'swap-overwritten-seal',
+    id: 'swaps-overwritten-seal',
     file: 'packages/runtime/src/switchable/inner.ts',
     find: 'isOverwritten ? undefined : r.seal',
     replace: 'r.seal',
@@ -21,7 +21,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'only its leader' }],
   },
   {
-    id: 'swap-seal-not-stored',
+    id: 'swaps-seal-not-stored',
     file: 'packages/runtime/src/switchable/hard-state.ts',
     find: '{ era, inner, seal: next }',
     replace: '{ era, inner }',
@@ -29,7 +29,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'a stored seal' }],
   },
   {
-    id: 'swap-last-step-applied',
+    id: 'swaps-last-step-applied',
     file: 'packages/runtime/src/switchable/inner.ts',
     find: 'const last = leaveEra(r, seal)',
     replace: 'const last = { ...leaveEra(r, seal), apply: effects.apply, send: effects.send }',
@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'a stored seal' }],
   },
   {
-    id: 'swap-earlier-era-heard',
+    id: 'swaps-earlier-era-heard',
     file: 'packages/runtime/src/switchable/core.ts',
     find: '(m?.era ?? 0) !== r.latest.number',
     replace: '(m?.era ?? 0) % 2 !== r.latest.number % 2',
@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'an earlier era' }],
   },
   {
-    id: 'swap-entered-without-seal',
+    id: 'swaps-entered-without-seal',
     file: 'packages/runtime/src/switchable/enter.ts',
     find: 'if (index < target.era.index)',
     replace: 'if (index < target.era.index - 1)',
@@ -53,7 +53,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'has missed the seal' }],
   },
   {
-    id: 'swap-epoch-of-seal',
+    id: 'swaps-epoch-of-seal',
     file: 'packages/runtime/src/switchable/enter.ts',
     find: 'const epoch = status.epoch + 1',
     replace: 'const epoch = era.epoch',
@@ -61,7 +61,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'a stored seal' }],
   },
   {
-    id: 'swap-wiped-votes',
+    id: 'swaps-wiped-votes',
     file: 'packages/runtime/src/switchable/enter.ts',
     find: 'const isJoining = status.isJoining === true',
     replace: 'const isJoining = false',
@@ -69,7 +69,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'a wiped voter' }],
   },
   {
-    id: 'swap-joining-not-stored',
+    id: 'swaps-joining-not-stored',
     file: 'packages/runtime/src/switchable/hard-state.ts',
     find: 'writer.uint8(Number(isJoining))',
     replace: 'writer.uint8(0)',
@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'a wiped voter' }],
   },
   {
-    id: 'swap-proposal-after-seal',
+    id: 'swaps-proposal-after-seal',
     file: 'packages/runtime/src/switchable/seal.ts',
     find: 'r.seal !== undefined || r.request?.sealBy',
     replace: 'r.request?.sealBy',
@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'after the seal' }],
   },
   {
-    id: 'swap-unsettled-members',
+    id: 'swaps-unsettled-members',
     file: 'packages/runtime/src/switchable/seal.ts',
     find: 'if (isChanging)',
     replace: 'if (false)',
@@ -93,7 +93,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'a membership change' }],
   },
   {
-    id: 'swap-joining-voter',
+    id: 'swaps-joining-voter',
     file: 'packages/runtime/src/switchable/seal.ts',
     find: 'm.isJoining && isVoter(membership, id)',
     replace: 'false',
@@ -101,7 +101,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: RULES, name: 'its readmission' }],
   },
   {
-    id: 'swap-seal-sent-plain',
+    id: 'swaps-seal-sent-plain',
     file: 'packages/runtime/src/switchable/inner.ts',
     find: 'if (isPlain(r))',
     replace: 'if (r.era.number === 0)',
