@@ -219,6 +219,7 @@ module.exports = {
           '^packages/kv-etcd/test/support/etcd\\.ts$',
           '^packages/kv/test/support/(?:cluster|coordinator-steps|eventually|fleet|still-hosts|turns)\\.ts$',
           '^packages/runtime/test/support/(?:manual-clock|wires|list-machine|scripted-storage|world)\\.ts$',
+          '^packages/(?:raft|paxos|runtime)/test/support/explorable\\.ts$',
           '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
           // All tests of a worker take their ports from one range, and mount small volumes alike.
           '^packages/quorate/test/(?:free-port|volumes)\\.ts$',
