@@ -18,8 +18,6 @@ const api = {
   setPeer: async (id: string, address?: string) => self.host.setPeer(id, address),
   ready: () => self.host.ready({ timeoutMs: 20_000 }),
   async close(): Promise<void> {
-    // A quorum read shows each leader that the previous host votes again, and can take over.
-    await Promise.all([...self.shards.values()].map(({ replica }) => replica.readBarrier('quorum')))
     await Promise.all([...self.shards.values()].map((links) => links.close()))
     await self.host.close()
   },

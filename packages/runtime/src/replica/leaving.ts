@@ -93,8 +93,15 @@ export class Leaving {
   }
 
   /** Finds a successor and transfers leadership. Never rejects. */
-  async #transferLeadership(needsRoom: boolean, until: number, signal: AbortSignal): Promise<void> {
-    const { clock, calls, reachable, logger } = this.#context
+  async #transferLeadership(
+    needsRoom: boolean,
+    until: number,
+    signal: AbortSignal,
+    refused: readonly NodeId[] = [],
+  ): Promise<void> {
+    const { clock, calls, logger } = this.#context
+    const reachable = (peer: NodeId): boolean =>
+      this.#context.reachable(peer) && !refused.includes(peer)
     const owner = this.#owner
     const { group } = owner
     const options = (): CallOptions & { readonly timeoutMs: number } => ({
@@ -112,7 +119,11 @@ export class Leaving {
       if (successor !== undefined && !needsRoom && status.membership.voters.length === 2)
         return await this.#transferInPair(successor, signal, options)
       if (successor === undefined || signal.aborted || !owner.leads) return
-      await owner.transfer(successor, options())
+      await owner.transfer(successor, options()).catch((error: unknown) => {
+        // The core refuses a voter until it has heard of that voter's readmission.
+        if (!isQuorateError(error, 'INVALID_ARGUMENT')) throw error
+        return this.#transferLeadership(needsRoom, until, signal, [...refused, successor])
+      })
     } catch (error) {
       if (!signal.aborted) logger.info({ group, error }, 'leadership was not transferred')
     }
