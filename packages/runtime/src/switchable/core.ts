@@ -53,9 +53,10 @@ export class SwitchableCore implements ConsensusCore {
   step(input: Input, now: number): Effects {
     const { r } = this
     r.now = now
-    if (input.type === 'persisted') r.durableSeq = input.seq
-    else if (input.type === 'applied') r.applied = Math.max(r.applied, input.index)
-    else if (input.type === 'entriesRead') {
+    const { type } = input
+    if (type === 'persisted') r.durableSeq = input.seq
+    else if (type === 'applied') r.applied = Math.max(r.applied, input.index)
+    else if (type === 'entriesRead') {
       if (r.readers?.has(input.id) === true) return sendEntries(r, input.id, input.entries)
       r.pendingReads -= 1
     }
@@ -76,12 +77,13 @@ export class SwitchableCore implements ConsensusCore {
   }
 
   status(): ConsensusStatus {
-    const status = statusOf(this.r)
-    // A status is a new object, and stores ask for one with every write.
-    return Object.assign(status, {
-      algorithm: this.r.latest.algorithm,
-      algorithmChange: changeOf(this.r, status),
-    })
+    // A status is a new object. Stores ask for one with every write, so it is not copied.
+    const status: { -readonly [Key in keyof ConsensusStatus]: ConsensusStatus[Key] } = statusOf(
+      this.r,
+    )
+    status.algorithm = this.r.latest.algorithm
+    status.algorithmChange = changeOf(this.r, status)
+    return status
   }
 
   appliedPosition(): SnapshotPosition {
@@ -90,22 +92,23 @@ export class SwitchableCore implements ConsensusCore {
 }
 
 function dispatch(r: SwitchState, input: Input): Effects {
-  if (input.type === 'receive') return receive(r, input)
+  const { type } = input
+  if (type === 'receive') return receive(r, input)
   const { core, request } = r
   if (core === undefined) return stepBetweenEras(r, r.transition as Transition, input)
-  if (input.type === 'tick') {
+  if (type === 'tick') {
     if (r.held.length > 0) return dispatch(r, r.held.shift() as Input)
     if (request !== undefined && r.now >= request.actAt) return tickRequest(r, core, request)
     if (r.now < r.quietUntil) return noEffects
-  } else if (input.type === 'persisted') {
+  } else if (type === 'persisted') {
     return stepInner(r, core, { type: 'persisted', seq: input.seq - r.baseSeq })
-  } else if (input.type === 'applied') {
+  } else if (type === 'applied') {
     // The seal may be waiting for this entry.
     if (request?.sealBy !== undefined) request.actAt = r.now
-  } else if ('id' in input && input.type !== 'entriesRead') {
+  } else if ('id' in input && type !== 'entriesRead') {
     const refusal = refuseCall(r, core, input)
     if (refusal !== undefined) return refusal
-    if (input.type !== 'propose') (r.calls ??= new Map()).set(input.id, input)
+    if (type !== 'propose') (r.calls ??= new Map()).set(input.id, input)
   }
   return stepInner(r, core, input)
 }

@@ -1,6 +1,6 @@
 // What the storage would load once the batches so far are durable. A pure core cannot ask the storage,
 // and the next algorithm needs this to start. It holds no commands: the new core reads those back.
-import type { DurableState, Epoch, LogIndex, WriteBatch } from '@quorate/core'
+import type { DurableState, Entry, Epoch, LogIndex, WriteBatch } from '@quorate/core'
 
 export type StoredLog = { -readonly [Key in keyof DurableState]: DurableState[Key] }
 
@@ -32,8 +32,9 @@ export function applyWrite(
   log.snapshot = snapshot ?? log.snapshot
   if (compactTo !== undefined && compactTo >= log.firstIndex)
     keepRange(log, compactTo + 1, Math.max(log.lastIndex, compactTo))
-  for (const entry of append) {
-    if (entry.epoch !== log.epochs.at(-1)?.epoch)
+  for (let at = 0; at < append.length; at++) {
+    const entry = append[at] as Entry
+    if (entry.epoch !== log.epochs[log.epochs.length - 1]?.epoch)
       log.epochs = [...log.epochs, { from: entry.index, epoch: entry.epoch }]
     if (entry.kind === 'membership') log.membershipEntries = [...log.membershipEntries, entry]
     log.lastIndex = entry.index
