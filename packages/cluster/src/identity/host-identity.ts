@@ -493,11 +493,18 @@ export class HostIdentity implements KvIdentity {
     return true
   }
 
-  /** Puts the cluster's initial algorithm first, if the options begin with one that it has changed to. */
-  #adoptAlgorithms({ algorithms }: HostRecord): Refusal | undefined {
+  #lackedAlgorithm({ algorithms }: HostRecord): Refusal | undefined {
     const reason = algorithmConflict(this.consensus, algorithms)
-    if (reason !== undefined)
-      return { action: 'refuse', code: 'STORAGE_ALGORITHM_MISMATCH', reason }
+    return reason === undefined
+      ? undefined
+      : { action: 'refuse', code: 'STORAGE_ALGORITHM_MISMATCH', reason }
+  }
+
+  /** Puts the cluster's initial algorithm first, if the options begin with one that it has changed to. */
+  #adoptAlgorithms(record: HostRecord): Refusal | undefined {
+    const lack = this.#lackedAlgorithm(record)
+    if (lack !== undefined) return lack
+    const { algorithms } = record
     if (algorithms?.includes(this.consensus.name) !== true) return undefined
     const consensus = startingWith(this.consensus, algorithms[0])
     const options = { ...this.#context.options, consensus: consensus.name }
@@ -537,6 +544,9 @@ export class HostIdentity implements KvIdentity {
     if (decision.action === 'refuse') return this.#refuse(decision)
     // If a rejoining host recorded empty peers, they would count it towards a new cluster.
     if (decision !== WAIT_FOR_OWNERS) this.#meetPeers()
+    // A host that has started before it knew of a change would never catch up.
+    const lack = this.record.state === 'joining' && this.#lackedAlgorithm(this.record)
+    if (lack) return this.#refuse(lack)
     this.#recordLayout()
     if (this.#starting === undefined) {
       const contacts = [...this.#exchange.contacts.values()]

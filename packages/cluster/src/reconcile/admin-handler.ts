@@ -18,7 +18,7 @@ import type { FailedReplicas, PlacementRequest } from '../protocol/admin.ts'
 import type { PlacementChange } from '../protocol/map-changes.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { hostsForResizing } from '../map/map-group.ts'
-import { consensusObjection, proposeConsensus } from './consensus-requests.ts'
+import { checkJoiningHost, consensusObjection, proposeConsensus } from './consensus-requests.ts'
 import type { ReconcilerContext, ReconcilerHooks } from './context.ts'
 import { notLeader } from './group-leader.ts'
 import type { LocalReplicas } from './local-replicas.ts'
@@ -153,6 +153,8 @@ export class AdminHandler {
         `only the leader of the shard map proposes "${command.type}"`,
       )
     }
+    if (command.type === 'host' && command.state === 'active')
+      return checkJoiningHost(this.#context, this.#parts.follower.placement, command.id, timeoutMs)
     if (command.type !== 'host' || command.state !== 'gone') return
     const { store } = this.#context
     const { hosts } = this.#parts.mapReplica.require().machine.placement

@@ -7,6 +7,7 @@ import { algorithmNames } from '../identity/algorithms.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 import type { ReconcilerContext } from './context.ts'
 import { notLeader } from './group-leader.ts'
 import type { MapReplica } from './map-replica.ts'
@@ -64,6 +65,22 @@ export async function proposeConsensus(
     }),
   )
   return replica.propose(encodeChange({ type: 'consensus', algorithm }, operation), { timeoutMs })
+}
+
+/** Refuses a new host that cannot run the cluster's algorithm. Every move to it would stall, and hold up other moves. */
+export async function checkJoiningHost(
+  context: ReconcilerContext,
+  { consensus, hosts }: ShardMap,
+  host: NodeId,
+  timeoutMs: number,
+): Promise<void> {
+  // A host may be added before it is started.
+  if (consensus === undefined || Object.hasOwn(hosts, host) || !context.store.host.reachable(host))
+    return
+  const objection = await objectionOf(context, host, consensus, timeoutMs / 2)
+  if (typeof objection !== 'string') return
+  const message = `host ${host} cannot join a cluster that has changed its consensus algorithm: ${objection}`
+  throw new QuorateError('NOT_SUPPORTED', message, { details: { host } })
 }
 
 /** Resolves with `null` if the host has no objection, and with `undefined` if it does not respond. */

@@ -188,6 +188,26 @@ it.each([
   },
 )
 
+it('a host without the algorithm stops when it learns of the change only after its start', async () => {
+  const { run, on, start, disks, change } = await started()
+  await change('paxos')
+  await run(Promise.all(members.map((id) => on(id).close())))
+  disks.delete('c')
+  const { kv } = await start('c', { consensus: raft({ commitZones: 2 }), rejoin: true })
+  for (const id of ['a', 'b']) await start(id)
+  expect((await run(kv.identity!.refused)).message).toContain('switchable(raft(), paxos())')
+})
+
+it('a host with rejoin waits for its peers to create the store, and then gets its vote', async () => {
+  const { run, on, start } = manualStores(members)
+  await start('c', { rejoin: true })
+  for (const id of ['a', 'b']) await start(id)
+  await run(on('c').ready())
+  await run(on('a').close())
+  await run(on('c').kv.put('key', 'written'))
+  expect(await on('c').kv.identity!.decided).toBe('rejoin')
+})
+
 it('shards that split or move after a change run the new algorithm', async () => {
   const options = { partitioner: rangeTable({ members, replicas: 3 }) }
   const { run, on, start, change, settled, until } = await started(options)

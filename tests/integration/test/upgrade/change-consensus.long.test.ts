@@ -57,3 +57,38 @@ test.skipIf(!hasReleases()).each([
     await expect(downgrade()).rejects.toMatchObject({ name: 'QuorateError' })
   },
 )
+
+test.skipIf(!hasReleases())(
+  'a host of 0.4.0 can join after a change only once it is upgraded',
+  { timeout: 300_000 },
+  async () => {
+    const released = (await import((await buildRelease(V0_4_0)).library)) as {
+      openStore: typeof openStore
+    }
+    const data = await mkdtemp(join(tmpdir(), 'quorate-change-consensus-'))
+    const [a, b, clients] = await freePorts(3)
+    const shared = { data, shards: 1, replicas: 2, host: { logger: silentLogger } }
+    const first = await openStore({
+      ...shared,
+      id: 'a',
+      peers: { a: `ws://127.0.0.1:${a}` },
+      clients,
+    })
+    const stores = [first]
+    onTestFinished(async () => {
+      await Promise.all(stores.map((store) => store.close()))
+      await rm(data, { recursive: true, force: true })
+    })
+    const { kv } = first
+    await kv.admin.setConsensus!('paxos', CALL)
+    const joinWith = async (open: typeof openStore): Promise<void> => {
+      const peers = { b: `ws://127.0.0.1:${b}` }
+      stores.push(await open({ ...shared, id: 'b', peers, join: `ws://127.0.0.1:${clients}` }))
+    }
+
+    await expect(joinWith(released.openStore)).rejects.toThrow('it runs release 0.4.0 or earlier')
+    expect((await kv.admin.placement(CALL)).hosts).toEqual({ a: 'active' })
+    await joinWith(openStore)
+    await expect.poll(async () => (await kv.status()).shards[0]?.voters, POLL).toEqual(['a', 'b'])
+  },
+)
