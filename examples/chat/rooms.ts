@@ -66,6 +66,13 @@ export const rooms = defineStore({
 export const lists = defineStore({
   name: 'lists',
   perKey: {} as Record<string, number>,
+  version: 2,
+  migrationFailuresMax: 0,
+  migrations: {
+    2(list) {
+      for (const room in list) list[room] = Number(list[room].isMember)
+    },
+  },
   internal: ['add'],
   commands: {
     add(list, room: string, change: number) {

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import { testStore } from '@quorate/cluster/testing'
 import { chromium } from 'playwright-core'
-import { connectStore } from 'quorate'
+import { connectStore, defineStore } from 'quorate'
 import { expect, it } from 'vitest'
 import { CHROMIUM_TEST_FLAGS } from '../../scripts/chromium-flags.mjs'
 import { lists, rooms } from '../chat/rooms.ts'
@@ -38,6 +38,23 @@ it('a list is private, and ignores an invitation that arrives after the kick', a
   await store.key('bob').add('lobby', 1)
   expect(await store.as('bob').key('bob').rooms()).toEqual(['__proto__'])
   await expect(store.as('eve').key('bob').rooms()).rejects.toMatchObject(FORBIDDEN)
+})
+
+it('the lists of version 1 keep their rooms', async () => {
+  const stored = { lobby: { isMember: true, edit: 1 }, attic: { isMember: false, edit: 2 } }
+  const old = testStore(
+    defineStore({
+      name: 'lists',
+      perKey: {},
+      commands: { fill: (list) => Object.assign(list, stored) },
+    }),
+  )
+  await old.key('bob').fill()
+  const store = await old.upgrade(lists)
+  expect(await store.as('bob').key('bob').rooms()).toEqual(['lobby'])
+  await store.key('bob').add('lobby', -1)
+  await store.key('bob').add('attic', 1)
+  expect(await store.as('bob').key('bob').rooms()).toEqual(['attic'])
 })
 
 // Needs Chromium.
