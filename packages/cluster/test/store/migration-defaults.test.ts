@@ -17,8 +17,9 @@ const release = (form: string, state: object, changes: object = {}) =>
   })
 
 const fill: Migration = (issue) => void (issue.status ??= issue.isClosed ? 'closed' : 'open')
+const addTag: Migration = (issue) => void issue.tags.push('old')
 const CASES: [string, string | undefined, Migration, object][] = [
-  ['??= assigns', undefined, fill, { status: 'closed' }],
+  ['??= assigns', 'after', fill, { status: 'closed' }],
   ['??= finds the default', 'before', fill, { status: 'open' }],
   [
     'a default can be changed',
@@ -27,17 +28,11 @@ const CASES: [string, string | undefined, Migration, object][] = [
     { tags: ['open'] },
   ],
   [
-    'the contents of a default stay',
-    undefined,
-    (issue) => void (issue.rules ??= {}).list.push(1),
-    { rules: { list: [1] } },
-  ],
-  [
-    'a field with another use keeps its default',
+    'a helper gets the default',
     undefined,
     (issue) => {
       if (!issue.isClosed) issue.tags ??= []
-      issue.tags.push('old')
+      addTag(issue)
     },
     { tags: ['old'] },
   ],

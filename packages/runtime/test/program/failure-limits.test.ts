@@ -46,10 +46,13 @@ test('a circular chain of causes ends', () => {
 })
 
 test('a migration that tests for a field which has its default is doubtful', () => {
-  const initial = { status: 'open', tags: [''] }
+  const initial = { status: 'open', tags: [''], owner: '' as string | undefined }
   const migration = (issue: typeof initial): void => {
+    issue.owner ??= 'ada'
     if (!issue.status) issue.tags.push('old')
   }
   const program = { ...programOf({ initial, commands: {} }), migrations: { 2: migration } }
-  expect(doubtfulDefaults(program, 1, newFields({}, initial))).toEqual(['status'])
+  const fields = newFields({}, initial)
+  expect(doubtfulDefaults(program, 1, fields).toSorted()).toEqual(['owner', 'status'])
+  expect(doubtfulDefaults({ ...program, migrationDefaults: 'before' }, 1, fields)).toEqual([])
 })

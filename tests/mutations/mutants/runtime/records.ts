@@ -140,9 +140,9 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'records-trial-defaults',
     file: `${source}/store/migrations/early-defaults.ts`,
-    find: "found.some((use) => use !== 'fills')",
-    replace: 'true',
-    breaks: 'A default does not disable ??= in a migration.',
+    find: "program.migrationDefaults === 'after'",
+    replace: 'false',
+    breaks: 'A default that comes after a migration does not disable ??= in it.',
     killedBy: [{ file: 'packages/cluster/test/store/migration-defaults.test.ts', name: 'assigns' }],
   },
   {

@@ -129,7 +129,7 @@ export interface StoreDeclaration<
    *
    * Set it to `'after'`, so that a migration sees the state exactly as it was stored.
    *
-   * @defaultValue `'before'`, except for a field that the migrations only assign with `??=`
+   * @defaultValue `'before'`
    */
   readonly migrationDefaults?: 'before' | 'after' | undefined
   /**

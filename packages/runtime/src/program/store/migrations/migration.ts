@@ -37,7 +37,7 @@ export function* migrationSteps(
     checkGrowth?.(tree.bytes)
     let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
-    addMissing(copy, earlyDefaults(program, from.version, fields))
+    addMissing(copy, earlyDefaults(program, fields))
     for (const [at, migration] of migrations.entries()) {
       if (at > 0) copy = yield* asStored(copy)
       limit(runMigration.bind(undefined, migration, copy['state'], undefined))

@@ -28,7 +28,7 @@ export function migratedCopy(
   if (stored.version > version) throw new RangeError('a record cannot be rolled back')
   if (isStopped(stored, program)) throw new Error(failure?.error)
   let record = asStored({ version, state, timers, removed })
-  const early = earlyDefaults(program, stored.version, fieldsToAdd(record, initial))
+  const early = earlyDefaults(program, fieldsToAdd(record, initial))
   addFields(record.state as Container, early)
   let isDeleted = false
   const target = { exists: true, delete: () => void (isDeleted = true) }
