@@ -19,7 +19,7 @@ import { StoreSizes } from './store-sizes.ts'
 const POLL_MS = { active: 1_000, idle: 10_000, timeout: 500 }
 /** The last commands may exceed a limit by this part of it, so that a host that refuses is also reported as full. */
 const EXCESS_RATIO = 1 / 32
-/** End users get only this part of a limit, so that other callers can still write, and clean up. */
+/** End users with `bytesPerShardMax` get only this part of a limit, so that other callers can still write, and clean up. */
 const END_USER_RATIO = 0.9
 const HEAP_REMEDY =
   'delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
@@ -109,14 +109,14 @@ export class StoreQuota {
   /**
    * Reserves space for the batch of a shard, instead of the shard's previous reservation.
    *
-   * @param ratio - scales the limits for other callers than end users
+   * @param ratio - scales the limits for all callers except limited users
    * @throws QuorateError `NO_SPACE`
    */
-  admit(shard: ShardId, bytes: number, isEndUser: boolean = false, ratio: number = 1): void {
+  admit(shard: ShardId, bytes: number, isLimitedUser: boolean = false, ratio: number = 1): void {
     this.#store.host.checkDiskSpace?.(this.#sizes.votersOf(shard))
     const pending = this.#reservedBytes - (this.#reserved.get(shard) ?? 0) + bytes
     for (const host of this.#sizes.votersOf(shard)) {
-      const space = this.#spaceOn(host, isEndUser ? END_USER_RATIO : ratio)
+      const space = this.#spaceOn(host, isLimitedUser ? END_USER_RATIO : ratio)
       const { used, limit } = space
       // The caller runs under a time limit, which must not stop a request halfway.
       if (this.#polledMs === -Infinity || this.#unpolledBytes > limit * EXCESS_RATIO)

@@ -68,9 +68,9 @@ export class StoreMonitor {
   /** The hooks for the program of a shard. */
   hooks({ set, shard }: SetShard): Partial<ProgramEnvironment> {
     const { quota } = this.#sets
-    const admit = (bytes: number, isEndUser?: boolean, ratio?: number): void => {
+    const admit = (bytes: number, isLimitedUser?: boolean, ratio?: number): void => {
       try {
-        quota.admit(shardNumber(set.id, shard), bytes, isEndUser, ratio)
+        quota.admit(shardNumber(set.id, shard), bytes, isLimitedUser, ratio)
       } catch (error) {
         this.#meters.refusals.add(1)
         throw error

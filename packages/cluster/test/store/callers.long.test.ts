@@ -1,5 +1,6 @@
 // Idempotency keys, and what end users may store and see.
 import { readFileSync } from 'node:fs'
+import type { ClientListener } from '@quorate/core'
 import { expect, test } from 'vitest'
 import {
   ApplicationError,
@@ -7,11 +8,13 @@ import {
   defineStore,
   hostStore,
   serveEndUsers,
+  serveStores,
   withTasks,
 } from '../../src/index.ts'
 import type { Cluster, EndUserLimits, RemoteStoreOptions } from '../../src/index.ts'
 import { testStore } from '../../src/testing.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
+import { Blocking } from '../support/blocking.ts'
 import { listenerOf, machineOf, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 
@@ -203,9 +206,21 @@ test("an admin's write releases the bytes of a user, and keeps idempotency keys"
     expect(await part.keys()).toEqual({ keys: [] })
   }))
 
-test('end users leave a part of the quota to others, and see neither hosts nor bugs', () =>
+test('end users without a limit can use the whole quota', () =>
   simulated(
     serving(),
+    async (world) => {
+      const ada = await connect(world, 'ada')
+      await ada.key('k').write(950_000)
+      expect(await ada.key('more').add()).toBe(1)
+    },
+    'raft',
+    { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },
+  ))
+
+test('end users leave a part of the quota to others, and see neither hosts nor bugs', () =>
+  simulated(
+    serving({ bytesPerShardMax: 2 ** 21 }),
     async (world) => {
       const [ada, { part }] = [await connect(world, 'ada'), world.on('a')]
       await ada.key('k').write(950_000)
@@ -239,6 +254,54 @@ test('a waiting command does not run as the next user of its client', () =>
     expect(await waiting).toMatchObject({ message: expect.stringContaining('another user') })
     expect(await note.add()).toBe(2)
   }))
+
+test('a client keeps working while hosts begin to name users one at a time', () => {
+  const named = new Set<string>()
+  async function open(cluster: Cluster): Promise<void> {
+    const inner = listenerOf(cluster)
+    const userName = named.has(cluster.host.id) ? 'ada' : undefined
+    const listener: ClientListener = {
+      start: (context, accept) =>
+        inner.start(context, (connection) => accept(Object.assign(connection, { userName }))),
+      close: () => inner.close(),
+    }
+    await serveStores({ cluster, stores: [hostStore(cluster, notes)], listener })
+  }
+  return simulated(open, async ({ sim, start, pass }) => {
+    const { clock, random, dialer } = sim.client('client')
+    const client = await connectStore(notes, ['a', 'b', 'c'], { clock, random, dialer })
+    for (const id of 'cba') {
+      sim.crash(id)
+      named.add(id)
+      await start(id)
+      await pass(10_000)
+      expect(await client.key('k').add()).toBe(named.size)
+    }
+  })
+})
+
+test('an end user does not see the message of an endless query', () => {
+  const blocking = new Blocking()
+  const endless = defineStore({
+    name: 'notes',
+    shards: 1,
+    perKey: {},
+    functionTimeoutMs: 250,
+    commands: {},
+    queries: { count: () => blocking.spend('count', Infinity) },
+  })
+  const open = (cluster: Cluster) => {
+    blocking.install(cluster.host)
+    return serving({}, endless as never)(cluster)
+  }
+  return simulated(open, async (world) => {
+    blocking.sim = world.sim
+    await expect((await connect(world, 'ada')).key('k').count()).rejects.toMatchObject({
+      code: 'LIMIT_EXCEEDED',
+      message: "the function has failed; see the host's log",
+    })
+  })
+})
 
 test('commands above the rate limit keep their order and the rate', () =>
   simulated(serving(), async (world) => {

@@ -50,7 +50,7 @@ export interface EndUserLimits {
   /**
    * Maximum bytes that a user's commands may add to each shard of a store, through all hosts. Deleted data no longer counts.
    *
-   * Set it for a public application. Otherwise one user can use up the space of all end users.
+   * Set it for a public application. Otherwise one user can fill the quota. It also reserves a tenth of the quota for other callers.
    *
    * @defaultValue `Infinity`
    */

@@ -61,6 +61,8 @@ export class RemoteHosts {
   /** The user of the latest connection to each address. */
   readonly #users = new Map<string, string | undefined>()
   #user: string | undefined
+  /** Whether any host has named a user. Hosts can differ while they are reconfigured one at a time. */
+  #hasUsers = false
   #members: readonly NodeId[] = []
   #discoverAtMs = -Infinity
 
@@ -76,6 +78,7 @@ export class RemoteHosts {
       verify: (welcome, address, isReplaced) => {
         this.#verify(welcome, address, isReplaced)
         this.#users.set(address, (this.#user = welcome.user))
+        this.#hasUsers ||= welcome.user !== undefined
       },
     })
     this.#calls = new RoutedCalls({
@@ -137,8 +140,9 @@ export class RemoteHosts {
 
   /** The user as whom a request would run now; without a connection, the last such user. */
   user(): string | undefined {
-    const link = this.#user === undefined ? undefined : this.#best()
-    return (this.#user = (link && this.#users.get(link.address)) ?? this.#user)
+    const link = this.#hasUsers ? this.#best() : undefined
+    if (link !== undefined) this.#user = this.#users.get(link.address)
+    return this.#user
   }
 
   pick(): SendToHost {

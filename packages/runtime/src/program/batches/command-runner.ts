@@ -35,7 +35,7 @@ export type BatchContext = Pick<
 >
 
 /** The members of a call that limit its growth. */
-type Caller = Pick<CallRequest, 'user' | 'isEndUser' | 'bytesMax'>
+type Caller = Pick<CallRequest, 'user' | 'bytesMax'>
 
 export class CommandRunner {
   readonly machine: ProgramMachine
@@ -222,15 +222,15 @@ export class CommandRunner {
   /** Throws unless the writes since `before`, and `extra` bytes, fit the caller's limit and the quota. */
   #admit(caller: Caller, before: Savepoint, extra: number, isOutcome?: boolean): void {
     checkUserBytes(this.callers, caller, this.writes.growth + extra - before.growth)
-    this.#reserve(extra, caller.isEndUser, isOutcome)
+    this.#reserve(extra, caller.bytesMax !== undefined, isOutcome)
   }
 
   /** Throws unless the growth of the batch fits the quota. */
-  #reserve(extra: number = 0, isEndUser?: boolean, isOutcome: boolean = false): void {
+  #reserve(extra: number = 0, isLimitedUser?: boolean, isOutcome: boolean = false): void {
     const { checkGrowth, checkOutcomeGrowth = checkGrowth } = this.#context
     const check: typeof checkGrowth = isOutcome ? checkOutcomeGrowth : checkGrowth
     try {
-      check?.(this.writes.growth + extra, isEndUser)
+      check?.(this.writes.growth + extra, isLimitedUser)
     } catch (error) {
       this.refusals++
       throw error

@@ -39,11 +39,11 @@ export interface CallRequest extends Invocation {
   readonly floor: number
   /** The call must not run while the call with this number can still run. Release 0.4.0 ignores it. */
   readonly after?: number | undefined
-  /** Limits the stored responses of the user, and keeps the user from the last part of the quota. */
+  /** Limits the stored responses of the user. */
   readonly isEndUser?: true | undefined
   /** Names the call across sessions. Like `bytesMax`, it may be sent only if all hosts can store the tables of callers. */
   readonly idempotencyKey?: string | undefined
-  /** The most bytes that the user may store in the shard. */
+  /** The most bytes that the user may store in the shard. It also keeps the user from the last part of the quota. */
   readonly bytesMax?: number | undefined
 }
 

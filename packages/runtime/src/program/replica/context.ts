@@ -29,7 +29,7 @@ export interface ProgramEnvironment {
    * Throws if there is no space for `bytes` more: the growth of the current batch, or the copy that a migration needs.
    * A time limit can stop it anywhere, so it must leave any request to a microtask.
    */
-  checkGrowth?(bytes: number, isEndUser?: boolean): void
+  checkGrowth?(bytes: number, isLimitedUser?: boolean): void
   /** Like `checkGrowth` for the outcome command of a task, which may exceed the quota a little so that a backlog drains. */
   checkOutcomeGrowth?(bytes: number): void
   /** Whether all hosts support `KeptWork` and `Overdraft`. */

@@ -1,5 +1,5 @@
 // Runs queries on the local state, in pages, under the time limit.
-import { encodeUtf8, membersOf } from '@quorate/core'
+import { QuorateError, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { retry } from '../../time/retry.ts'
 import { ignore, timeoutOf } from '../../time/waiting.ts'
@@ -127,8 +127,8 @@ export class Queries {
     const run = runOf('query', invocation.name, id, invocation.call)
     const what = `the query "${run.name}"`
     if (slow.wasStopped(run)) {
-      const { name, code, message } = stoppedError(what, limits)
-      return errorResponse({ name, code, message: `${message}; ${REFUSAL}` })
+      const { code, message, details } = stoppedError(what, limits)
+      return errorResponse(new QuorateError(code, `${message}; ${REFUSAL}`, { details }))
     }
     if (slow.interrupted((other) => other.id === id && other.store === run.store))
       return errorResponse(interruptedError(what))
