@@ -45,6 +45,8 @@ export function follows(r: PaxosState, entries: readonly Entry[]): boolean {
     if (entry.kind !== 'membership') continue
     if (version < 0) version = r.configs.at(first.index - 1).membership.version
     const next = decode(membershipCodec, entry.payload).version
+    // A damaged log may have entries from before a change of algorithm, and Raft repeats versions.
+    if (next === version && r.relearn !== undefined) continue
     if (next <= version) return false
     version = next
   }

@@ -228,3 +228,18 @@ test("an application's own algorithm takes part, unless it refuses the members",
   run(cores, 500)
   expect(algorithmsOf(cores)).toEqual(['own'])
 })
+
+test('Paxos repairs a damaged log in which Raft has repeated a membership', () => {
+  const cores = started(switchable(raft(), paxos()))
+  cores.loseDisk('c')
+  cores.recover()
+  run(cores, 1_000)
+  requestSwap(cores, 'paxos')
+  run(cores, 500)
+  cores.damage('b', 2)
+  cores.recover()
+  expect(statusOf(cores, 'b')).toMatchObject({
+    algorithm: 'paxos',
+    commitIndex: statusOf(cores, 'a').commitIndex,
+  })
+})
