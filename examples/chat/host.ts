@@ -16,6 +16,7 @@ export function openChat(port: number, origins: string[], key: Uint8Array, optio
     return sub && exp ? { user: sub, expiresAt: exp * 1000 } : undefined
   }
   const limits = { bytesPerShardMax: 1_000_000 }
-  const endUsers = { port, origins, authenticate, limits, stores: [rooms, lists] }
+  const stores = [rooms, lists]
+  const endUsers = { port, origins, authenticate, limits, stores, strictErrors: true }
   return openStore({ ...options, stores: [hostedRooms, lists], endUsers })
 }

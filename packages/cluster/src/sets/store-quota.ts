@@ -21,6 +21,8 @@ const POLL_MS = { active: 1_000, idle: 10_000, timeout: 500 }
 const EXCESS_RATIO = 1 / 32
 /** End users with `bytesPerShardMax` get only this part of a limit, so that other callers can still write, and clean up. */
 const END_USER_RATIO = 0.9
+/** The part of a limit that the failed timers and tasks of all stores may take. */
+const FAILURE_RATIO = 1 / 4
 const HEAP_REMEDY =
   'delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
 
@@ -84,6 +86,13 @@ export class StoreQuota {
   /** The bytes of custom stores that a host holds. */
   bytesOn(host: NodeId): number {
     return this.#sizes.bytesOn(host)
+  }
+
+  /** The bytes that the failures of each local shard may take. */
+  failureBytesMax(): number {
+    const { quotaBytes = Infinity, bytesMax = Infinity } = this.limits
+    const local = [...this.#sizes.shards.keys()].filter((shard) => this.#isLocal(shard))
+    return (FAILURE_RATIO * Math.min(quotaBytes, bytesMax)) / local.length
   }
 
   /** The usage of this host; `undefined` if it holds nothing. */

@@ -14,8 +14,6 @@ import { protocolOf } from './form-protocol.ts'
 
 /** Outcome commands may exceed the quota by a sixteenth, since one may have to start the task that frees the space. */
 const OUTCOME_RATIO = 17 / 16
-/** The part of the quota that the failures of one store may take. */
-const FAILURE_RATIO = 1 / 4
 
 interface Watched {
   readonly shard: ShardId
@@ -80,7 +78,6 @@ export class StoreMonitor {
       setOf(this.#sets.placement, shardNumber(set.id, shard))?.shards.filter(({ voters }) =>
         voters.includes(this.#host),
       ).length ?? 0
-    const { quotaBytes = Infinity, bytesMax = Infinity } = quota.limits
     return {
       onRun: (kind, hasFailed) => {
         this.#counts[kind === 'query' ? 'queries' : 'commands']++
@@ -90,7 +87,7 @@ export class StoreMonitor {
       checkGrowth: admit,
       checkOutcomeGrowth: (bytes) => admit(bytes, false, OUTCOME_RATIO),
       keepsWork: this.#sets.followFeature('kept-work'),
-      failureBytesMax: () => (FAILURE_RATIO * Math.min(quotaBytes, bytesMax)) / localShards(),
+      failureBytesMax: () => quota.failureBytesMax(),
       localShards,
     }
   }

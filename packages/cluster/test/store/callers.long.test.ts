@@ -1,5 +1,7 @@
 // Idempotency keys, and what end users may store and see.
+import assert from 'node:assert'
 import { readFileSync } from 'node:fs'
+import { QuorateError } from '@quorate/core'
 import type { ClientListener } from '@quorate/core'
 import { expect, test } from 'vitest'
 import {
@@ -12,6 +14,7 @@ import {
   withTasks,
 } from '../../src/index.ts'
 import type { Cluster, EndUserLimits, RemoteStoreOptions } from '../../src/index.ts'
+import type { LocalSets } from '../../src/sets/local-sets.ts'
 import { testStore } from '../../src/testing.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import { Blocking } from '../support/blocking.ts'
@@ -23,7 +26,12 @@ const once = (idempotencyKey: string) => ({ idempotencyKey })
 
 function fail(_: unknown, how: string): never {
   if (how === 'file') readFileSync('/secret/missing')
-  if (how === 'bug') throw new TypeError('secret')
+  if (how === 'bug') Object.keys(undefined as never)
+  if (how === 'node') Buffer.alloc(-1)
+  if (how === 'type') throw new TypeError('for users')
+  if (how === 'range') throw new RangeError('for users')
+  if (how === 'quorate') throw new QuorateError('NO_SPACE', 'for users')
+  if (how === 'assert') assert.fail('for users')
   throw Object.assign(new Error('sold out'), { code: 'EMPTY' })
 }
 
@@ -55,7 +63,7 @@ const notesOf = (shards: number) =>
 const notes = notesOf(1)
 
 const serving =
-  (limits: EndUserLimits = {}, definition = notes) =>
+  (limits: EndUserLimits = {}, definition = notes, strictErrors?: boolean) =>
   async (cluster: Cluster) => {
     const store = hostStore(cluster, definition)
     const listener = listenerOf(cluster)
@@ -64,6 +72,7 @@ const serving =
       stores: [store],
       listener,
       limits,
+      strictErrors,
       authenticate: (user) => ({ user }),
     })
     return store
@@ -231,11 +240,40 @@ test('end users leave a part of the quota to others, and see neither hosts nor b
       expect(await part.key('more').add()).toBe(1)
       const watched = (how: string) => ada.watch.key('k').failing(how).next()
       for (const call of [ada.key('k').fail, ada.key('k').failing, watched]) {
-        for (const how of ['file', 'bug'])
+        for (const how of ['file', 'bug', 'node'])
           await expect(call(how)).rejects.toThrow(/^the function has failed; see the host's log$/)
         await expect(call('refusal')).rejects.toMatchObject({ code: 'EMPTY', message: 'sold out' })
       }
       await expect(part.key('k').fail('file')).rejects.toThrow('/secret')
+    },
+    'raft',
+    { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },
+  ))
+
+test.each([undefined, true])('only strictErrors hides deliberate messages: %s', (isStrict) =>
+  simulated(serving({}, notes, isStrict), async (world) => {
+    const ada = await connect(world, 'ada')
+    const watched = (how: string) => ada.watch.key('k').failing(how).next()
+    for (const call of [ada.key('k').fail, ada.key('k').failing, watched]) {
+      for (const how of ['type', 'range', 'quorate', 'assert'])
+        await expect(call(how)).rejects.toThrow(isStrict ? /^the (function|store) / : 'for users')
+      await expect(call('refusal')).rejects.toThrow('sold out')
+    }
+  }),
+)
+
+test('the failures of all stores share a quarter of the quota', () =>
+  simulated(
+    async (cluster) => ({
+      quota: (cluster as Cluster & { localSets: LocalSets }).localSets.quota,
+      stores: ['one', 'two'].map((name) =>
+        hostStore(cluster, defineStore({ name, shards: 2, perKey: {}, commands: { touch() {} } })),
+      ),
+    }),
+    async (world) => {
+      const { quota, stores } = world.on('a').part
+      for (const store of stores) await store.key('k').touch()
+      expect(4 * quota.failureBytesMax()).toBe(2 ** 18)
     },
     'raft',
     { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },

@@ -46,6 +46,12 @@ export interface EndUsersOptions {
   /** What one user may use of this host. */
   readonly limits?: EndUserLimits | undefined
   /**
+   * Hides the message of every error whose type suggests a bug, such as `TypeError`, even if a function throws it deliberately.
+   *
+   * @defaultValue `false`
+   */
+  readonly strictErrors?: boolean | undefined
+  /**
    * Maximum connections from one IP address, of the port's 10,000.
    *
    * @defaultValue 1,000 with `tls`; otherwise 10,000, since all users have the proxy's address

@@ -57,6 +57,7 @@ export function planEndUsers(
       stores: names.flatMap((name) => stores.hosted.get(name) ?? []),
       listener,
       limits,
+      strictErrors: endUsers.strictErrors,
       authenticate: withoutClusterUsers(endUsers.authenticate, parts),
     })
     open.push(failure.closeEarly(server))

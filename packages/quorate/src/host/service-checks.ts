@@ -15,6 +15,7 @@ const END_USERS = [
   'tls',
   'stores',
   'limits',
+  'strictErrors',
   'connectionsPerAddressMax',
 ]
 

@@ -102,6 +102,9 @@ it('--all visits each matching failure once, also if it fails again', async () =
   await expect.poll(failed, PATIENT).toHaveLength(401)
   expect(await stores('dismiss orders timer1')).toContain('several failures')
   expect(await stores('dismiss orders timer1 --key a')).toBe('dismissed 1 failure')
+  expect(await stores('retry orders --all --function typo')).toContain(
+    'no failure matched the function "typo"',
+  )
   expect(await stores('retry orders --all')).toBe('retried 400 failures')
   await expect.poll(failed, PATIENT).toHaveLength(400)
   expect(await stores('dismiss orders --all --function note')).toBe('dismissed 399 failures')

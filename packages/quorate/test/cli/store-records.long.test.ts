@@ -195,6 +195,12 @@ it('export of keys names the data that it leaves out', async () => {
   expect(await quorate('export', file)).toMatch(/^0 keys.*stores export notes.*store-plain/s)
 })
 
+it('import of keys names the command for a file of records', async () => {
+  await note('exported').write('text')
+  await quorate('stores export notes --prefix exported', file)
+  expect(await quorate('import', file)).toContain('quorate stores import')
+})
+
 it('records need admin on the store, and each access is in the audit log', async () => {
   const { admin } = store.kv
   const ann = newToken(3_600_000)

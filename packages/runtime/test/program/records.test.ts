@@ -300,7 +300,9 @@ test('a record that cannot migrate keeps its timers, until it is repaired or del
   shard.advance(10)
   expect([shard.query('c'), shard.machine.records.failed.size]).toMatchObject([{ count: 11 }, 2])
   for (const name of ['add', 'cancel', 'removeUnlessUsed'])
-    expect(() => shard.call('a', name)).toThrow('cannot be migrated to version 2')
+    expect(() => shard.call('a', name)).toThrow(
+      /cannot be migrated to version 2.*stores get.*stores put/,
+    )
   expect(() => shard.query('a')).toThrow("(see the hosts' logs)")
   shard.call('b', 'remove')
   expect([...shard.machine.records.failed]).toEqual(['a'])

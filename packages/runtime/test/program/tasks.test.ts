@@ -97,6 +97,8 @@ test.each([true, false])(
     const retry = { type: 'resolve', action: 'retry', id: 't', key: 'k', at: 0 }
     expect(run({ ...retry, at: -1 }, retry, retry)).toEqual([false, keepsWork, false])
     expect(machine.tasks.size).toBe(Number(keepsWork))
+    expect(Object.keys(machine.timersOf('k'))).toEqual([keepsWork ? 't' : '\0quorate.failures'])
+    expect(machine.timers.failures.isEmpty).toBe(keepsWork)
   },
 )
 

@@ -11,6 +11,7 @@ import type { StoreRequest, StoreWelcome } from '../remote/protocol.ts'
 import type { SessionPolicy } from '../remote/session-policy.ts'
 import { USER_LIMIT } from './accounts.ts'
 import type { Account } from './accounts.ts'
+import { isUnintended } from './unintended-errors.ts'
 
 /** Kinds that later releases add are refused until they are listed here. */
 const KINDS: readonly StoreRequest['kind'][] = ['hosts', 'locate', 'commands', 'query', 'stream']
@@ -32,6 +33,7 @@ interface PolicyContext {
   readonly account: Account
   readonly callBytesMax: number
   readonly bytesPerShardMax: number
+  readonly strictErrors: boolean
   /** Ends the connection once its calls have their responses. */
   drain(reason: string): void
 }
@@ -92,12 +94,15 @@ export class EndUserPolicy implements SessionPolicy {
   }
 
   /** The application's refusals pass unchanged. Other errors keep their name and code. */
-  response(response: string): string {
+  response(response: string, isFromCluster: boolean = false): string {
     if (!isErrorResponse(response)) return response
-    const { name, code, details } = (JSON.parse(response) as Required<Response>).error
+    const { error, isBug } = JSON.parse(response) as Response & Pick<Required<Response>, 'error'>
+    const { name, code, details } = error
     const withMessage = (message: string): string =>
       JSON.stringify({ error: { name, message, code } })
     if (details !== undefined) return response
+    if (!(this.#context.strictErrors || isFromCluster || isBug || isUnintended(error)))
+      return response
     if (isBugResponse(response)) return withMessage("the function has failed; see the host's log")
     const isForCaller = code === 'CONFLICT' || CALLER_ERRORS.includes(code as ErrorCode)
     return name !== 'QuorateError' || isForCaller ? response : withMessage(HIDDEN)

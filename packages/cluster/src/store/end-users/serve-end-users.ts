@@ -25,6 +25,12 @@ export interface ServeEndUsersOptions extends Pick<
   readonly authenticate: AuthenticateEndUser
   /** What one user may use of this host. */
   readonly limits?: EndUserLimits | undefined
+  /**
+   * Hides the message of every error whose type suggests a bug, such as `TypeError`, even if a function throws it deliberately.
+   *
+   * @defaultValue `false`
+   */
+  readonly strictErrors?: boolean | undefined
 }
 
 const OPTIONS: OptionNames<ServeEndUsersOptions> = {
@@ -33,6 +39,7 @@ const OPTIONS: OptionNames<ServeEndUsersOptions> = {
   listener: true,
   authenticate: true,
   limits: true,
+  strictErrors: true,
 }
 
 /**
@@ -62,9 +69,11 @@ const OPTIONS: OptionNames<ServeEndUsersOptions> = {
  */
 export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Closeable> {
   checkOptionNames('serveEndUsers', options, OPTIONS)
-  const { cluster, stores, listener, authenticate } = options
+  const { cluster, stores, listener, authenticate, strictErrors = false } = options
   if (typeof authenticate !== 'function')
     throw new QuorateError('INVALID_OPTIONS', 'serveEndUsers: authenticate must be a function')
+  if (typeof strictErrors !== 'boolean')
+    throw new QuorateError('INVALID_OPTIONS', 'serveEndUsers: strictErrors must be true or false')
   const limits = endUserLimits(options.limits)
   const shared = contextOf('serveEndUsers', { cluster, stores, listener })
   const { clock, logger } = shared.host
@@ -81,6 +90,7 @@ export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Clos
         account: accounts.of(client.connection.identity as string),
         callBytesMax: limits.callBytesMax,
         bytesPerShardMax: limits.bytesPerShardMax,
+        strictErrors,
         drain: (reason) => client.drain(reason),
       }),
   }

@@ -18,6 +18,6 @@ export interface SessionPolicy {
   welcome(welcome: StoreWelcome): StoreWelcome
   /** Returns what the client may see. */
   error(error: ReplyError): ReplyError
-  /** Returns what the client may see of a function's response. */
-  response(response: string): string
+  /** Returns what the client may see of a function's response, or of an error of the cluster that takes its place. */
+  response(response: string, isFromCluster?: boolean): string
 }

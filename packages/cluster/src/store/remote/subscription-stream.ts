@@ -97,10 +97,11 @@ export class SubscriptionStream implements StreamHandler {
   #subscribe(id: number, shard: ShardId, query: string): void {
     if (this.#unsent.size - this.#active.size > REFUSALS_MAX) throw tooManyRefusals()
     const { gateway, user, policy, verdicts } = this.#watcher
-    const onResponse = (response: string): void => {
-      this.#unsent.set(id, policy?.response(response) ?? response)
+    const respond = (response: string, isFromCluster: boolean): void => {
+      this.#unsent.set(id, policy?.response(response, isFromCluster) ?? response)
       this.#stream.notify()
     }
+    const onResponse = (response: string): void => respond(response, false)
     // The client continues on another host.
     const onStall = (): void => {
       this.#stream.close()
@@ -109,10 +110,10 @@ export class SubscriptionStream implements StreamHandler {
     const onError = (error: unknown): void => {
       this.#end(id)
       if (isQuorateError(error, 'CLOSED')) onStall()
-      else onResponse(errorResponse(error))
+      else respond(errorResponse(error), true)
     }
     const verdict = verdicts?.get(query) as Target | string
-    if (typeof verdict === 'string') return onResponse(verdict)
+    if (typeof verdict === 'string') return respond(verdict, true)
     try {
       const ends = policy === undefined ? [] : [policy.subscribe(query)]
       this.#active.set(id, { target: verdict, ends })

@@ -23,13 +23,17 @@ export async function endUserOptions(flags: NodeOptions): Promise<EndUsersOption
   if (port === undefined || file === undefined) return undefined
   const exports = await importFile('--end-users-module', resolve(file))
   // The default export holds the exports of a CommonJS module.
-  const { authenticate, limits } = { ...Object(exports['default']), ...exports } as EndUsersOptions
+  const { authenticate, limits, strictErrors } = {
+    ...Object(exports['default']),
+    ...exports,
+  } as EndUsersOptions
   if (typeof authenticate !== 'function')
     throw invalid(`--end-users-module: ${file} must export a function authenticate(token)`)
   return {
     port,
     authenticate,
     limits,
+    strictErrors,
     bind: flags.endUsersBind,
     origins: flags.endUsersOrigins,
     stores: flags.endUsersStores,

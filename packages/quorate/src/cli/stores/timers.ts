@@ -167,6 +167,9 @@ async function resolve(
   printResult(flags, total, () => [
     `${ACTIONS[action].done} ${count} ${count === 1 ? 'failure' : 'failures'}`,
     skipped > 0 ? reason : [],
+    name !== undefined && count + skipped === 0
+      ? `no failure matched the function ${JSON.stringify(name)}; see "quorate stores timers ${store} --failed"`
+      : [],
   ])
 }
 

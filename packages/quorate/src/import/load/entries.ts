@@ -37,6 +37,10 @@ export function compileEntry(options: EntryOptions): (record: SourceRecord) => E
   const keyOf = (options.tuple === true ? compileTupleTemplate : compileTemplate)(options.key)
   const { value: valueField, ttl } = options
   return (record) => {
+    if (valueField === 'value' && isStoreRecord(record))
+      throw new RecordProblem(
+        'it is a record of a custom store: use "quorate stores import STORE FILE"',
+      )
     const name = keyOf(record)
     const key = bytesOf(name, 'key', kvLimits.keyBytesMax)
     if (key.length === 0) throw new RecordProblem('its key would be empty')
@@ -66,6 +70,11 @@ function isEntryLine({ fields }: Pick<SourceRecord, 'fields'>): boolean {
     ['key', 'value', 'version'].every((name) => names.includes(name)) &&
     names.every((name) => known.includes(name))
   )
+}
+
+/** Whether a record is a line that `stores export` has written. */
+function isStoreRecord({ fields }: SourceRecord): boolean {
+  return !('value' in fields) && ['key', 'version', 'state'].every((name) => name in fields)
 }
 
 function bytesOf(given: TextOrBytes, what: string, max: number): Uint8Array {

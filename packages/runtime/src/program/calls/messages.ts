@@ -154,7 +154,12 @@ function isFromPlatform(thrown: unknown): boolean {
     if (isQuorateError(thrown)) return thrown.details['reason'] === 'unfinished'
     const { syscall, requireStack, code } = thrown as Container
     if (syscall !== undefined || requireStack !== undefined) return true
-    return typeof code === 'string' && String(thrown).startsWith(`Error [${code}]`)
+    return (
+      typeof code === 'string' &&
+      String(thrown)
+        .replace(/^(Type|Range)/, '')
+        .startsWith(`Error [${code}]`)
+    )
   } catch {
     return false
   }

@@ -3,8 +3,8 @@ import type { CommandRunner } from '../../batches/command-runner.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
 import { forgetFailure } from './failed-timers.ts'
-import { failureLogIn, isTask } from './stored-timers.ts'
-import type { StoredTimer } from './stored-timers.ts'
+import { FAILURES_ID, failureLogIn, isTask } from './stored-timers.ts'
+import type { StoredTimer, StoredTimers } from './stored-timers.ts'
 
 type Work = StoredTimer | StoredTask
 
@@ -22,13 +22,22 @@ export function resolveFailure(
   const work =
     action === 'retry' && failed.work ? (JSON.parse(failed.work.json) as Work) : undefined
   if (action === 'retry' && (work === undefined || isCopy(runner, work))) return false
+  const emptiesLog = key !== undefined && logsOnly(current, id)
   runner.atomically(false, () =>
     runner.changeTimers(key, (timers) => {
-      forgetFailure(timers, id)
+      if (emptiesLog) delete timers[FAILURES_ID]
+      else forgetFailure(timers, id)
       if (work !== undefined) timers[id] = dueAgain(work, Math.floor(runner.now()))
     }),
   )
   return true
+}
+
+/** Whether the failure log has nothing else. During a batch, a deleted member is still in place. */
+function logsOnly(timers: StoredTimers, id: string): boolean {
+  const { failures = {}, interrupted } = failureLogIn(timers) ?? {}
+  for (const other in failures) if (other !== id && failures[other] !== undefined) return false
+  return interrupted === undefined
 }
 
 /** An import can copy a failed task to a second key, but a shard can run only one task per idempotency key. */
