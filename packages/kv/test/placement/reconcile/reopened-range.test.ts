@@ -10,8 +10,7 @@ test('a reopened range keeps the history check and the liveness probes of its al
   const partitioner = rangeTable({ members: ['a'] })
   const store = storeOf(await new StillHosts('a').store('a', { partitioner }))
   const create = vi.spyOn(store.host, 'createReplica').mockRejectedValue(new Error('not started'))
-  const consensus = raft()
-  const shards = new ShardReplicas(store, { consensus }, { consensus } as never)
+  const shards = new ShardReplicas(store, {}, { consensus: raft() } as never)
   await expect(shards.reopenReplica(0)).rejects.toThrow('not started')
   expect(create.mock.lastCall?.[0].consensus).toMatchObject({
     hasOrderedEpochs: true,

@@ -12,7 +12,7 @@ export const TABLES = ['receipts', 'charges'] as const
 export type Table = (typeof TABLES)[number]
 
 /** The format of a snapshot with the tables, by its format without them. */
-export const FORMAT_WITH_TABLES: Readonly<Record<number, number>> = { 2: 4, 3: 5 }
+const FORMAT_WITH_TABLES: Readonly<Record<number, number>> = { 2: 4, 3: 5 }
 
 /** The first response to a command with an idempotency key. Expiries are whole minutes, in milliseconds since 1970. */
 export type Receipt = readonly [expiresAt: number, digest: string, response: string]
