@@ -2,7 +2,7 @@
 //
 // The host claims the state, which pauses commands; runs the migrations on a copy; and proposes the difference as one
 // batch. The claim is not needed for safety. Without it, a busy group would change before any large migration is uploaded.
-import { QuorateError, backoffMs } from '@quorate/core'
+import { QuorateError, backoffMs, isMember } from '@quorate/core'
 import type { LogIndex, NodeId } from '@quorate/core'
 import { Exclusive } from '../../../time/exclusive.ts'
 import { retry } from '../../../time/retry.ts'
@@ -110,9 +110,12 @@ export class Migrator {
     const nowMs = host.clock.now()
     if (this.#progress[0] !== machine.ledger) this.#progress = [machine.ledger, nowMs]
     const { revision } = machine.requireLedger()
-    const limitMs = host.reachable(migrator)
-      ? CLAIM_MS.reachable
-      : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
+    // A host from which the shard has moved still responds, but can neither finish nor end its claim.
+    const { membership } = this.#context.replica.consensus()
+    const limitMs =
+      host.reachable(migrator) && isMember(membership, migrator)
+        ? CLAIM_MS.reachable
+        : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
     const workMs = machine.tree.bytes / CLAIM_BYTES_PER_MS
     if (nowMs - this.#progress[1] >= limitMs + workMs) this.#expired.add(revision)
     return !this.#expired.has(revision)
