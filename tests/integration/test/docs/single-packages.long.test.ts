@@ -65,7 +65,17 @@ async function expectFailover(hosts: Awaited<ReturnType<typeof startAll>>) {
 
 it("the README's election, swapped to Paxos, replaces a killed leader", async () => {
   const code = blocksOf('README.md', 'ts').find((block) => block.includes('watchLeader'))!
-  await expectFailover(await startAll(code.replaceAll('raft', 'paxos'), ['7001', '7002', '7003']))
+  const hosts = await startAll(code, ['7001', '7002', '7003'])
+  for (const host of hosts) await expect.poll(() => host.output, PATIENT).toMatch(/leads|follows/)
+  for (const [at, name] of ['paxos', 'raft', 'paxos'].entries()) {
+    hosts[at]!.child.stdin.write(`${name}\n`)
+    await expect
+      .poll(() => hosts[at]!.output, PATIENT)
+      .toContain(`swap ${at + 1}: now running ${name}`)
+  }
+  // Only the last line about leadership is current.
+  for (const host of hosts) host.output = host.output.match(/ (leads|follows)/g)!.at(-1)!
+  await expectFailover(hosts)
 })
 
 it('the election guide replaces a killed leader, and replicates the configuration', async () => {
