@@ -258,15 +258,6 @@ export class ByteReader {
     return count
   }
 
-  /** Reads `prefix` if the unread bytes begin with it, and returns whether they do. */
-  skipPrefix(prefix: Uint8Array): boolean {
-    if (prefix.length > this.remaining) return false
-    for (let at = 0; at < prefix.length; at++)
-      if (this.#bytes[this.#at + at] !== prefix[at]) return false
-    this.#at += prefix.length
-    return true
-  }
-
   /** Reads `count` bytes as a view of the buffer, without copying. */
   raw(count: number): Uint8Array {
     const at = this.#take(count)

@@ -265,7 +265,7 @@ test.each([undefined, true])('only strictErrors hides deliberate messages: %s', 
 test('the failures of all stores share a quarter of the quota', () =>
   simulated(
     async (cluster) => ({
-      quota: (cluster as Cluster & { localSets: LocalSets }).localSets.quota,
+      quota: (cluster as unknown as { localSets: LocalSets }).localSets.quota,
       stores: ['one', 'two'].map((name) =>
         hostStore(cluster, defineStore({ name, shards: 2, perKey: {}, commands: { touch() {} } })),
       ),
@@ -302,6 +302,8 @@ test('a client keeps working while hosts begin to name users one at a time', () 
       start: (context, accept) =>
         inner.start(context, (connection) => accept(Object.assign(connection, { userName }))),
       close: () => inner.close(),
+      status: 'open',
+      [Symbol.asyncDispose]: () => inner.close(),
     }
     await serveStores({ cluster, stores: [hostStore(cluster, notes)], listener })
   }

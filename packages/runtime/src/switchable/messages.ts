@@ -1,23 +1,16 @@
 // The messages of `switchable`, and their codec. Until a replica sees a seal, it sends the messages of
 // its first algorithm unchanged.
 import {
+  ByteReader,
   QuorateError,
   assertNever,
   decode,
   membershipCodec,
   snapshotMetaCodec,
 } from '@quorate/core'
-import type {
-  ByteReader,
-  ByteWriter,
-  Codec,
-  Entry,
-  LogIndex,
-  Membership,
-  SnapshotMeta,
-} from '@quorate/core'
+import type { ByteWriter, Codec, Entry, LogIndex, Membership, SnapshotMeta } from '@quorate/core'
 import { readEntries, writeEntries } from '@quorate/core/algorithm'
-import { MARK, algorithmOf, eraCodec } from './era.ts'
+import { MARK, algorithmOf, eraCodec, isMarked } from './era.ts'
 import type { Algorithm, Algorithms, Era } from './era.ts'
 
 /** A message of the era's algorithm. */
@@ -108,8 +101,15 @@ export function messageCodec(algorithms: Algorithms): Codec<unknown> {
       writer.varint(m.era)
       writeBody(writer, m, algorithms)
     },
-    read: (reader) =>
-      reader.skipPrefix(MARK) ? readMessage(reader, algorithms) : algorithms[0].codec.read(reader),
+    read(outer) {
+      const bytes = outer.raw(outer.remaining)
+      if (!isMarked(bytes)) return decode(algorithms[0].codec, bytes)
+      const reader = new ByteReader(bytes)
+      while (reader.offset < MARK.length) reader.uint8()
+      const m = readMessage(reader, algorithms)
+      reader.end()
+      return m
+    },
   }
 }
 
