@@ -23,7 +23,7 @@ class BuiltIn {
   #enumerableCount = -1
   #hasSameValues = (): boolean => false
   /** Nine in ten objects are methods without members, which have a cheaper comparison. */
-  isBare = false
+  #isBare = false
 
   constructor(object: object, name: string) {
     this.#object = object
@@ -58,7 +58,7 @@ class BuiltIn {
   #save(): void {
     const object = this.#object
     this.#enumerableCount = -1
-    this.isBare = false
+    this.#isBare = false
     this.#properties.clear()
     const values = new Map<string, unknown>()
     for (const key of ownKeys(object)) {
@@ -70,14 +70,14 @@ class BuiltIn {
       if (property.writable && typeof key === 'string') values.set(key, property.value)
     }
     this.#prototype = getPrototypeOf(object)
-    this.isBare = values.size === 0 && !('prototype' in object) && isBareMethod(object)
-    if (!this.isBare) this.#hasSameValues = comparisonOf(object as Container, values)
+    this.#isBare = values.size === 0 && !('prototype' in object) && isBareMethod(object)
+    if (!this.#isBare) this.#hasSameValues = comparisonOf(object as Container, values)
     this.#enumerableCount = keys(object).length
   }
 
   #isUnchanged(): boolean {
     const object = this.#object
-    if (this.isBare) return isBareMethod(object)
+    if (this.#isBare) return isBareMethod(object)
     const isSame = keys(object).length === this.#enumerableCount && this.#hasSameValues()
     return isSame && getPrototypeOf(object) === this.#prototype
   }
@@ -96,9 +96,8 @@ let series: 'none' | 'begun' | 'unchecked' = 'none'
 export function guardingBuiltIns<T>(call: () => T, isRepeatable: boolean = false): T {
   if (series === 'unchecked') return call()
   catalog ??= newCatalog()
-  const isDeferred = series === 'begun' && isRepeatable
-  for (const one of catalog.values()) if (!isDeferred || !one.isBare) one.accept()
-  if (isDeferred) {
+  for (const one of catalog.values()) one.accept()
+  if (series === 'begun' && isRepeatable) {
     series = 'unchecked'
     return call()
   }

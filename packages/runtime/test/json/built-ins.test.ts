@@ -1,6 +1,6 @@
 // No key from a caller makes a command, timer, query or migration change a built-in object.
 import { expect, test } from 'vitest'
-import { guardingBuiltIns } from '../../src/json/built-ins.ts'
+import { beginSeries, endSeries, guardingBuiltIns } from '../../src/json/built-ins.ts'
 import { Batch } from '../../src/program/batches/batch.ts'
 import type { ProgramContext } from '../../src/program/replica/context.ts'
 import { encodeEntry } from '../../src/program/state/entries.ts'
@@ -133,6 +133,17 @@ test('a polyfill that the application installs between calls stays', async ({ on
   Object.defineProperty(Number, 'defined', { value: () => 1, configurable: true })
   machine.answer({ name: 'set', args: ['count.constructor.mark'] })
   expect(['assigned', 'defined', 'mark'].map((key) => key in Number)).toEqual([true, true, false])
+})
+
+test('a property that the application adds to a method between batches stays', ({
+  onTestFinished,
+}) => {
+  onTestFinished(() => void Reflect.deleteProperty(Array.of, 'own'))
+  guardingBuiltIns(() => 1)
+  Object.assign(Array.of, { own: true })
+  beginSeries()
+  guardingBuiltIns(() => 1, true)
+  expect([endSeries(false), 'own' in Array.of]).toEqual([false, true])
 })
 
 const PATH = 'count.constructor.mark'
