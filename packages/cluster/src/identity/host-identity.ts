@@ -515,7 +515,7 @@ export class HostIdentity implements KvIdentity {
   /** An empty disk first learns from a peer which placement and algorithm the store was created with. */
   #decide(): Decision {
     if (this.record.state !== 'new') return decideStart(this.#facts())
-    const { own, peers, legacy } = this.#facts()
+    const { own, peers, legacy, hasWaited } = this.#facts()
     const witness = peers.find(
       (peer) => isEstablished(peer.record) && relationOf(own, peer) !== 'unrelated',
     )
@@ -529,12 +529,13 @@ export class HostIdentity implements KvIdentity {
       this.#exchange.broadcast()
     const decision = decideStart(this.#facts())
     // Only `rejoin` starts without a peer. An unmanaged store has no shard map that would correct the owners later.
-    // A managed store may have changed its algorithm, and its replicas must be created with the initial one.
+    // A managed store may have changed its algorithm, and its replicas must be created with the initial one. That wait
+    // is brief, because `rejoin` must be stored before the next start, which may lack the option.
     const isUninformed = known === undefined && legacy.length === 0
     const waits =
       decision.action === 'rejoin' &&
       isUninformed &&
-      (own.options.managed ? this.consensus.algorithms : this.#earlierPlacement())
+      (own.options.managed ? this.consensus.algorithms && !hasWaited : this.#earlierPlacement())
     return waits ? WAIT_FOR_OWNERS : decision
   }
 
