@@ -12,9 +12,11 @@ import type { Job } from './task-releases.ts'
 import { TASK_HOSTS, TaskSchedule, checkJobs } from './task-schedule.ts'
 
 const TIMING = { electionTimeoutMs: 1_500, heartbeatIntervalMs: 500 }
+/** Seeds in which a shard moves away from the host that is migrating it. */
+const MOVED_MIGRATOR: Record<string, number> = { raft: 177, paxos: 78 }
 
 describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
-  test.each(seedsOf('TASK_SEEDS', 200))(
+  test.each([...new Set([...seedsOf('TASK_SEEDS', 200), MOVED_MIGRATOR[consensus.name]!])])(
     'on simulated hosts, each task has exactly one outcome (SOAK_SEED=%i)',
     async (seed) => {
       const { driver, finish } = await simulatedHosts({
