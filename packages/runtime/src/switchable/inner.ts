@@ -55,7 +55,7 @@ function sealAfter(
   r: SwitchState,
   { append, truncateFrom = Infinity, snapshot }: WriteBatch,
 ): Era | undefined {
-  const entry = append.some(isSeal) ? append.findLast(isSeal) : undefined
+  const entry = append.findLast(isSeal)
   if (entry !== undefined && entry.index > r.era.index) return eraAfter(r.era, entry)
   if (r.seal === undefined) return undefined
   // No snapshot of an era includes its committed seal, so a snapshot at this index has another entry.
