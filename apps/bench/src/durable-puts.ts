@@ -2,7 +2,7 @@
 //
 //   bench durable-puts [--peers pipeline,zookeeper,nats,etcd] [--shards auto,16] [--consensus raft,paxos]
 //                      [--clients 1,64,256] [--connections 1] [--seconds 0.8] [--rounds 7] [--warm-up 12]
-//                      [--dir DIRECTORY] [--port 17400] [--record NAME]
+//                      [--baseline CHECKOUT] [--dir DIRECTORY] [--port 17400] [--record NAME]
 import { parseArgs } from 'node:util'
 import {
   compare,
@@ -23,16 +23,18 @@ const { values } = parseArgs({
     ...comparisonOptions,
     consensus: { type: 'string', default: 'raft,paxos' },
     peers: { type: 'string', default: 'zookeeper,nats,etcd' },
+    baseline: { type: 'string' },
     member: { type: 'string' },
   },
 })
 
 function peerCluster(name: string): StartCluster<MeasuredStore>[] {
+  if (name === 'none') return []
   if (name === 'pipeline') return [startPipeline]
   if (name === 'zookeeper') return ifInstalled(hasZooKeeper(), 'zookeeper', startZooKeeper)
   if (name === 'nats') return ifInstalled(hasNats(), 'nats-server', startNats)
   if (name === 'etcd') return etcdCluster()
-  throw new Error(`--peers must name pipeline, zookeeper, nats or etcd, got "${name}"`)
+  throw new Error(`--peers must name pipeline, zookeeper, nats, etcd or none, got "${name}"`)
 }
 
 if (values.member === undefined) {

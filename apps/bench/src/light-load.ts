@@ -1,7 +1,7 @@
 // Latency as a small service sees it: fresh hosts without a warm-up, and one call at a time with pauses, beside etcd.
 //
 //   bench light-load [--rounds 10] [--calls 30] [--shards auto,16] [--consensus raft] [--dir DIRECTORY] [--port 17400]
-//                    [--baseline CLI]
+//                    [--baseline CHECKOUT]
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { checkInteger } from '@quorate/core'
@@ -13,7 +13,6 @@ import {
   quorateClusters,
 } from './durable-puts/compare.ts'
 import type { ReadableStore } from './durable-puts/etcd.ts'
-import { startQuorate } from './durable-puts/quorate.ts'
 import { median, record, round } from './record.ts'
 import { alternate, ratio, withStores } from './slices.ts'
 
@@ -60,13 +59,6 @@ function byRound(all: readonly Latencies[]): Latencies[] {
 }
 
 const clusters = [...quorateClusters(values), ...etcdCluster()]
-const cli = values.baseline
-if (cli !== undefined) {
-  clusters.push(async (directory, port) => ({
-    ...(await startQuorate(directory, port, { consensus: 'raft', shards: 'auto', cli })),
-    name: 'baseline (raft, auto shards)',
-  }))
-}
 await withStores(onPorts(clusters, Number(values.port)), values.dir, async (stores) => {
   await sleep(SETTLE_MS)
   const times = await alternate(stores, rounds * calls, putAndGet)

@@ -6,7 +6,7 @@ import type { MeasuredStore, ReadableStore } from './etcd.ts'
 import { hasEtcd, startEtcd } from './etcd.ts'
 import type { LoopResult, Put } from './load.ts'
 import { closedLoop } from './load.ts'
-import { startQuorate } from './quorate.ts'
+import { startBaseline, startQuorate } from './quorate.ts'
 
 /** The size of each value. */
 export const VALUE_BYTES = 256
@@ -48,18 +48,25 @@ export type StartCluster<Store> = (
   connections: number,
 ) => Promise<Store>
 
-/** Quorate with each of the listed algorithms and shard counts. */
+/** Quorate with each of the listed algorithms and shard counts, each followed by the same cluster of the `baseline` checkout. */
 export function quorateClusters(
-  values: Pick<Values, 'consensus' | 'shards'>,
+  values: Pick<Values, 'consensus' | 'shards'> & { readonly baseline?: string },
 ): StartCluster<ReadableStore>[] {
+  const { baseline } = values
+  const builds =
+    baseline === undefined
+      ? [startQuorate]
+      : [startQuorate, startBaseline.bind(undefined, baseline)]
   const layouts = values.shards
     .split(',')
     .map((shards) => (shards === 'auto' ? shards : Number(shards)))
   return values.consensus.split(',').flatMap((consensus) =>
-    layouts.map(
-      (shards): StartCluster<ReadableStore> =>
-        (directory, port, connections) =>
-          startQuorate(directory, port, { consensus, shards, connections }),
+    layouts.flatMap((shards) =>
+      builds.map(
+        (start): StartCluster<ReadableStore> =>
+          (directory, port, connections) =>
+            start(directory, port, { consensus, shards, connections }),
+      ),
     ),
   )
 }
@@ -136,7 +143,7 @@ export async function warmUp(
   await load(operation, 1, seconds / 6)
 }
 
-/** A row for each peer, and one for each pair of a Quorate cluster and a peer. Paxos is also paired with Raft. */
+/** A row for each peer, and one for each pair of a Quorate cluster and a peer. Paxos is also paired with Raft, and a baseline only with the same setup. */
 export function rowsOf(
   stores: readonly MeasuredStore[],
   slices: readonly LoopResult[][],
@@ -148,7 +155,11 @@ export function rowsOf(
     const onRaft = sides.filter(
       (other) => other !== side && other.store === store.replace('paxos', 'raft'),
     )
-    const bases = [...peers, ...onRaft]
+    const comparable = peers.filter(
+      (peer) =>
+        !peer.store.startsWith('baseline') || peer.store === store.replace('quorate', 'baseline'),
+    )
+    const bases = [...comparable, ...onRaft]
     if (bases.length === 0 || peers.includes(side)) return [{ store, ...summarise(own, undefined) }]
     return bases.map((peer) => ({ store, ...summarise(own, peer.own), ratioTo: peer.store }))
   })

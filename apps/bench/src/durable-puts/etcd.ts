@@ -23,7 +23,7 @@ export interface MeasuredStore {
 /** A store that answers reads too. */
 export interface ReadableStore extends MeasuredStore {
   /** A linearizable get; resolves with bytes that contain the value. */
-  get(key: string): Promise<Uint8Array | undefined>
+  get(key: string, client?: number): Promise<Uint8Array | undefined>
 }
 
 /** Whether etcd is installed (Debian packages `etcd-server` and `etcd-client`). */
@@ -106,7 +106,12 @@ export async function startEtcd(
       sessions,
       put: (key, value, at = 0) =>
         grpcPut(sessions[at % connections] as ClientHttp2Session, key, value),
-      get: (key) => grpcCall(session, 'etcdserverpb.KV/Range', field(1, Buffer.from(key))),
+      get: (key, at = 0) =>
+        grpcCall(
+          sessions[at % connections] as ClientHttp2Session,
+          'etcdserverpb.KV/Range',
+          field(1, Buffer.from(key)),
+        ),
       async stop() {
         for (const each of sessions) each.destroy()
         await stopAll()

@@ -3,7 +3,8 @@
 import type { ChildProcess } from 'node:child_process'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { fileURLToPath } from 'node:url'
+import { resolve } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
@@ -82,11 +83,33 @@ export interface MeasuredHosts extends ReadableStore {
   readonly clients: readonly KvClient[]
 }
 
+/** The functions of a build that create a client. */
+interface ClientLibrary {
+  readonly connect: typeof connect
+  readonly webSocketDialer: typeof webSocketDialer
+}
+
+/** Starts a cluster with the hosts and the client of another built checkout. */
+export async function startBaseline(
+  checkout: string,
+  directory: string,
+  port: number,
+  options: QuorateSetup,
+): Promise<MeasuredHosts> {
+  const load = (name: string): Promise<object> =>
+    import(pathToFileURL(resolve(checkout, 'packages', name, 'dist/index.js')).href)
+  const library = { ...(await load('transport-ws')), ...(await load('kv')) } as ClientLibrary
+  const cli = resolve(checkout, 'packages/quorate/bin/quorate.mjs')
+  const hosts = await startQuorate(directory, port, { ...options, cli }, library)
+  return { ...hosts, name: hosts.name.replace('quorate', 'baseline') }
+}
+
 /** Starts a cluster with its data below `directory`, ports from `port`. */
 export async function startQuorate(
   directory: string,
   port: number,
   options: QuorateSetup,
+  library: ClientLibrary = { connect, webSocketDialer },
 ): Promise<MeasuredHosts> {
   const children = HOSTS.map((_, at) => forkQuorate(directory, port, at, options))
   try {
@@ -94,7 +117,12 @@ export async function startQuorate(
     const { connections = 1 } = options
     const clients: KvClient[] = []
     while (clients.length < connections)
-      clients.push(await connect({ addresses: quorateAddresses(port), dialer: webSocketDialer() }))
+      clients.push(
+        await library.connect({
+          addresses: quorateAddresses(port),
+          dialer: library.webSocketDialer(),
+        }),
+      )
     const client = clients[0] as KvClient
     await client.put('bench/warm', 'up', { timeoutMs: 20_000 })
     return {
@@ -103,7 +131,7 @@ export async function startQuorate(
       clients,
       pids: children.map(({ pid }) => pid as number),
       put: (key, value, at = 0) => (clients[at % connections] as KvClient).put(key, value),
-      get: async (key) => (await client.get(key))?.value,
+      get: async (key, at = 0) => (await (clients[at % connections] as KvClient).get(key))?.value,
       async stop() {
         await Promise.all(clients.map((each) => each.close()))
         // A killed process writes no profile.
