@@ -8,7 +8,9 @@ import {
   compare,
   comparisonOptions,
   etcdCluster,
+  etcdWithOwnClient,
   ifInstalled,
+  putsOf,
   quorateClusters,
 } from './durable-puts/compare.ts'
 import type { StartCluster } from './durable-puts/compare.ts'
@@ -33,13 +35,16 @@ function peerCluster(name: string): StartCluster<MeasuredStore>[] {
   if (name === 'pipeline') return [startPipeline]
   if (name === 'zookeeper') return ifInstalled(hasZooKeeper(), 'zookeeper', startZooKeeper)
   if (name === 'nats') return ifInstalled(hasNats(), 'nats-server', startNats)
-  if (name === 'etcd') return etcdCluster()
-  throw new Error(`--peers must name pipeline, zookeeper, nats, etcd or none, got "${name}"`)
+  if (name === 'etcd') return etcdWithOwnClient()
+  if (name === 'etcd-node') return etcdCluster()
+  throw new Error(
+    `--peers must name pipeline, zookeeper, nats, etcd, etcd-node or none, got "${name}"`,
+  )
 }
 
 if (values.member === undefined) {
   const clusters = [...quorateClusters(values), ...values.peers.split(',').flatMap(peerCluster)]
-  await compare('durable-puts', values, clusters, (store) => store.put)
+  await compare('durable-puts', values, clusters, putsOf)
 } else {
   await runMember(JSON.parse(values.member) as PipelineMember)
 }

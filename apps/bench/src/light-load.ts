@@ -6,13 +6,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { checkInteger } from '@quorate/core'
 import {
-  VALUE_BYTES,
   clusterOptions,
-  etcdCluster,
+  etcdWithOwnClient,
   onPorts,
   quorateClusters,
 } from './durable-puts/compare.ts'
 import type { ReadableStore } from './durable-puts/etcd.ts'
+import type { Call } from './durable-puts/load.ts'
+import { VALUE_BYTES } from './durable-puts/load.ts'
 import { median, record, round } from './record.ts'
 import { alternate, ratio, withStores } from './slices.ts'
 
@@ -33,20 +34,21 @@ const value = new Uint8Array(VALUE_BYTES)
 let keys = 0
 
 /** In milliseconds. */
-type Latencies = Record<'put' | 'get', number>
+type Latencies = Record<Call, number>
 
-async function timeAfterPause(call: () => Promise<unknown>): Promise<number> {
+async function timeAfterPause(store: ReadableStore, call: Call, key: string): Promise<number> {
   await sleep(PAUSE_MS)
+  if (store.generator !== undefined) return store.generator.time(call, key)
   const before = performance.now()
-  await call()
+  await (call === 'put' ? store.put(key, value) : store.get(key))
   return performance.now() - before
 }
 
 async function putAndGet(store: ReadableStore): Promise<Latencies> {
   const key = `bench/light/${keys++}`
   return {
-    put: await timeAfterPause(() => store.put(key, value)),
-    get: await timeAfterPause(() => store.get(key)),
+    put: await timeAfterPause(store, 'put', key),
+    get: await timeAfterPause(store, 'get', key),
   }
 }
 
@@ -58,7 +60,7 @@ function byRound(all: readonly Latencies[]): Latencies[] {
   return Array.from({ length: rounds }, (_, at) => medians(all.slice(at * calls, (at + 1) * calls)))
 }
 
-const clusters = [...quorateClusters(values), ...etcdCluster()]
+const clusters = [...quorateClusters(values), ...etcdWithOwnClient()]
 await withStores(onPorts(clusters, Number(values.port)), values.dir, async (stores) => {
   await sleep(SETTLE_MS)
   const times = await alternate(stores, rounds * calls, putAndGet)

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
-import { hasEtcd, startEtcd } from './durable-puts/etcd.ts'
+import { etcdVersion, hasEtcd, startEtcd } from './durable-puts/etcd.ts'
 import { closedLoop } from './durable-puts/load.ts'
 import type { LoopResult } from './durable-puts/load.ts'
 import { quorateAddresses, startQuorate } from './durable-puts/quorate.ts'
@@ -96,15 +96,15 @@ for (let turn = 0; turn < Number(values.rounds); turn++) {
   quorate.push(await measure(ours))
   if (withEtcd) etcd.push(await measure(theirs))
 }
-const rows = Object.entries({ quorate, etcd })
-  .filter(([, runs]) => runs.length > 0)
-  .flatMap(([store, runs]) =>
-    (['warm', 'cold'] as const).map((state) => ({
-      store,
-      state,
-      p50Ms: round(median(runs.map((run) => run[state].p50Ms))),
-      p99Ms: round(median(runs.map((run) => run[state].p99Ms))),
-    })),
-  )
+const sides = new Map([['quorate', quorate]])
+if (withEtcd) sides.set(`etcd ${etcdVersion()} (Node client)`, etcd)
+const rows = [...sides].flatMap(([store, runs]) =>
+  (['warm', 'cold'] as const).map((state) => ({
+    store,
+    state,
+    p50Ms: round(median(runs.map((run) => run[state].p50Ms))),
+    p99Ms: round(median(runs.map((run) => run[state].p99Ms))),
+  })),
+)
 console.table(rows)
 record('locks', { consensus: values.consensus, rounds: quorate.length, rows })

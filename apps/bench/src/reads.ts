@@ -3,12 +3,12 @@
 //   bench reads [--peers etcd] [the other options of durable-puts]
 import { parseArgs } from 'node:util'
 import {
-  VALUE_BYTES,
   compare,
   comparisonOptions,
-  etcdCluster,
+  etcdWithOwnClient,
   quorateClusters,
 } from './durable-puts/compare.ts'
+import { VALUE_BYTES, timedLoop } from './durable-puts/load.ts'
 
 const { values } = parseArgs({
   options: {
@@ -19,14 +19,16 @@ const { values } = parseArgs({
 })
 if (!['etcd', 'none'].includes(values.peers))
   throw new Error(`--peers must be etcd or none, got "${values.peers}"`)
-const peers = values.peers === 'etcd' ? etcdCluster() : []
+const peers = values.peers === 'etcd' ? etcdWithOwnClient() : []
 const keys = Array.from({ length: 1_000 }, (_, at) => `bench/read/${at}`)
 
 await compare('reads', values, [...quorateClusters(values), ...peers], async (store) => {
   await Promise.all(keys.map((key) => store.put(key, new Uint8Array(VALUE_BYTES))))
   let next = 0
-  return async (_key, _value, client) => {
+  const get = async (client: number): Promise<void> => {
     const answer = await store.get(keys[next++ % keys.length] as string, client)
     if ((answer?.length ?? 0) < VALUE_BYTES) throw new Error(`${store.name} has returned no value`)
   }
+  return (clients, seconds) =>
+    store.generator?.loop('get', clients, seconds) ?? timedLoop(get, clients, seconds)
 })

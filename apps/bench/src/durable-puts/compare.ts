@@ -2,14 +2,13 @@
 import { record } from '../record.ts'
 import { alternate, summarise, withStores } from '../slices.ts'
 import type { Start } from '../slices.ts'
+import { hasEtcdLoad, startEtcdWithGoClient } from './etcd-load.ts'
 import type { MeasuredStore, ReadableStore } from './etcd.ts'
 import { hasEtcd, startEtcd } from './etcd.ts'
-import type { LoopResult, Put } from './load.ts'
-import { closedLoop } from './load.ts'
+import type { Load, LoopResult } from './load.ts'
+import { VALUE_BYTES, closedLoop } from './load.ts'
 import { startBaseline, startQuorate } from './quorate.ts'
 
-/** The size of each value. */
-export const VALUE_BYTES = 256
 /** With a native server, only the client has code to compile. */
 const NATIVE_WARM_UP_SECONDS = 3
 const PORTS_PER_CLUSTER = 30
@@ -77,9 +76,19 @@ export function ifInstalled<Peer>(isInstalled: boolean, packages: string, peer: 
   return isInstalled ? [peer] : []
 }
 
-/** etcd, if it is installed. */
+/** etcd with the Node client, if it is installed. */
 export function etcdCluster(): (typeof startEtcd)[] {
   return ifInstalled(hasEtcd(), 'etcd-server and etcd-client', startEtcd)
+}
+
+/** etcd with its own client, or with a warning and the Node client if the load generator is missing. */
+export function etcdWithOwnClient(): StartCluster<ReadableStore>[] {
+  if (!hasEtcd()) return etcdCluster()
+  if (hasEtcdLoad()) return [startEtcdWithGoClient]
+  console.error(
+    'etcd runs with the slower Node client: build etcd-load, as apps/bench/README.md describes',
+  )
+  return [startEtcd]
 }
 
 /** Gives each cluster its own ports. */
@@ -93,12 +102,12 @@ export function onPorts<Store>(
   )
 }
 
-/** Runs the operation that `prepare` returns on each store, then prints and records the results. */
+/** Runs the load that `prepare` returns on each store, then prints and records the results. */
 export function compare<Store extends MeasuredStore>(
   suite: string,
   values: Values,
   clusters: readonly StartCluster<Store>[],
-  prepare: (store: Store) => Put | Promise<Put>,
+  prepare: (store: Store) => Load | Promise<Load>,
 ): Promise<void> {
   const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)]
   const [warmUpSeconds, connections] = [Number(values['warm-up']), Number(values.connections)]
@@ -106,17 +115,15 @@ export function compare<Store extends MeasuredStore>(
     onPorts(clusters, Number(values.port), connections),
     values.dir,
     async (stores) => {
-      const operations: Put[] = []
+      const loads: Load[] = []
       for (const store of stores) {
-        const operation = await prepare(store)
-        await warmUp(store, operation, warmUpSeconds)
-        operations.push(operation)
+        const load = await prepare(store)
+        await warmUp(store, load, warmUpSeconds)
+        loads.push(load)
       }
       const rows: object[] = []
       for (const clients of values.clients.split(',').map(Number)) {
-        const slices = await alternate(operations, rounds, (operation) =>
-          load(operation, clients, seconds),
-        )
+        const slices = await alternate(loads, rounds, (load) => load(clients, seconds))
         rows.push(...rowsOf(stores, slices))
       }
       console.table(rows)
@@ -133,14 +140,10 @@ export function compare<Store extends MeasuredStore>(
 }
 
 /** Without it, the first rows measure the compiler, which shares the cores with the hosts. */
-export async function warmUp(
-  store: MeasuredStore,
-  operation: Put,
-  secondsMax: number,
-): Promise<void> {
+export async function warmUp(store: MeasuredStore, load: Load, secondsMax: number): Promise<void> {
   const seconds = store.isNative ? Math.min(secondsMax, NATIVE_WARM_UP_SECONDS) : secondsMax
-  await load(operation, 64, seconds)
-  await load(operation, 1, seconds / 6)
+  await load(64, seconds)
+  await load(1, seconds / 6)
 }
 
 /** A row for each peer, and one for each pair of a Quorate cluster and a peer. Paxos is also paired with Raft, and a baseline only with the same setup. */
@@ -165,11 +168,9 @@ export function rowsOf(
   })
 }
 
-function load(operation: Put, clients: number, seconds: number): Promise<LoopResult> {
-  return closedLoop(operation, {
-    clients,
-    seconds,
-    valueBytes: VALUE_BYTES,
-    label: String(clients),
-  })
+/** Puts by the store's load generator, or else by this process. */
+export function putsOf({ generator, put }: MeasuredStore): Load {
+  return (clients, seconds) =>
+    generator?.loop('put', clients, seconds) ??
+    closedLoop(put, { clients, seconds, valueBytes: VALUE_BYTES, label: String(clients) })
 }

@@ -1,12 +1,11 @@
-// Three members of etcd on loopback, and the leanest client that Node can be: gRPC's put by hand on
-// one HTTP/2 session to the leader, so that the client is not what is measured.
+// Three members of etcd on loopback, and a minimal Node client: gRPC by hand on HTTP/2 sessions to the leader.
 import type { ChildProcess } from 'node:child_process'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'
 import { connect, constants } from 'node:http2'
 import { join } from 'node:path'
-import type { Put } from './load.ts'
+import type { LoadGenerator, Put } from './load.ts'
 
 /** A store that runs for a measurement. */
 export interface MeasuredStore {
@@ -16,6 +15,8 @@ export interface MeasuredStore {
   readonly isNative?: boolean
   /** Puts one key, durably. */
   readonly put: Put
+  /** Makes the measured calls instead of this process. */
+  readonly generator?: LoadGenerator
   /** Stops every process. */
   stop(): Promise<void>
 }
@@ -98,7 +99,7 @@ export async function startEtcd(
     await Promise.all(sessions.map((each) => once(each, 'connect')))
     const session = sessions[0] as ClientHttp2Session
     return {
-      name: `etcd ${etcdVersion()}`,
+      name: `etcd ${etcdVersion()} (Node client)`,
       isNative: true,
       leader,
       pids: children.map(({ pid }) => pid as number),
@@ -177,13 +178,16 @@ export function grpcCall(
     })
     const chunks: Buffer[] = []
     stream.on('data', (chunk: Buffer) => chunks.push(chunk))
+    // An error may come in the headers alone, without trailers.
+    const onClose = (): void => reject(new Error('etcd gave no result'))
     stream.on('trailers', (trailers) => {
+      // Creating an error for every call would slow the client down.
+      stream.off('close', onClose)
       if (trailers['grpc-status'] === '0') resolve(Buffer.concat(chunks).subarray(5))
       else reject(new Error(`etcd refused: ${String(trailers['grpc-message'])}`))
     })
     stream.on('error', reject)
-    // An error may come in the headers alone, without trailers.
-    stream.on('close', () => reject(new Error('etcd gave no result')))
+    stream.on('close', onClose)
     stream.end(Buffer.concat([prefix, message]))
   })
 }

@@ -1,6 +1,9 @@
 // A closed loop of clients, each with one durable put under way, and the distribution of how long
 // each took: the same loop for every store that is measured.
 
+/** The size of each value. */
+export const VALUE_BYTES = 256
+
 /** Puts one key, for the client of that number. */
 export type Put = (key: string, value: Uint8Array, client?: number) => Promise<unknown>
 
@@ -13,6 +16,20 @@ export interface LoopResult {
   readonly p50Ms: number
   /** Milliseconds that 99 of 100 puts stayed below. */
   readonly p99Ms: number
+}
+
+/** The calls that stores are compared by. */
+export type Call = 'put' | 'get'
+
+/** Runs one slice of a load on a store. */
+export type Load = (clients: number, seconds: number) => Promise<LoopResult>
+
+/** Another process that makes and times the calls of a store. */
+export interface LoadGenerator {
+  /** Runs one slice, counted as {@link timedLoop} counts. */
+  loop(call: Call, clients: number, seconds: number): Promise<LoopResult>
+  /** Makes one call, and returns its milliseconds. */
+  time(call: Call, key: string): Promise<number>
 }
 
 /** A {@link timedLoop} of puts, each client on 1,000 keys of its own. */

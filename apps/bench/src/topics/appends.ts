@@ -1,7 +1,7 @@
 // Appends to one partition, beside a NATS JetStream stream with three replicas and the bare disk, in alternating slices.
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { ifInstalled, onPorts, rowsOf, warmUp } from '../durable-puts/compare.ts'
+import { ifInstalled, onPorts, putsOf, rowsOf, warmUp } from '../durable-puts/compare.ts'
 import type { MeasuredStore } from '../durable-puts/etcd.ts'
 import { closedLoop } from '../durable-puts/load.ts'
 import { hasNats, startNatsStream } from '../durable-puts/nats.ts'
@@ -40,7 +40,7 @@ export async function compareAppends(
   const starts = [startTopic, ...ifInstalled(hasNats(), 'nats-server', startNatsStream), openFile]
   const rows: object[] = []
   await withStores(onPorts(starts, port), directory, async (stores) => {
-    for (const store of stores) await warmUp(store, store.put, settings.warmUp)
+    for (const store of stores) await warmUp(store, putsOf(store), settings.warmUp)
     for (const { clients, valueBytes } of LOADS) {
       const slices = await alternate(stores, rounds, ({ put }) =>
         closedLoop(put, { clients, valueBytes, seconds, label: 'topics' }),
