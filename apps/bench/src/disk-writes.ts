@@ -2,13 +2,14 @@
 // random puts beside a store in memory. It needs a build. The second row needs Linux.
 //
 //   bench disk-writes [--rows small,large,rate] [--seconds 10] [--cache-bytes 4194304] [--dir DIRECTORY]
+//                     [--keys 1000000] [--values 2000]
 import { createCipheriv } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { createRandom } from '@quorate/core'
+import { checkInteger, createRandom } from '@quorate/core'
 import type { HostedKv, KvDatabase } from '@quorate/kv'
 import { ClassicLevel } from 'classic-level'
 import { openStore } from 'quorate'
@@ -22,11 +23,15 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     rows: { type: 'string', default: 'small,large,rate' },
+    keys: { type: 'string', default: '1000000' },
+    values: { type: 'string', default: '2000' },
     seconds: { type: 'string', default: '10' },
     'cache-bytes': { type: 'string', default: '4194304' },
     dir: { type: 'string', default: tmpdir() },
   },
 })
+const smallKeys = checkInteger('--keys', Number(values.keys), 100_001)
+const largeValues = checkInteger('--values', Number(values.values), 1)
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const random = createRandom(seed)
 const noise = createCipheriv('aes-128-ctr', Buffer.alloc(16, seed), Buffer.alloc(16))
@@ -86,7 +91,7 @@ async function small(data: string): Promise<object> {
   const bytesPerPut: Record<number, number> = {}
   for (const [from, keys] of [
     [0, 100_000],
-    [100_000, 1_000_000],
+    [100_000, smallKeys],
   ] as const) {
     await fill(store.kv, from, keys, 64 - KEY_BYTES)
     const put = (): Promise<unknown> =>
@@ -99,7 +104,7 @@ async function small(data: string): Promise<object> {
   return { bytesPerPut }
 }
 
-/** All bytes that a host writes, log included, in multiples of the 100 kB values put after the first 200 MB. */
+/** All bytes that a host writes, log included, in multiples of the 100 kB values put after the first `--values`. */
 async function large(data: string): Promise<object> {
   await using store = await openStore({ data, state: 'disk' })
   const written = (): number =>
@@ -110,9 +115,12 @@ async function large(data: string): Promise<object> {
     return round((written() - before) / count / 100_000)
   }
   let keys = 0
-  await times(2_000, () => keys++)
-  const newKeys = await times(2_000, () => keys++)
-  return { timesWritten: { newKeys, overwrites: await times(2_000, () => random.below(keys)) } }
+  await times(largeValues, () => keys++)
+  const newKeys = await times(largeValues, () => keys++)
+  return {
+    values: largeValues,
+    timesWritten: { newKeys, overwrites: await times(largeValues, () => random.below(keys)) },
+  }
 }
 
 /** Random puts of 116 bytes from 64 clients to three hosts, whose keys and values are ten times their cache. */

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { checkInteger } from '@quorate/core'
 import { startQuorate } from './durable-puts/quorate.ts'
 import type { MeasuredHosts } from './durable-puts/quorate.ts'
 import { median, record, round } from './record.ts'
@@ -13,9 +14,11 @@ const { values } = parseArgs({
   options: {
     consensus: { type: 'string', default: 'raft' },
     'sync-ms': { type: 'string', default: '500' },
+    seconds: { type: 'string', default: '30' },
     port: { type: 'string', default: '27881' },
   },
 })
+const seconds = checkInteger('--seconds', Number(values.seconds), 11)
 const CALLERS = 16
 const SLICE_MS = 500
 let failures = 0
@@ -55,11 +58,11 @@ async function measure(faulty: MeasuredHosts, healthy: MeasuredHosts): Promise<o
   for (let second = 0; second < 6; second++) await ratio()
   const restore = delaySyncs(faulty.pids[2]!)
   const bySecond: number[] = []
-  while (bySecond.length < 30) bySecond.push(await ratio())
+  while (bySecond.length < seconds) bySecond.push(await ratio())
   restore()
   return {
     backAfterSeconds: bySecond.findIndex((each) => each >= 0.7),
-    from10To30: median(bySecond.slice(10)),
+    after10Seconds: median(bySecond.slice(10)),
     failures,
     bySecond,
   }
