@@ -1,5 +1,5 @@
 // What a change between Raft and Paxos costs the callers of three processes with 16 shards. With --overhead, what
-// `switchable` costs between changes. Two clusters take turns: the second holds the large data set, or runs plain Raft.
+// `switchable` costs between changes. The clusters of a comparison take turns.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { HOSTS, withHosts } from './custom-store/processes.ts'
@@ -50,19 +50,6 @@ async function kill(cluster: Cluster): Promise<Calls> {
   return calls as Calls
 }
 
-async function compareRates(clusters: readonly Cluster[]): Promise<object> {
-  const slice = (cluster: Cluster) =>
-    cluster.order('a', 'throughput', 250) as ReturnType<Orders['throughput']>
-  // Until the hosts have compiled their code, the cluster that waits takes CPU time from the other.
-  await alternate(clusters, 4, (cluster) => cluster.order('a', 'throughput', 3_500))
-  for (const cluster of clusters) await cluster.order('a', 'spreadLeaders')
-  const [wrapped = [], plain = []] = await alternate(clusters, 12 * rounds, slice)
-  return {
-    perSecond: medianOf(wrapped, 'perSecond'),
-    toUnwrapped: ratio(wrapped, plain, 'perSecond'),
-  }
-}
-
 function medianOf<Figure extends string>(
   slices: readonly Record<NoInfer<Figure>, number>[],
   figure: Figure,
@@ -70,12 +57,31 @@ function medianOf<Figure extends string>(
   return round(median(slices.map((slice) => slice[figure])))
 }
 
-async function measureOverhead(first: Cluster, second: Cluster): Promise<void> {
-  await Promise.all([restart(first, 1), restart(second, UNWRAPPED)])
-  const neverSwapped = await compareRates([first, second])
-  await swap(first)
-  await swap(first)
-  const results = { neverSwapped, afterTwoSwaps: await compareRates([first, second]) }
+async function measureOverhead(plain: Cluster, wrapped: Cluster, swapped: Cluster): Promise<void> {
+  // The compiler settings of `quorate serve`. Without them, Node 20 keeps compiling for minutes.
+  if (process.versions.v8.startsWith('11.3.'))
+    process.execArgv.push('--interrupt-budget=8000', '--max-inlined-bytecode-size-cumulative=200')
+  const clusters = [wrapped, plain, swapped]
+  for (const cluster of clusters) await restart(cluster, cluster === plain ? UNWRAPPED : 1)
+  await swap(swapped)
+  await swap(swapped)
+  const sliceOf = (ms: number) => (cluster: Cluster) =>
+    cluster.order('a', 'throughput', ms) as ReturnType<Orders['throughput']>
+  // Until the hosts have compiled their code, the clusters that wait take CPU time from the other.
+  await alternate(clusters, 5, sliceOf(4_000))
+  for (const cluster of clusters) await cluster.order('a', 'spreadLeaders')
+  // A slice affects the next one, so each cluster takes every place in the order.
+  const slices = new Map(clusters.map((cluster) => [cluster, [] as { perSecond: number }[]]))
+  for (let turn = 0; turn < 15 * rounds; turn++) {
+    const measured = await alternate(clusters, 2, sliceOf(100))
+    clusters.forEach((cluster, at) => slices.get(cluster)!.push(...measured[at]!))
+    clusters.push(clusters.shift()!)
+  }
+  const rowOf = (cluster: Cluster): object => ({
+    perSecond: medianOf(slices.get(cluster)!, 'perSecond'),
+    toUnwrapped: ratio(slices.get(cluster)!, slices.get(plain)!, 'perSecond'),
+  })
+  const results = { neverSwapped: rowOf(wrapped), afterTwoSwaps: rowOf(swapped) }
   console.log(results)
   record('live-swap-overhead', results)
 }
@@ -115,9 +121,13 @@ async function measureSwaps(first: Cluster, second: Cluster): Promise<void> {
 }
 
 if (values.host === undefined) {
-  const measure = values.overhead ? measureOverhead : measureSwaps
-  const port = Number(values.port)
-  await withHosts<Orders>(import.meta.url, port, (first) =>
-    withHosts<Orders>(import.meta.url, port + HOSTS.length, (second) => measure(first, second)),
+  const withCluster = (at: number, use: (cluster: Cluster) => Promise<void>): Promise<void> =>
+    withHosts(import.meta.url, Number(values.port) + at * HOSTS.length, use)
+  await withCluster(0, (first) =>
+    withCluster(1, (second) =>
+      values.overhead
+        ? withCluster(2, (third) => measureOverhead(first, second, third))
+        : measureSwaps(first, second),
+    ),
   )
 } else await runHost(JSON.parse(values.host) as HostSettings)

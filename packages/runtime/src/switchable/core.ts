@@ -77,7 +77,7 @@ export class SwitchableCore implements ConsensusCore {
   }
 
   status(): ConsensusStatus {
-    // A status is a new object. Stores ask for one with every write, so it is not copied.
+    // A status is a new object, so it need not be copied.
     const status: { -readonly [Key in keyof ConsensusStatus]: ConsensusStatus[Key] } = statusOf(
       this.r,
     )
