@@ -1,7 +1,9 @@
 // The process that `ageing.soak.test.ts` measures: three hosts and their clients under a mixed load on a fixed set of
 // data. Work and samples follow the number of calls, not the time, so a busy machine only takes longer.
+import { join } from 'node:path'
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Random } from '@quorate/core'
+import { fsStorage } from '@quorate/storage-fs'
 import { connect, connectStore, defineStore, openStore } from 'quorate'
 
 /** The argument of the process, as JSON. */
@@ -11,6 +13,8 @@ export interface AgeingSettings {
   readonly seed: number
   readonly samples: number
   readonly callsPerSample: number
+  /** Replaces the default sizes of a log segment and of the log between two snapshots. */
+  readonly limits?: { readonly segmentBytes: number; readonly everyBytes: number }
 }
 
 /** A message of the process. Sizes are bytes after a full garbage collection, with no call in flight. */
@@ -32,14 +36,16 @@ const KEYS_PER_CALLER = 4
 const CALLS_PER_BURST = 3_125
 const VISITORS_PER_BURST = 14
 
-const { data, peers, seed, samples, callsPerSample } = JSON.parse(
+const { data, peers, seed, samples, callsPerSample, limits } = JSON.parse(
   process.argv[2]!,
 ) as AgeingSettings
 process.on('disconnect', () => process.exit())
 
+const snapshots = limits && { everyBytes: limits.everyBytes, keepEntries: 0 }
 const seats = defineStore({
   name: 'seats',
   shards: 2,
+  snapshots,
   initial: {} as Record<string, boolean>,
   commands: {
     hold(state, seat: string) {
@@ -55,7 +61,18 @@ const seats = defineStore({
 
 const hosts = await Promise.all(
   Object.keys(peers).map((id) =>
-    openStore({ data, id, peers, shards: 4, stores: [seats], clients: 0, http: true }),
+    openStore({
+      ...(limits
+        ? { storage: fsStorage(join(data, id), { segmentBytes: limits.segmentBytes }) }
+        : { data }),
+      kv: { snapshots },
+      id,
+      peers,
+      shards: 4,
+      stores: [seats],
+      clients: 0,
+      http: true,
+    }),
   ),
 )
 const addresses = hosts.map(({ clientAddress }) => clientAddress!)

@@ -1,6 +1,7 @@
 // Memory and disk use level off under a long mixed load on a fixed set of data.
 //
 // AGEING_CALLS sets the length. Caches and sessions take a million calls to fill, so a much shorter run fails.
+// With default limits the log takes several million calls to fill, so its plateau is tested with smaller limits.
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -30,13 +31,13 @@ type Size = 'heap' | 'buffers' | 'resident' | 'disk'
 type Sample = AgeingSample & { readonly disk: number }
 
 function peakMiB(samples: readonly Sample[], size: Size): number {
-  return Math.round(Math.max(...samples.map((sample) => sample[size])) / MIB)
+  return Math.max(...samples.map((sample) => sample[size])) / MIB
 }
 
 function print(sample: Sample): void {
   const { calls, cpuSeconds, failures } = sample
   const sizes = (['heap', 'buffers', 'resident', 'disk'] as const).map(
-    (size) => `${size} ${Math.round(sample[size] / MIB)}`,
+    (size) => `${size} ${(sample[size] / MIB).toFixed(1)}`,
   )
   process.stdout.write(
     `${calls} calls: ${sizes.join(', ')} MiB; CPU ${Math.round(cpuSeconds)} s; failed ${JSON.stringify(failures)}\n`,
@@ -44,7 +45,11 @@ function print(sample: Sample): void {
 }
 
 /** Runs the load in a process of its own, whose memory holds nothing of the test runner. */
-async function run(root: string): Promise<readonly Sample[]> {
+async function run(
+  load: Pick<AgeingSettings, 'samples' | 'callsPerSample' | 'limits'>,
+): Promise<readonly Sample[]> {
+  const root = mkdtempSync(join(tmpdir(), 'quorate-ageing-'))
+  onTestFinished(() => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
   const [program, data] = [join(root, 'ageing.mjs'), join(root, 'data')]
   mkdirSync(data)
   await build({
@@ -63,8 +68,7 @@ async function run(root: string): Promise<readonly Sample[]> {
     data,
     peers: Object.fromEntries(IDS.map((id, at) => [id, `ws://127.0.0.1:${ports[at]}`])),
     seed: SEED,
-    samples: SAMPLES,
-    callsPerSample: Math.ceil(CALLS / SAMPLES),
+    ...load,
   }
   const child = fork(program, [JSON.stringify(settings)], { execArgv: NODE_FLAGS })
   onTestFinished(() => void child.kill('SIGKILL'))
@@ -79,12 +83,10 @@ async function run(root: string): Promise<readonly Sample[]> {
 }
 
 test(
-  `memory and disk use level off within ${CALLS} mixed calls (seed ${SEED})`,
+  `memory levels off within ${CALLS} mixed calls (seed ${SEED})`,
   { timeout: 600_000 + 10 * CALLS },
   async () => {
-    const root = mkdtempSync(join(tmpdir(), 'quorate-ageing-'))
-    onTestFinished(() => rmSync(root, { recursive: true, force: true, maxRetries: 3 }))
-    const samples = await run(root)
+    const samples = await run({ samples: SAMPLES, callsPerSample: Math.ceil(CALLS / SAMPLES) })
     expect(samples).toHaveLength(SAMPLES)
 
     // A busy machine may time out a few calls.
@@ -103,3 +105,17 @@ test(
     expect.soft(peakMiB(samples, 'disk') / IDS.length, 'disk per host').toBeLessThan(volumeMiB)
   },
 )
+
+test(`disk use levels off with small segments and frequent snapshots (seed ${SEED})`, async () => {
+  const limits = { segmentBytes: MIB / 8, everyBytes: MIB / 16 }
+  const samples = await run({ samples: 8, callsPerSample: 6_250, limits })
+  expect(samples).toHaveLength(8)
+
+  // Four key shards, two custom shards and the map keep two intervals each, and half of the log may be garbage.
+  // The spare segment, the ballast and both ends of the log come on top, as do the snapshots.
+  const logBytes = 2 * 7 * 2 * limits.everyBytes + 4 * limits.segmentBytes
+  const snapshotsMiB = 1
+  expect(peakMiB(samples, 'disk') / IDS.length).toBeLessThan(logBytes / MIB + snapshotsMiB)
+  const [early, late] = [samples.slice(0, 4), samples.slice(4)]
+  expect(peakMiB(late, 'disk') / peakMiB(early, 'disk')).toBeLessThan(1.3)
+}, 600_000)
