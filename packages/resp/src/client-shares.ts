@@ -1,7 +1,7 @@
 // What one connection holds of the pools that all users of a server share (ADR 75).
 import type { Socket } from 'node:net'
-import { fairPool } from '@quorate/core'
-import type { Clock, FairPool, PoolShare } from '@quorate/core'
+import { fairPool, requestBudget } from '@quorate/core'
+import type { Clock, FairPool, PoolShare, RequestBudget } from '@quorate/core'
 
 /** Connections that may sign in above the limit, since their user may be entitled to a slot. */
 const CANDIDATES_MAX = 64
@@ -15,7 +15,8 @@ export const TOO_MANY_CLIENTS = 'ERR max number of clients reached'
 
 /** The pools of a server. */
 export type ClientPools = Readonly<
-  Record<'connections' | 'candidates' | 'backlogs' | 'responses', FairPool>
+  Record<'connections' | 'candidates' | 'backlogs' | 'responses', FairPool> &
+    Record<'requests', RequestBudget>
 >
 
 export function clientPools(
@@ -26,6 +27,7 @@ export function clientPools(
 ): ClientPools {
   return {
     responses,
+    requests: requestBudget(responses, clock),
     connections: fairPool(connectionsMax, clock),
     candidates: fairPool(CANDIDATES_MAX, clock, { stalledAfterMs: 0 }),
     backlogs: fairPool(pipelineBytesMax, clock),

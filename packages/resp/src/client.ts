@@ -1,7 +1,8 @@
 // One client: its commands in, its replies out in the same order, and no more of either in memory than
 // the limits allow. The commands of a client that does not read its replies wait in a backlog.
 import type { Socket } from 'node:net'
-import type { Timer } from '@quorate/core'
+import { LARGE_REQUEST_BYTES } from '@quorate/core'
+import type { RequestTurn, Timer } from '@quorate/core'
 import type { AdapterKv, KvCaller } from '@quorate/kv'
 import { ClientShares, TOO_MANY_CLIENTS } from './client-shares.ts'
 import { shownText, wrongCount } from './commands/arguments.ts'
@@ -47,6 +48,8 @@ interface Due {
   /** `undefined` until it is there. */
   reply: Reply | undefined
   readonly version: Version
+  /** Counts a large command while it runs. */
+  turn?: RequestTurn
 }
 
 /** One connection of a client. */
@@ -78,6 +81,8 @@ export class Client implements Session {
   #inFlightBytes = 0
   /** A command that waits until it is alone. */
   #held: Request | undefined
+  /** The turn to receive the rest of a large command. */
+  #turn: RequestTurn | undefined
   #isAlone = false
   #isFlushing = false
   #isEnding = false
@@ -105,12 +110,14 @@ export class Client implements Session {
     socket.on('close', () => {
       this.#signInTimer.stop()
       this.#deadlockTimer?.cancel()
+      this.#turn?.close()
       this.#backlog.clear()
       this.pipeline.resume()
     })
     socket.on('data', (chunk: Buffer) => {
       if (this.#isEnding || this.#expiry === 'closing') return
       this.#signInTimer.touch()
+      this.#turn?.progress(chunk.length)
       this.#backlog.push(chunk)
       this.#pump()
     })
@@ -189,9 +196,11 @@ export class Client implements Session {
         }
         if (this.#expiry === 'refused') this.#expiry = 'closing'
         if (this.#socket.readableEnded || this.#expiry === 'closing') this.end()
-        else this.#socket.resume()
+        else this.#receive()
         return
       }
+      this.#turn?.close()
+      this.#turn = undefined
       this.#held = undefined
       if (!this.#begin(request)) {
         this.#held = request
@@ -199,6 +208,17 @@ export class Client implements Session {
       }
     }
     this.#throttle()
+  }
+
+  /** Continues to receive, unless a large command must wait for its turn. */
+  #receive(): void {
+    const bytes = this.#parser.announced
+    if (bytes > LARGE_REQUEST_BYTES)
+      this.#turn ??= this.server.pools.requests.receive(this.caller?.user, bytes, () =>
+        this.#pump(),
+      )
+    if (this.#turn?.state === 'waiting') this.#socket.pause()
+    else this.#socket.resume()
   }
 
   /** Stops receiving while commands wait, unless they wait for a client that may itself be blocked in a write. */
@@ -377,6 +397,7 @@ export class Client implements Session {
 
   #expect(bytes: number): Due {
     const due: Due = { reply: undefined, version: this.version }
+    if (bytes > LARGE_REQUEST_BYTES) due.turn = this.server.pools.requests.run(bytes)
     this.#due.push(due)
     this.#inFlight++
     this.#inFlightBytes += bytes
@@ -385,6 +406,7 @@ export class Client implements Session {
 
   #arrived(due: Due, bytes: number, reply: Reply): void {
     due.reply = reply
+    due.turn?.close()
     this.#inFlight--
     this.#inFlightBytes -= bytes
     if (this.#inFlight === 0) this.#isAlone = false

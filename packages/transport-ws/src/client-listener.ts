@@ -5,6 +5,7 @@ import {
   QuorateError,
   fairPool,
   rejectUnknownOptions,
+  requestBudget,
   type AbortOptions,
   type ClientListener,
   type Connection,
@@ -288,7 +289,8 @@ class WsListener implements WebSocketListener {
       queueBytesMax: this.#queueBytesMax,
       isTight: () => outgoing.isTight,
     }
-    const each = nodeConnection(ws, socket, limits, { user, incoming, outgoing })
+    const requests = context.responses && requestBudget(context.responses, context.clock)
+    const each = nodeConnection(ws, socket, limits, { user, incoming, outgoing, requests })
     each.connection.userName = user
     each.connection.identity = identity
     this.#connections.add(each)

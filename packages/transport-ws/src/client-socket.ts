@@ -1,10 +1,11 @@
 // A client's connection over a socket of `ws`, at either end: what Node adds to the part that
 // also runs in a browser.
 import type { Socket } from 'node:net'
-import type { FairPool } from '@quorate/core'
+import type { FairPool, RequestBudget } from '@quorate/core'
 import type { RawData, WebSocket } from 'ws'
 import { ClientConnection, type ConnectionLimits } from './client-connection.ts'
 import { Liveness } from './liveness.ts'
+import { MessageTurns } from './message-turns.ts'
 import { PacedSender } from './paced-sender.ts'
 import { PartialMessage } from './partial-message.ts'
 import { printable } from './wire.ts'
@@ -27,6 +28,8 @@ export interface ConnectionBudget {
   readonly incoming: FairPool
   /** For unsent messages. */
   readonly outgoing: FairPool
+  /** For large incoming messages. */
+  readonly requests?: RequestBudget | undefined
 }
 
 /** Makes a connection over an open socket; its memory counts in `budget`, if there is one. */
@@ -51,7 +54,10 @@ export function nodeConnection(
           count()
         })
       },
-      close: (code, reason) => ws.close(code, shortReason(reason)),
+      close(code, reason) {
+        turns?.end()
+        ws.close(code, shortReason(reason))
+      },
       defer(flush) {
         soon(() => {
           flush()
@@ -68,6 +74,7 @@ export function nodeConnection(
     ws.terminate()
   }
   const release = (): void => {
+    turns?.end()
     incoming?.close()
     outgoing?.close()
   }
@@ -77,12 +84,19 @@ export function nodeConnection(
   }
   const incoming = budget?.incoming.open(budget.user, evict)
   const outgoing = budget?.outgoing.open(budget.user, evict)
+  const turns = budget?.requests && new MessageTurns(ws, socket, budget.requests, budget.user)
   const partial: PartialMessage | undefined =
-    incoming && new PartialMessage(ws, socket, () => incoming.set(partial?.heldBytes ?? 0))
+    incoming &&
+    new PartialMessage(ws, socket, () => {
+      const heldBytes = partial?.heldBytes ?? 0
+      incoming.set(heldBytes)
+      turns?.onChunk(heldBytes)
+    })
   const count = (): void => outgoing?.set(connection.heldBytes)
   ws.once('close', release)
   socket.setNoDelay(true)
   ws.on('message', (data: RawData, isBinary: boolean) => {
+    turns?.end()
     const fault = isBinary ? connection.receive(data as Buffer) : 'a text message'
     if (fault !== undefined) abort(fault)
   })

@@ -66,6 +66,11 @@ export class RequestParser {
     return this.#end - this.#at
   }
 
+  /** The bytes that the incomplete command has announced so far; 0 if it is being skipped. */
+  get announced(): number {
+    return this.#refused === undefined ? this.#bytes : 0
+  }
+
   /** Adds bytes. The chunk belongs to the parser, and to the commands that are taken from it. */
   push(chunk: Buffer): void {
     const rest = this.#end - this.#at
@@ -132,6 +137,8 @@ export class RequestParser {
     this.#bytes = 0
     this.#refused = undefined
     this.#isOpen = false
+    // An idle connection must not keep the buffer of a large command.
+    if (this.#isOwn && this.#at === this.#end) this.push(NOTHING)
     return refused === undefined ? { args, bytes } : { refused, bytes }
   }
 

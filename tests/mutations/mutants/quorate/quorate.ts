@@ -35,8 +35,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'quorate-body-length-unchecked',
     file: `${src}/server/http/body.ts`,
-    find: "Number(request.headers['content-length'] ?? 0) > bytesMax",
-    replace: "Number(request.headers['content-length'] ?? 0) < 0",
+    find: 'if (length > bytesMax)',
+    replace: 'if (length < 0)',
     breaks: 'A body that says that it is too long is received before it is refused.',
     killedBy: [{ file: `${http}/guards.test.ts`, name: 'by its length alone' }],
     hangs: true,

@@ -1,5 +1,6 @@
 // Counts the requests in flight of one connection, and refuses requests above the limits before they use resources.
-import type { PoolShare } from '@quorate/core'
+import { LARGE_REQUEST_BYTES } from '@quorate/core'
+import type { PoolShare, RequestBudget, RequestTurn } from '@quorate/core'
 import type { ServedCall, ServerLimits } from './session.ts'
 
 /** The requests in flight of one connection. */
@@ -14,9 +15,13 @@ export class Admission {
   readonly #overheadBytes: number
   /** Outlives the connection: its requests keep running, so reconnecting must not free their part of the pool. */
   readonly #share: PoolShare | undefined
+  readonly #budget: RequestBudget
+  /** While large requests run, the host's listeners delay further ones. */
+  #turns: WeakMap<ServedCall, RequestTurn> | undefined
   #bytes = 0
 
-  constructor(limits: ServerLimits, share: PoolShare | undefined) {
+  constructor(limits: ServerLimits, share: PoolShare | undefined, budget: RequestBudget) {
+    this.#budget = budget
     this.#inFlightMax = limits.inFlightMax ?? Infinity
     this.#bytesMax = limits.inFlightBytesMax ?? Infinity
     this.#shareBytes = limits.requestPool?.connectionBytes ?? Infinity
@@ -36,6 +41,10 @@ export class Admission {
     this.inFlight += call.weight
     if (call.isPoll) this.polls++
     this.#bytes += bytes
+    if (call.bytes > LARGE_REQUEST_BYTES && !call.isPoll) {
+      this.#turns ??= new WeakMap()
+      this.#turns.set(call, this.#budget.run(call.bytes))
+    }
     return undefined
   }
 
@@ -44,5 +53,6 @@ export class Admission {
     if (call.isPoll) this.polls--
     this.#bytes -= call.bytes + this.#overheadBytes
     this.#share?.set(this.#bytes)
+    if (call.bytes > LARGE_REQUEST_BYTES) this.#turns?.get(call)?.close()
   }
 }

@@ -3,7 +3,7 @@
 // The responses to a slow reader wait in order. That alone would let a burst of small reads pin a large response each, so
 // behind a long backlog the response to a read is discarded, and the read runs again when the client has caught up. A write
 // cannot run twice, so its response always waits. If the response budget fills nevertheless, it evicts the slowest reader.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, requestBudget } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, FairPool, Logger, Timer } from '@quorate/core'
 import { Admission } from './admission.ts'
 import { ResponseQueue } from './response-queue.ts'
@@ -48,7 +48,8 @@ export class ServedClient<Call extends ServedCall> implements ConnectionHandlers
     this.connection = connection
     this.session = context.open(this)
     const { user } = this.session
-    this.#admission = new Admission(context.limits, context.requests?.open(user))
+    const budget = requestBudget(context.responses, context.clock)
+    this.#admission = new Admission(context.limits, context.requests?.open(user), budget)
     this.#responses = new ResponseQueue({
       connection,
       user,

@@ -1,10 +1,11 @@
 // Bodies of requests, in bounded memory: one that is too long is refused as soon as that is known, and
-// what still arrives of it is dropped.
+// what still arrives of it is dropped. Large bodies are read in turns.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { PoolShare } from '@quorate/core'
-import { QuorateError, fairPool } from '@quorate/core'
+import type { PoolShare, RequestBudget } from '@quorate/core'
+import { LARGE_REQUEST_BYTES, QuorateError, fairPool } from '@quorate/core'
 import { textOf } from '../../json/bytes-json.ts'
 import { checkBodyHeaders, isGzip } from './body-headers.ts'
+import { BodyTurn, busy, disconnected } from './body-turn.ts'
 import { gunzipBody, gunzipChunks, gzipBytesMax } from './gzip.ts'
 
 /** All bodies that are being received, or wait for their response. */
@@ -25,6 +26,12 @@ export class Bodies {
   readonly #transfers = fairPool(TRANSFERS_BYTES_MAX, performance)
   readonly #users = new WeakMap<IncomingMessage, string>()
   readonly #deadlines = new WeakMap<IncomingMessage, NodeJS.Timeout>()
+  readonly #budget: RequestBudget | undefined
+
+  /** @param budget - omitted by servers that accept only small bodies */
+  constructor(budget?: RequestBudget) {
+    this.#budget = budget
+  }
 
   /** Names the user whose share of the limits a request takes. */
   assign(request: IncomingMessage, user: string | undefined): void {
@@ -47,6 +54,7 @@ export class Bodies {
   ): AsyncGenerator<Uint8Array> {
     checkBodyHeaders(request)
     if (request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
+    const turn = new BodyTurn(this.#budget, this.#users.get(request), response, TIMEOUT_MS)
     let bytes = 0
     try {
       // Destroying the request would close the connection before an error is sent.
@@ -55,13 +63,19 @@ export class Bodies {
         : request.iterator({ destroyOnReturn: false })
       for await (const chunk of chunks) {
         this.#deadlines.get(request)?.refresh()
-        bytes = Math.min(TRANSFER_BYTES, bytes + (chunk as Uint8Array).length)
+        const { length } = chunk as Uint8Array
+        // Only the start takes a turn. After that, the upload is read no faster than its blocks are stored.
+        if (bytes <= LARGE_REQUEST_BYTES && bytes + length > LARGE_REQUEST_BYTES) await turn.wait()
+        turn.progress(length)
+        bytes = Math.min(TRANSFER_BYTES, bytes + length)
         // The block buffer doubles as it grows.
         if (bytes > transfer.amount) grow(transfer, 2 * bytes)
         transfer.touch()
         yield chunk as Uint8Array
       }
+      if (bytes > LARGE_REQUEST_BYTES) turn.run(bytes)
     } finally {
+      turn.close()
       request.resume()
     }
   }
@@ -86,6 +100,7 @@ export class Bodies {
   /**
    * Resolves with the whole, decoded body.
    *
+   * @param waitMs - how long a large body may wait for its turn
    * @throws QuorateError `LIMIT_EXCEEDED` where it has more than `bytesMax` bytes, or with all others more than
    * the host keeps (`retryable`); `ABORTED` where its sender has gone; `INVALID_ARGUMENT` for a partial or undecodable body
    */
@@ -93,16 +108,33 @@ export class Bodies {
     request: IncomingMessage,
     response: ServerResponse,
     bytesMax: number,
+    waitMs?: number,
   ): Promise<Uint8Array> {
     checkBodyHeaders(request)
-    const sent = await this.#receive(request, response, bytesMax)
-    const body = isGzip(request) ? gunzipBody(sent, bytesMax) : sent
-    if (body === undefined) throw tooLong(bytesMax)
-    const share = this.#received.open(this.#users.get(request))
-    if (!share.request(body.length)) throw busy()
-    if (response.destroyed) share.close()
-    else response.once('close', () => share.close())
-    return new Uint8Array(body)
+    const user = this.#users.get(request)
+    const turn = new BodyTurn(this.#budget, user, response, waitMs)
+    const share = this.#received.open(user)
+    try {
+      const sent = await this.#receive(request, response, bytesMax, turn)
+      if (!share.request(sent.length)) throw busy()
+      const isEncoded = isGzip(request)
+      // Only decoding shows whether a short gzip body is large.
+      let body = isEncoded ? gunzipBody(sent, Math.min(bytesMax, LARGE_REQUEST_BYTES)) : sent
+      if (body === undefined || body.length > LARGE_REQUEST_BYTES) {
+        await turn.wait(body?.length ?? bytesMax)
+        body ??= gunzipBody(sent, bytesMax)
+        if (body === undefined) throw tooLong(bytesMax)
+        turn.run(body.length)
+      }
+      if (body.length > sent.length && !share.request(body.length - sent.length)) throw busy()
+      // A small buffer is a slice of Node's pool, which a stored value must not keep alive.
+      const isWhole = body.length === body.buffer.byteLength
+      return isWhole ? new Uint8Array(body.buffer) : new Uint8Array(body)
+    } finally {
+      turn.close()
+      if (response.destroyed) share.close()
+      else response.once('close', () => share.close())
+    }
   }
 
   /**
@@ -115,17 +147,24 @@ export class Bodies {
     request: IncomingMessage,
     response: ServerResponse,
     bytesMax: number,
+    waitMs?: number,
   ): Promise<Uint8Array> {
     if (!/^application\/json\s*(?:;|$)/i.test(request.headers['content-type'] ?? '')) {
       throw invalid('the body must be JSON, with the content type application/json')
     }
-    return this.read(request, response, bytesMax)
+    return this.read(request, response, bytesMax, waitMs)
   }
 
   /** The body as it was sent. `limit` is that of its decoded content. */
-  #receive(request: IncomingMessage, response: ServerResponse, limit: number): Promise<Buffer> {
+  #receive(
+    request: IncomingMessage,
+    response: ServerResponse,
+    limit: number,
+    turn: BodyTurn,
+  ): Promise<Buffer> {
     const bytesMax = isGzip(request) ? gzipBytesMax(limit) : limit
-    if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
+    const length = Number(request.headers['content-length'] ?? 0)
+    if (length > bytesMax) {
       drop(request, response)
       throw tooLong(limit)
     }
@@ -133,9 +172,11 @@ export class Bodies {
     return new Promise((resolve, reject) => {
       const chunks: Buffer[] = []
       let bytes = 0
+      let hasQueued = false
       const share = this.#received.open(this.#users.get(request), () => refuse(busy()))
       const settle = (): void => {
         share.close()
+        chunks.length = 0
         request.off('data', onData).off('end', onEnd).off('close', onClose)
       }
       const refuse = (error: QuorateError): void => {
@@ -143,22 +184,30 @@ export class Bodies {
         drop(request, response)
         reject(error)
       }
+      const queue = (): void => {
+        hasQueued = true
+        request.pause()
+        turn.wait(isGzip(request) ? limit : length || limit).then(() => request.resume(), refuse)
+      }
       const onData = (chunk: Buffer): void => {
         bytes += chunk.length
         share.touch()
+        turn.progress(chunk.length)
+        if (bytes > LARGE_REQUEST_BYTES && !hasQueued) queue()
         if (bytes > bytesMax) refuse(tooLong(limit))
         else if (!share.request(chunk.length)) refuse(busy())
         else chunks.push(chunk)
       }
       const onEnd = (): void => {
-        settle()
         resolve(Buffer.concat(chunks))
+        settle()
       }
       const onClose = (): void => {
         settle()
-        reject(new QuorateError('ABORTED', 'the request ended before its body'))
+        reject(disconnected())
       }
       request.on('data', onData).on('end', onEnd).on('close', onClose)
+      if (length > LARGE_REQUEST_BYTES) queue()
     })
   }
 }
@@ -196,9 +245,4 @@ function tooLong(bytesMax: number): QuorateError {
   return new QuorateError('LIMIT_EXCEEDED', `the body may have at most ${bytesMax} bytes here`, {
     details: { limit: bytesMax },
   })
-}
-
-function busy(): QuorateError {
-  const message = 'the host receives too many bodies at once: try again'
-  return new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
 }

@@ -43,7 +43,12 @@ export interface Call extends CallScope {
 
 /** How long the store may take. */
 export function timeoutOf(query: Query): number {
-  return query.integer('timeoutMs', 1, TIMEOUT_MS_MAX) ?? TIMEOUT_MS
+  return givenTimeoutOf(query) ?? TIMEOUT_MS
+}
+
+/** The timeout that the request has set, which also limits the wait of a large body. */
+export function givenTimeoutOf(query: Query): number | undefined {
+  return query.integer('timeoutMs', 1, TIMEOUT_MS_MAX)
 }
 
 /** Calls `start` once the host has the heap to parse `json` and to keep the result while the request runs. */

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import type { HostedBlobs } from '@quorate/blobs'
 import type { Readiness } from '@quorate/cluster/internal'
 import { callBudgetOf, hasJoined, isStrictlyReady } from '@quorate/cluster/internal'
-import { QuorateError, defined, fairPool, systemClock } from '@quorate/core'
+import { QuorateError, defined, fairPool, requestBudget, systemClock } from '@quorate/core'
 import type { EmbeddedKv, KvUserStore, ServiceAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import { send, sendError, sendJson, sendSignIn } from './answer.ts'
@@ -105,7 +105,7 @@ export function createHttp(context: HttpContext, tls?: TlsOptions): Server | Sec
 class HttpSide {
   readonly #context: HttpContext
   readonly #api: Api
-  readonly #bodies = new Bodies()
+  readonly #bodies: Bodies
   readonly #watches = fairPool(WATCHES_MAX, performance)
   readonly #custom: Pick<Call, 'stores' | 'users'>
   readonly #budget: Call['budget']
@@ -118,7 +118,9 @@ class HttpSide {
     this.#store = defined(serviceAccess(context.kv), 'the store runs on this host')
     const { kv, stores = new Map() } = context
     this.#custom = { stores, users: new KnownUsers({ kv, clock: performance }) }
-    this.#budget = callBudgetOf(kv.cluster?.host ?? { clock: systemClock() })
+    const host = kv.cluster?.host ?? { clock: systemClock() }
+    this.#budget = callBudgetOf(host)
+    this.#bodies = new Bodies(requestBudget(this.#store.responses, host.clock))
     this.#api = createApi(this.#bodies)
   }
 

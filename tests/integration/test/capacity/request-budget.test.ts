@@ -1,0 +1,56 @@
+// The order and the expiry of turns in a host's request budget.
+import { LARGE_REQUEST_BYTES, fairPool, requestBudget } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
+
+const BYTES = 1_000_000
+
+/** A budget for one request. */
+function setUp() {
+  const clock = manualClock()
+  const budget = requestBudget(fairPool(1, clock), clock, BYTES)
+  const started: string[] = []
+  const receive = (user: string) => budget.receive(user, BYTES, () => started.push(user))
+  return { clock, budget, started, receive }
+}
+
+test('the next request waits while one is received and while it runs', async () => {
+  const { clock, budget, receive } = setUp()
+  const [first, second] = [receive('ann'), receive('ann')]
+  first.close()
+  const running = budget.run(BYTES)
+  await clock.advance(1_000)
+  expect(second.state).toBe('waiting')
+  running.close()
+  await clock.advance(1)
+  expect(second.state).toBe('active')
+})
+
+test('users are served in rotation, and a closed turn leaves the queue', async () => {
+  const { clock, started, receive } = setUp()
+  for (const user of ['ann', 'ann', 'ann', 'ann', 'bob']) receive(user)
+  receive('eve').close()
+  await clock.advance(1_000)
+  expect(started).toEqual(['ann', 'bob', 'ann', 'ann'])
+})
+
+test.each([
+  [LARGE_REQUEST_BYTES, 'waiting'],
+  [100, 'active'],
+])('behind a sender of %i bytes every 50 ms, the next turn is %s', async (bytes, state) => {
+  const { clock, receive } = setUp()
+  const [first, second] = [receive('ann'), receive('ann')]
+  for (let count = 0; count < 4; count++) {
+    first.progress(bytes)
+    await clock.advance(50)
+  }
+  expect(second.state).toBe(state)
+})
+
+test('a request that never ends delays others for two seconds', async () => {
+  const { clock, budget, started, receive } = setUp()
+  budget.run(BYTES)
+  receive('ann')
+  await clock.advance(2_050)
+  expect(started).toEqual(['ann'])
+})
