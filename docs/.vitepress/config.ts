@@ -2,6 +2,7 @@
 import { defineConfig, type MarkdownRenderer } from 'vitepress'
 import { readCatalog } from './api/catalog.mjs'
 import { nav, sidebars } from './site/navigation.js'
+import { writeRedirects } from './site/redirects.mjs'
 import { searchOptions } from './site/search.js'
 import { symbolLinks, symbolResolver } from './site/symbol-links.mjs'
 
@@ -50,6 +51,7 @@ export default defineConfig({
   buildConcurrency: 4,
   srcExclude: ['adr/template.md'],
   rewrites: (page) => page.replace(/^generated\//, ''),
+  buildEnd: ({ outDir }) => writeRedirects(outDir),
   markdown: {
     // GitHub's anchors, so that one link works both in the repository and in the site.
     anchor: {

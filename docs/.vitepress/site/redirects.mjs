@@ -1,0 +1,39 @@
+// Keeps the old addresses of moved pages working. Each gets a static page, so no server needs rules.
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+
+/**
+ * The new address of each moved page, and of those of its sections that went elsewhere.
+ * @type {Record<string, { to: string, sections?: Record<string, string> }>}
+ */
+export const redirects = {
+  '/extend/sharded-store': { to: '/custom-stores/define' },
+  '/extend/call-a-store': { to: '/custom-stores/calls' },
+  '/extend/tasks': { to: '/custom-stores/tasks' },
+  '/extend/end-users': { to: '/custom-stores/end-users' },
+  '/extend/test-a-store': { to: '/custom-stores/testing' },
+  '/extend/change-a-store': { to: '/custom-stores/migrations' },
+  '/operate/records': { to: '/custom-stores/records' },
+}
+
+/**
+ * Writes a page for each old address into the built site. Its script keeps the reader's anchor.
+ * @param {string} siteDirectory
+ */
+export function writeRedirects(siteDirectory) {
+  for (const [from, { to, sections = {} }] of Object.entries(redirects)) {
+    const file = join(siteDirectory, `${from}.html`)
+    const html = `<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<title>This page has moved</title>
+<link rel="canonical" href="${to}">
+<script>location.replace(${JSON.stringify(sections)}[location.hash] ?? "${to}" + location.hash)</script>
+<noscript><meta http-equiv="refresh" content="0; url=${to}"></noscript>
+<p>This page has moved to <a href="${to}">${to}</a>.</p>
+</html>
+`
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, html)
+  }
+}
