@@ -24,6 +24,7 @@ catalog:
   '@types/express-session': 1.19.0
   '@types/lodash': 4.17.28
   '@types/node': 20.19.43
+  '@types/pg': 8.23.1
   '@types/react': 19.3.4
   '@types/react-dom': 19.3.0
   '@types/sql.js': 1.4.11
@@ -69,6 +70,7 @@ catalog:
   oxlint: 1.94.0
   oxlint-tsgolint: 7.0.2007
   pathe: 2.0.3
+  pg: 8.23.1
   pnpm: 10.34.9
   playwright-core: 1.66.1
   preact: 11.3.0
