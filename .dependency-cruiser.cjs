@@ -2,7 +2,7 @@
 // new arrow between two packages is a decision that shows in the review of this file.
 const { readFileSync, readdirSync } = require('node:fs')
 const { join } = require('node:path')
-const { layerRules } = require('./scripts/layers.cjs')
+const { layerRules } = require('./scripts/checks/layers.cjs')
 
 const CORE = ['core']
 /** What the sources of each package may import: workspace packages, and npm packages by name. */
@@ -260,7 +260,7 @@ module.exports = {
       from: { path: '^examples/' },
       to: {
         path: '^(packages|apps|tests|scripts)/',
-        pathNot: [...entryPoints, '^scripts/(chromium-flags|signals)'],
+        pathNot: [...entryPoints, '^scripts/system/(chromium-flags|signals)'],
       },
     },
     {

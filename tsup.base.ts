@@ -2,9 +2,9 @@
 // types and maps beside them, so that no two packages differ in how they are published.
 import { resolve } from 'node:path'
 import type { Options } from 'tsup'
-import { manifestOf, writeDeclarations } from './scripts/declarations.mjs'
-import { copyLuaEngine } from './scripts/lua-engine.mjs'
-import { versionCheck } from './scripts/version-check.mjs'
+import { manifestOf, writeDeclarations } from './scripts/build/declarations.mjs'
+import { copyLuaEngine } from './scripts/build/lua-engine.mjs'
+import { versionCheck } from './scripts/build/version-check.mjs'
 
 /** A plugin that ships the Lua engine in `dist/lua`. */
 export const luaEngine: NonNullable<Options['plugins']>[number] = {

@@ -68,9 +68,9 @@ export default defineConfig({
     // For the slowest tests of a file that otherwise runs in CI.
     tags: [{ name: 'soak', skip: tier === 'quick' || tier === 'long' }],
     setupFiles: [
-      'scripts/seed-properties.mjs',
-      'scripts/disable-async-hooks.mjs',
-      ...(process.env.TEST_TIMES ? ['scripts/file-times.mjs'] : []),
+      'scripts/vitest/seed-properties.mjs',
+      'scripts/vitest/disable-async-hooks.mjs',
+      ...(process.env.TEST_TIMES ? ['scripts/vitest/file-times.mjs'] : []),
     ],
     // It is published as TypeScript.
     server: { deps: { inline: ['connect-redis'] } },

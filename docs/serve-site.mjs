@@ -1,7 +1,7 @@
 // The last step of `npm run docs:serve`: serves the built site and prints its address.
 import { parseArgs } from 'node:util'
 import { main } from '../scripts/setup.mjs'
-import { endWithNpm } from '../scripts/signals.mjs'
+import { endWithNpm } from '../scripts/system/signals.mjs'
 import { serveSite } from './.vitepress/site/server.mjs'
 
 endWithNpm()

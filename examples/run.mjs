@@ -4,7 +4,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
-import { endWithNpm } from '../scripts/signals.mjs'
+import { endWithNpm } from '../scripts/system/signals.mjs'
 
 const here = import.meta.dirname
 

@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { main, root, setup } from './setup.mjs'
-import { endWithNpm } from './signals.mjs'
+import { endWithNpm } from './system/signals.mjs'
 
 /** The packages of the root's manifest: all that the command needs, and none of the tools for development. */
 function install() {
@@ -31,7 +31,7 @@ function install() {
 endWithNpm()
 await main(async () => {
   install()
-  const { bundle } = await import('./bundle.mjs')
+  const { bundle } = await import('./build/bundle.mjs')
   await bundle()
   const cli = join(root, 'packages', 'quorate', 'dist', 'cli.js')
   const given = process.argv.slice(2)

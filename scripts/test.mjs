@@ -3,7 +3,7 @@
 // `npm test -- packages/raft`, and then sweeps have their full size. TEST_REPORT names a file for the results in JSON.
 import { join } from 'node:path'
 import { main, root, setup } from './setup.mjs'
-import { endWithNpm, runNode } from './signals.mjs'
+import { endWithNpm, runNode } from './system/signals.mjs'
 
 const options = ['--all', '--long', '--soak']
 const given = process.argv.slice(2).filter((argument) => !options.includes(argument))
@@ -13,7 +13,7 @@ const tier = named ?? (given.length > 0 ? undefined : 'quick')
 endWithNpm()
 await main(async () => {
   setup()
-  const { bundle } = await import('./bundle.mjs')
+  const { bundle } = await import('./build/bundle.mjs')
   await bundle()
   const env = { ...process.env, QUORATE_TESTS: tier }
   if (tier === 'long') {

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import { chromium } from 'playwright-core'
-import { CHROMIUM_FLAGS } from '../../scripts/chromium-flags.mjs'
+import { CHROMIUM_FLAGS } from '../../scripts/system/chromium-flags.mjs'
 import { main } from '../../scripts/setup.mjs'
 
 const usage = `usage: node apps/lab/measure.mjs [--chromium /usr/bin/chromium] [--runs 5]

@@ -4,7 +4,7 @@ import { testStore } from '@quorate/cluster/testing'
 import { chromium } from 'playwright-core'
 import { connectStore, defineStore } from 'quorate'
 import { expect, it } from 'vitest'
-import { CHROMIUM_TEST_FLAGS } from '../../scripts/chromium-flags.mjs'
+import { CHROMIUM_TEST_FLAGS } from '../../scripts/system/chromium-flags.mjs'
 import { lists, rooms } from '../chat/rooms.ts'
 import { startSite } from '../chat/site.ts'
 

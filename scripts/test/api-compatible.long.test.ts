@@ -1,7 +1,7 @@
 // What the check of released exports calls a break, and what it lets pass.
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { breaks, releasedSurface, surfaceOf } from '../api-compatible.mjs'
-import { RELEASES, hasReleases } from '../releases.mjs'
+import { breaks, releasedSurface, surfaceOf } from '../checks/api-compatible.mjs'
+import { RELEASES, hasReleases } from '../release/releases.mjs'
 import { root } from '../setup.mjs'
 
 const surface = (

@@ -1,7 +1,7 @@
 // What packages export is in their reports, so that no change to it goes by unseen.
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { apiReports, reportFile } from '../api-report.mjs'
+import { apiReports, reportFile } from '../checks/api-report.mjs'
 
 it.each([...apiReports()])('the report of %s is what it exports', (folder, text) => {
   const file = reportFile(folder)

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { cached } from '../cache.mjs'
+import { cached } from '../system/cache.mjs'
 
 it('makes a result once for each list of inputs', () => {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-cache-'))

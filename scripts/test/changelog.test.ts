@@ -1,7 +1,7 @@
 // A release adds one section to the root changelog, and every copy of the version agrees.
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { withRelease } from '../changelog.mjs'
+import { withRelease } from '../release/changelog.mjs'
 
 const BEFORE = '# Changelog\n\n## 0.1.0\n\nFirst.\n'
 const changeset = (body: string): string => `---\n'quorate': minor\n---\n\n${body}\n`

@@ -2,7 +2,7 @@
 // says it prints, and which Node is too old.
 import { describe, expect, it } from 'vitest'
 import { nodeProblem } from '../check-node.mjs'
-import { examplesOf, expectedOutput, outputProblem } from '../readme-code.mjs'
+import { examplesOf, expectedOutput, outputProblem } from '../docs/readme-code.mjs'
 
 describe('examples in Markdown', () => {
   it('finds fenced TypeScript with its line, and nothing else', () => {

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, it } from 'vitest'
-import { documents } from '../readme-code.mjs'
+import { documents } from '../docs/readme-code.mjs'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
 

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { copyLuaEngine } from '../lua-engine.mjs'
+import { copyLuaEngine } from '../build/lua-engine.mjs'
 
 test('the notices name the terms of exactly the Redis code that the engine contains', () => {
   const dist = mkdtempSync(join(tmpdir(), 'quorate-lua-'))

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process'
 import type { TestContext } from 'vitest'
 import { expect, it } from 'vitest'
-import { otherNodes } from '../other-nodes.mjs'
+import { otherNodes } from '../system/other-nodes.mjs'
 import { root } from '../setup.mjs'
 
 const FILES = [

@@ -4,14 +4,14 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
-import { installCommands, quoted } from '../pack.mjs'
-import { versionCheck } from '../version-check.mjs'
+import { installCommands, quoted } from '../packaging/pack.mjs'
+import { versionCheck } from '../build/version-check.mjs'
 import {
   catalogVersion,
   localManifest,
   publishedManifest,
   withDependencies,
-} from '../workspace.mjs'
+} from '../packaging/workspace.mjs'
 
 describe('npm run pack', () => {
   it.each([
@@ -27,7 +27,7 @@ describe('npm run pack', () => {
   })
 
   it('rejects an unknown name before doing anything, and lists the valid names', () => {
-    const args = [join(import.meta.dirname, '../pack.mjs'), 'ring', 'rung']
+    const args = [join(import.meta.dirname, '../packaging/pack.mjs'), 'ring', 'rung']
     const result = spawnSync(process.execPath, args, { encoding: 'utf8' })
     expect(result).toMatchObject({ status: 1, stdout: '' })
     expect(result.stderr).toMatch(/^unknown package "rung"; choose from: .* ring, /)

@@ -12,7 +12,7 @@ it('npx asks for npm start before the first build, and works after it', () => {
   for (const path of [
     'package.json',
     'scripts/prepare.mjs',
-    'scripts/bundle.mjs',
+    'scripts/build/bundle.mjs',
     'packages/quorate/bin',
   ])
     cpSync(join(import.meta.dirname, '../..', path), join(cwd, path), { recursive: true })

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { loopbackRegistry } from '../loopback-registry.mjs'
+import { loopbackRegistry } from '../packaging/loopback-registry.mjs'
 
 function mockRegistry(methods: unknown[]): Server {
   const server = createServer((request, response) => {

@@ -2,9 +2,9 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { posix } from 'node:path'
 import { expect, it } from 'vitest'
-import { metricsIn } from '../metric-definitions.mjs'
-import { packedManual } from '../packed-manual.mjs'
-import { loadDefinitions, outdatedPages } from '../reference.mjs'
+import { metricsIn } from '../docs/metric-definitions.mjs'
+import { packedManual } from '../packaging/packed-manual.mjs'
+import { loadDefinitions, outdatedPages } from '../docs/reference.mjs'
 
 const packages = new URL('../../packages/', import.meta.url)
 

@@ -5,8 +5,8 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
-import { addressesOf } from '../repository.mjs'
-import { check, describeProblem, fileRules, readFiles, readPackages } from '../tidy.ts'
+import { addressesOf } from '../release/repository.mjs'
+import { check, describeProblem, fileRules, readFiles, readPackages } from '../tidy/index.ts'
 import { noDeprecatedAdvice } from '../tidy/deprecated.ts'
 import {
   changesetProblems,

@@ -1,6 +1,6 @@
 // Every test file belongs to a tier, and what CI only samples runs in full in the soak run.
 import { expect, it } from 'vitest'
-import { commandOf, parseBudget, soakJobs } from '../soak-jobs.mjs'
+import { commandOf, parseBudget, soakJobs } from '../soak/soak-jobs.mjs'
 import { testFiles, tierOf } from '../tiers.mjs'
 
 it('the suffix of a test file selects its tier', () => {

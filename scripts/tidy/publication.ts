@@ -1,6 +1,6 @@
 // What a registry shows of a package and checks when it is published: its keywords, its repository,
 // and which files are in it.
-import { addressesOf } from '../repository.mjs'
+import { addressesOf } from '../release/repository.mjs'
 import type { PackageFolder } from './manifest.ts'
 import type { Problem } from './rule.ts'
 

@@ -1,7 +1,7 @@
 // Checks the built site in headless Chromium: search ranking, navigation, layout and script errors.
 import { spawnSync } from 'node:child_process'
 import { chromium } from 'playwright-core'
-import { CHROMIUM_TEST_FLAGS } from '../../../scripts/chromium-flags.mjs'
+import { CHROMIUM_TEST_FLAGS } from '../../../scripts/system/chromium-flags.mjs'
 import { wideCodeBlocks } from './code-width.mjs'
 import { searches } from './searches.mjs'
 

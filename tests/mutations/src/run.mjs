@@ -1,7 +1,7 @@
 // `npm run mutants`: runs mutants against their killers, and reports survivors and stale mutants.
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
-import { shuffled } from '../../../scripts/shuffled.mjs'
+import { shuffled } from '../../../scripts/soak/shuffled.mjs'
 import { killerName, killersOf, readLists, staleReason } from './lists.mjs'
 import { tryKiller } from './trial.mjs'
 

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runVitest } from '../../../scripts/run-vitest.mjs'
+import { runVitest } from '../../../scripts/vitest/run-vitest.mjs'
 
 /**
  * What came of a trial. `broken` says that it showed nothing: the mutant does not compile, was never

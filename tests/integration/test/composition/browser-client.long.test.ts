@@ -19,7 +19,7 @@ import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketListener } from '@quorate/transport-ws'
 import { defineStore, openStore } from 'quorate'
 import { expect, it } from 'vitest'
-import { CHROMIUM_TEST_FLAGS } from '../../../../scripts/chromium-flags.mjs'
+import { CHROMIUM_TEST_FLAGS } from '../../../../scripts/system/chromium-flags.mjs'
 import { hasChromium } from '../support/chromium.ts'
 
 const PAGE = `

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import axe from 'axe-core'
 import type { Browser, Page } from 'playwright-core'
 import { chromium } from 'playwright-core'
-import { CHROMIUM_TEST_FLAGS } from '../../../../scripts/chromium-flags.mjs'
+import { CHROMIUM_TEST_FLAGS } from '../../../../scripts/system/chromium-flags.mjs'
 import { hasChromium } from './chromium.ts'
 
 /** Whether browser tests are skipped on this machine. */

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { silentLogger } from '@quorate/core'
 import { openStore } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
-import { hasReleases, V0_4_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_4_0 } from '../../../../scripts/release/releases.mjs'
 import { freePorts } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 

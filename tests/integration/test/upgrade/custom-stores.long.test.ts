@@ -8,7 +8,7 @@ import { raft } from '@quorate/raft'
 import { replicate } from '@quorate/runtime'
 import { openStore } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
-import { hasReleases, V0_2_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_2_0 } from '../../../../scripts/release/releases.mjs'
 import { freePorts } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 

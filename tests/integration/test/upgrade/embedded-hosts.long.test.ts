@@ -10,7 +10,7 @@ import { sqliteStorage } from '@quorate/storage-sqlite'
 import { defineStore, openStore } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
 import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
-import { hasReleases, V0_3_0, V0_4_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_3_0, V0_4_0 } from '../../../../scripts/release/releases.mjs'
 import { freePorts } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 

@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { afterEach, describe, expect, test } from 'vitest'
-import { hasReleases, V0_4_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_4_0 } from '../../../../scripts/release/releases.mjs'
 import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
 import { buildRelease } from './released-build.ts'
 

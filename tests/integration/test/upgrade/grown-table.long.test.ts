@@ -12,7 +12,7 @@ import type { Host } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, onTestFinished, test } from 'vitest'
-import { hasReleases, V0_3_0, V0_4_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_3_0, V0_4_0 } from '../../../../scripts/release/releases.mjs'
 import { buildRelease } from './released-build.ts'
 
 const IDS = ['a', 'b', 'c', 'd']

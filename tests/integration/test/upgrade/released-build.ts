@@ -8,7 +8,7 @@ import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Plugin } from 'esbuild'
 import { build } from 'esbuild'
-import { extractRelease } from '../../../../scripts/releases.mjs'
+import { extractRelease } from '../../../../scripts/release/releases.mjs'
 
 /** Where releases have their command. */
 const COMMANDS = ['packages/quorate/src/cli.ts', 'apps/playground/src/cli.ts']

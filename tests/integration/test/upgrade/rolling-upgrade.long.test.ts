@@ -10,7 +10,7 @@ import {
   V0_2_0,
   V0_3_0,
   V0_4_0,
-} from '../../../../scripts/releases.mjs'
+} from '../../../../scripts/release/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
 import type { Release } from './released-build.ts'

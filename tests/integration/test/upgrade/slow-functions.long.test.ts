@@ -2,7 +2,7 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { hasReleases, V0_4_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_4_0 } from '../../../../scripts/release/releases.mjs'
 import { processHosts } from '../stores/process-hosts.ts'
 import { buildRelease } from './released-build.ts'
 

@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import type { Kv } from '@quorate/kv'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { hasReleases, V0_1_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_1_0 } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 

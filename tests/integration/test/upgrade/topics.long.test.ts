@@ -3,7 +3,7 @@ import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { values } from '../../../../packages/log/test/support/records.ts'
-import { hasReleases, V0_1_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_1_0 } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster, runCommand } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 

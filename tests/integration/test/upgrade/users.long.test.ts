@@ -4,7 +4,7 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
-import { hasReleases, V0_1_0 } from '../../../../scripts/releases.mjs'
+import { hasReleases, V0_1_0 } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster, runWithInput } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 

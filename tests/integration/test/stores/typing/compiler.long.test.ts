@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { surfaceOf } from '../../../../../scripts/api-compatible.mjs'
+import { surfaceOf } from '../../../../../scripts/checks/api-compatible.mjs'
 import { MISTAKES, PROGRAM } from './mistakes.ts'
 
 const root = fileURLToPath(new URL('../../../../..', import.meta.url))
