@@ -55,3 +55,6 @@ export {
   checkBootstrapQuorum,
   reachedQuorum,
 } from './bootstrap/quorum.ts'
+export { BEFORE_DROP } from './snapshot/closing-snapshots.ts'
+export { drainBeforeSnapshots } from './host/early-drain.ts'
+export { replayNotice, replayNoticeIn, withReplayNotice } from './time/replay-notice.ts'

@@ -1,5 +1,13 @@
 // The contract between the cluster and a kind of store: the cluster decides where replicas run, the kind opens them.
-import type { CallOptions, GroupId, MaybePromise, NodeId, Replica, ShardId } from '@quorate/core'
+import type {
+  AbortOptions,
+  CallOptions,
+  GroupId,
+  MaybePromise,
+  NodeId,
+  Replica,
+  ShardId,
+} from '@quorate/core'
 import type { ReplicaOptions } from '@quorate/runtime'
 import type { VerifyOptions, VerifyResult } from './status.ts'
 
@@ -234,5 +242,5 @@ export interface KindHandle<Open extends OpenShard = OpenShard> {
    */
   refetch(set: number, shard: ShardId, options?: CallOptions): Promise<void>
   /** Closes the replicas and unregisters the kind on this host. The sets and their data stay. */
-  close(): Promise<void>
+  close(options?: AbortOptions): Promise<void>
 }

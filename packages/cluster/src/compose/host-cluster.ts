@@ -257,7 +257,11 @@ export class HostCluster implements Cluster {
       throw new QuorateError('NOT_SUPPORTED', `${name} has no answer method`)
     // The caller knows a set that this host does not, so this host's map may be outdated.
     if (setOf(sets.placement, shard) === undefined) managed()?.reconciler.refresh()
-    throw new QuorateError('NOT_LEADER', `host ${this.host.id} has no running replica of ${name}`)
+    const notice = managed()?.reconciler.setReplicas.hurry(shard)
+    throw new QuorateError(
+      'NOT_LEADER',
+      notice ?? `host ${this.host.id} has no running replica of ${name}`,
+    )
   }
 
   /**

@@ -1,6 +1,6 @@
 // What a registered kind does with its sets: create, change and delete them, and reach their replicas.
 import { ByteWriter, QuorateError, abortError, sleep } from '@quorate/core'
-import type { CallOptions, NodeId, ShardId } from '@quorate/core'
+import type { AbortOptions, CallOptions, NodeId, ShardId } from '@quorate/core'
 import type {
   KindHandle,
   OpenShard,
@@ -147,6 +147,15 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
     )
   }
 
+  /** Says so if this host has yet to load or replay a shard that a call waits for. */
+  replayNotice(set: number, shard: ShardId): string | undefined {
+    const replica = this.local(set, shard)?.replica as
+      | { readonly replayNotice?: string }
+      | undefined
+    if (replica !== undefined) return replica.replayNotice
+    return this.#context.managed()?.reconciler.setReplicas.hurry(shardNumber(set, shard))
+  }
+
   locals(): readonly Open[] {
     return [...this.#context.sets.open.values()]
       .filter(({ kind, opened }) => kind === this.#kind && opened.replica.status === 'open')
@@ -188,10 +197,11 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
     await setReplicas.refetch(await this.#numberOf(set, shard, options), options)
   }
 
-  close(): Promise<void> {
+  close(options?: AbortOptions): Promise<void> {
     const { sets, managed } = this.#context
     if (this.#closing === undefined) sets.kinds.delete(this.#kind)
-    this.#closing ??= managed()?.reconciler.setReplicas.close(this.#kind) ?? Promise.resolve()
+    this.#closing ??=
+      managed()?.reconciler.setReplicas.close(this.#kind, options) ?? Promise.resolve()
     return this.#closing
   }
 

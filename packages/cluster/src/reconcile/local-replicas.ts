@@ -63,6 +63,10 @@ export abstract class LocalReplicas {
   protected readonly follower: MapFollower
   /** The result of each shard's last action, unless that has succeeded. */
   readonly #states = new Map<ShardId, ReplicaState>()
+  /** The shards that calls are waiting for. */
+  readonly #awaited = new Set<ShardId>()
+  /** The shards whose last action has thrown. */
+  readonly #thrown = new Set<ShardId>()
   #queue: Promise<void> = Promise.resolve()
   #isPassQueued = false
 
@@ -89,6 +93,13 @@ export abstract class LocalReplicas {
       const state = this.stateOf(shard)
       return state === 'stopped' || state === 'open-failed'
     })
+  }
+
+  /** Lets a shard start before the others, since loading all snapshots can take long. Returns whether it is still to start. */
+  protected prioritize(shard: ShardId): boolean {
+    const isPending = this.#actionOf(shard) === 'start' && !this.#thrown.has(shard)
+    if (isPending) this.#awaited.add(shard)
+    return isPending
   }
 
   /** Queues a job, which must not reject. Replicas change one at a time. */
@@ -143,17 +154,28 @@ export abstract class LocalReplicas {
     return this.shards(placement).filter((shard) => this.wants(shard, placement))
   }
 
+  /** Yields all shards, and between them those that calls have asked for meanwhile. */
+  *#awaitedFirst(): Generator<ShardId> {
+    for (const next of this.shards(this.follower.placement)) {
+      yield* this.#awaited
+      this.#awaited.clear()
+      yield next
+    }
+  }
+
   async #pass(): Promise<void> {
     const { logger } = this.context.store.host
-    for (const shard of this.shards(this.follower.placement)) {
+    for (const shard of this.#awaitedFirst()) {
       if (this.follower.isClosed) return
       const action = this.#actionOf(shard)
       if (action === 'none') continue
       try {
         const next = await (action === 'start' ? this.start(shard) : this.drop(shard))
+        this.#thrown.delete(shard)
         if (['absent', 'running', 'stopped'].includes(next)) this.#states.delete(shard)
         else this.#states.set(shard, next)
       } catch (error) {
+        this.#thrown.add(shard)
         const isOpenFailure = action === 'start' && !isStillClosing(this.stateOf(shard), error)
         this.#states.set(shard, isOpenFailure ? 'open-failed' : 'drop-failed')
         const named = isSetShard(shard) ? shardName(this.follower.placement, shard) : shard

@@ -1,6 +1,7 @@
 // When a host may bootstrap, join, drop and refetch the shards of sets.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { AbortOptions, CallOptions, NodeId, Replica, ShardId } from '@quorate/core'
+import { BEFORE_DROP, replayNotice } from '@quorate/runtime/internal'
 import type { SetShard, ShardKind } from '../api/sets.ts'
 import { consensusOfKind } from '../identity/algorithms.ts'
 import { createStoreReplica } from '../hosts/store-groups.ts'
@@ -52,6 +53,17 @@ export class SetReplicas extends LocalReplicas {
   /** Whether this host has deleted all data of a set. */
   isClean({ id, shards }: PlacedSet): boolean {
     return this.#clean.get(id)?.size === shards.length
+  }
+
+  /** Call it when a request finds no replica. If the replica is still to be loaded, it goes first, and the result says so. */
+  hurry(shard: ShardId): string | undefined {
+    const { sets, store } = this.context
+    const set = setOf(this.follower.placement, shard)
+    if (set === undefined || !sets.kinds.has(set.kind)) return undefined
+    const group = groupOfShard(set, shard)
+    if (this.context.waitsForMap && !sets.isConfirmed) return undefined
+    if (!this.#stored.has(group) || !this.prioritize(shard)) return undefined
+    return replayNotice(store.host.id, group, 'loading the data')
   }
 
   /** Closes a replica, and opens it again with its data. */
@@ -209,7 +221,7 @@ export class SetReplicas extends LocalReplicas {
     const { store, sets } = this.context
     const named = setShardOf(set, shard)
     const kind = sets.kinds.get(set.kind)
-    await this.#closeOne(shard)
+    await this.#closeOne(shard, BEFORE_DROP)
     this.#stored.delete(named.group)
     await store.host.dropReplica(named.group)
     await kind?.drop?.(named)

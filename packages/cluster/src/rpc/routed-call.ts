@@ -2,6 +2,7 @@
 // failure for a command that may have been applied.
 import { QuorateError, abortError, backoffMs, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Random, Timer } from '@quorate/core'
+import { replayNoticeIn, withReplayNotice } from '@quorate/runtime/internal'
 import { errorOf } from '../protocol/reply.ts'
 import type { Reply, ReplyError } from '../protocol/reply.ts'
 import { KeysMovedError } from './call-spec.ts'
@@ -77,6 +78,8 @@ export class RoutedCall<T, Request> implements Expiring {
   #cursor: number
   #timer: Timer | undefined
   #last: ReplyError | undefined
+  /** Set if any attempt has waited for a replay. The last attempt usually ends without a response. */
+  #replayNotice: string | undefined
 
   constructor(
     context: RoutingContext<Request>,
@@ -158,12 +161,19 @@ export class RoutedCall<T, Request> implements Expiring {
     const within = closed ? 'before the store was closed' : `within ${this.#timeoutMs} ms`
     if (this.#unknown()) {
       const message = `${this.#spec.what} had no answer ${within}; it may have been done`
-      this.#end(new QuorateError('OUTCOME_UNKNOWN', message, { cause: error }))
+      this.#end(
+        new QuorateError('OUTCOME_UNKNOWN', withReplayNotice(message, this.#replayNotice), {
+          cause: error,
+        }),
+      )
     } else {
       const { shard, members } = this.#spec.route
       const where = members[0] === '' ? '' : `; shard ${shard} is on ${members.join(', ')}`
       const why = error === undefined ? where : `: ${error.message}`
-      const message = `${this.#spec.what} was not done ${within}${why}`
+      const message = withReplayNotice(
+        `${this.#spec.what} was not done ${within}${why}`,
+        this.#replayNotice,
+      )
       this.#end(new QuorateError(closed ? 'CLOSED' : 'TIMEOUT', message, { cause: error }))
     }
   }
@@ -227,6 +237,7 @@ export class RoutedCall<T, Request> implements Expiring {
         this.#measure(clock.now() - now, reply.ok)
       }
       if (this.#attempts.hasEnded) return
+      if (!reply.ok) this.#replayNotice ??= replayNoticeIn(reply.error.message)
       if (this.#waiting !== waiting) return this.#onLateReply(reply)
       this.#waiting = undefined
       this.#onReply(target, reply)

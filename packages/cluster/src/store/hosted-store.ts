@@ -135,6 +135,7 @@ export class CustomStore extends ShardCalls {
       commandBytesMax: limits.commandBytesMax,
       send: (shard, request, within) => this.send(shard, request, within),
       subscribe: (...given) => this.gateway.subscribeEmbedded(...given),
+      replayNotice: (shard) => this.#replayNotice(shard),
       checkIdempotency: support.check,
       countsUserBytes: () => support.isAvailable(),
       listKeys: (...given) => listStoreKeys(access, ...given),
@@ -222,11 +223,19 @@ export class CustomStore extends ShardCalls {
     if (draining !== undefined) await draining
     await Promise.all([this.#tasks.close(options), this.drain(options)])
     this.gateway.close()
-    await this.handle.close().finally(() => this.#monitor.close())
+    await this.handle.close(options).finally(() => this.#monitor.close())
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #replayNotice(shard: ShardId): string | undefined {
+    const [set] = this.handle.sets()
+    const handle = this.handle as KindHandle<StoreShard> & {
+      replayNotice?(set: number, shard: ShardId): string | undefined
+    }
+    return set && handle.replayNotice?.(set.id, shard)
   }
 
   #register(cluster: Cluster, kind: string, options: HostStoreOptions): KindHandle<StoreShard> {

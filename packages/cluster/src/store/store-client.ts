@@ -157,6 +157,8 @@ export interface ShardChannel {
   readonly checkIdempotency?: () => void
   /** On a host: whether all hosts support a limit on the bytes of a user. */
   readonly countsUserBytes?: () => boolean
+  /** On a host: says so if the host is still loading or replaying a shard. */
+  readonly replayNotice?: (shard: ShardId) => string | undefined
   /** Sends a tagged request to the leader of a shard. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
@@ -302,7 +304,10 @@ export class ShardCalls {
       const query = `{${invocationOf(name, args, queryKey)}}`
       const subscribe = (shard: ShardId, subscriber: Subscriber): Unsubscribe =>
         this.#channel.subscribe(shard, query, subscriber)
-      return watchResults({ ...watched, subscribe }, options)
+      return watchResults(
+        { ...watched, subscribe, replayNotice: this.#channel.replayNotice },
+        options,
+      )
     }
     const names = Object.keys(this.#spec.program.queries)
     return Object.fromEntries(names.map((name) => [name, watch.bind(undefined, name)])) as Watches
@@ -316,7 +321,7 @@ export class ShardCalls {
   }
 
   #sessionOf(shard: ShardId): SessionClient {
-    const { clock, random, commandBytesMax, isFromHost, send } = this.#channel
+    const { clock, random, commandBytesMax, isFromHost, send, replayNotice } = this.#channel
     // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
     const { initial, hasContext } = this.#spec.program
     const session =
@@ -326,6 +331,11 @@ export class ShardCalls {
         random: random.fork(`${shard}`),
         initial: hasContext ? {} : initial,
         isFromHost,
+        replica: {
+          get obstacle() {
+            return replayNotice?.(shard)
+          },
+        },
         user: this.#channel.user,
         checkIdempotency: this.#channel.checkIdempotency,
         send: requestBatcher(

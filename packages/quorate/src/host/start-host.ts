@@ -6,6 +6,7 @@ import type { Closeable } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
+import { drainBeforeSnapshots } from '@quorate/runtime/internal'
 import { createHost } from '@quorate/runtime'
 import type { HostDirectory } from '../membership/host-directory.ts'
 import { hostDirectory, placedHosts, setRecordedPeer } from '../membership/host-directory.ts'
@@ -90,7 +91,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     if (blobs !== undefined) open.push(failure.closeEarly(blobs))
     const topics = await openTopics?.(host, kv, plan.kv.consensus, layout)
     if (topics !== undefined) open.push(failure.closeEarly(topics))
-    open.push(stores)
+    open.push(stores, { close: (how) => drainBeforeSnapshots(host, how) })
     stores.start(kv.cluster, host.logger, fail)
     failure.link(kv, [blobs, topics, ...stores.hosted.values()])
     const parts = {

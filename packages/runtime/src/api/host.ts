@@ -116,7 +116,8 @@ export interface HostOptions {
   /**
    * Time for storage, transport and state machines to close after the drain, in milliseconds.
    *
-   * After this time, `close` rejects with `TIMEOUT`.
+   * After this time, `close` rejects with `TIMEOUT`. Replicas with long logs use up to 70% of it for
+   * snapshots, which shorten the next start.
    *
    * @defaultValue `5_000`
    */
@@ -193,6 +194,7 @@ export interface ReplicaOptions {
  * Thresholds at which a replica takes a snapshot and compacts its log.
  *
  * A `DurableStateMachine` is flushed instead. The host may compact earlier to free disk space.
+ * Unless `everyBytes` or `everyEntries` is set, a replica with a long log also takes a snapshot when it closes.
  */
 export interface SnapshotPolicy {
   /**

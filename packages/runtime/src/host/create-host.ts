@@ -37,6 +37,7 @@ import {
 } from '@quorate/core'
 import { Calls } from '../rpc/calls.ts'
 import { chunkWindows } from '../snapshot/chunk-windows.ts'
+import { BEFORE_DROP, ClosingSnapshots } from '../snapshot/closing-snapshots.ts'
 import { coreLimitsOf } from './core-limits.ts'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from './default-timeouts.ts'
 import type { FrameRecord } from '../rpc/frame.ts'
@@ -287,6 +288,7 @@ class RunningHost implements StartedHost {
       random: start.fork(`run/${id}`),
     })
     this.#refusals = new Refusals(peers, logger)
+    const closeTimeoutMs = duration(options.closeTimeoutMs, 'closeTimeoutMs', CLOSE_TIMEOUT_MS)
     this.#context = {
       id,
       mayBootstrap: options.bootstrap !== false,
@@ -310,7 +312,8 @@ class RunningHost implements StartedHost {
       reportSlowRequest: slowRequestLog(clock, logger),
       storage: options.storage,
       drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', DRAIN_TIMEOUT_MS),
-      closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', CLOSE_TIMEOUT_MS),
+      closeTimeoutMs,
+      closingSnapshots: new ClosingSnapshots(clock, closeTimeoutMs),
       consensusChanges: new ConsensusChanges(forMembers),
       memberChanges: new MemberChanges(forMembers, this.#addresses),
       missingAddresses: (group, voters) =>
@@ -468,7 +471,7 @@ class RunningHost implements StartedHost {
     if (this.#busy.has(group))
       throw new Failure('CONFLICT', `group "${group}" is being opened or dropped`)
     await this.#withGroupBusy(group, async () => {
-      await this.#replicas.get(group)?.close()
+      await this.#replicas.get(group)?.close(BEFORE_DROP)
       // A close with an aborted signal ends before the log is released.
       await this.#replicas.get(group)?.release()
       this.#starts.onDrop()
@@ -593,12 +596,15 @@ class RunningHost implements StartedHost {
     this.#monitor.close()
     this.#starts.close()
     if (wasOpen) await this.drain(options)
+    const until = this.clock.now() + this.#context.closeTimeoutMs
+    const snapshots = this.replicas().flatMap((each) => each.snapshotBeforeClose(options) ?? [])
+    if (snapshots.length > 0) await Promise.all(snapshots)
     this.#listening = false
     this.#addresses.close()
     this.#context.liveness.close()
     this.#calls.close()
     try {
-      await this.#release(options)
+      await this.#release(until, options)
     } finally {
       this.#ticker.close()
       this.#replicas.clear()
@@ -612,10 +618,9 @@ class RunningHost implements StartedHost {
    * that each part closes before the parts that it uses. A step that fails or hangs does not stop
    * the later steps: a stuck state machine must not keep the port and the directory lock.
    */
-  async #release(options: AbortOptions): Promise<void> {
+  async #release(until: number, options: AbortOptions): Promise<void> {
     const { storage, transport } = this.#options
-    const { clock, closeTimeoutMs } = this.#context
-    const until = clock.now() + closeTimeoutMs
+    const { clock } = this
     this.#outbox.drain()
     const failures: unknown[] = []
     const step = async (what: string, work: () => Promise<unknown>): Promise<void> => {

@@ -10,6 +10,7 @@ import {
 import type { CallOptions } from '@quorate/core'
 import type { Host } from '../api/host.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
+import { replayNoticeIn } from '../time/replay-notice.ts'
 
 /** Paxos pauses for ten election timeouts between two readmissions. */
 const TIMEOUT_MS = 60_000
@@ -79,7 +80,8 @@ function confirm(replica: HostedReplica, options: CallOptions): Promise<string |
 
 function obstacleOf(replica: HostedReplica): string | undefined {
   const { obstacle, full, group } = replica
-  if (obstacle !== undefined) return obstacle
+  // A replica votes while it replays its log.
+  if (obstacle !== undefined && replayNoticeIn(obstacle) === undefined) return obstacle
   if (full) return 'its disk is full'
   return replica.consensus().leader === undefined
     ? `group "${group}" has no known leader`

@@ -57,6 +57,19 @@ export class Capture {
     let size = 8 + (typeof value === 'string' ? value.length : 0)
     if (!isContainer(value)) return size
     if (levels <= 0) return Infinity
+    // Most of a snapshot is small containers that have not changed, which are much faster to read directly.
+    if (!this.#saved.has(value) && !this.#index.isLarge(value)) {
+      if (Array.isArray(value)) {
+        for (let at = 0; at < value.length && size <= max; at++)
+          size += `${at}`.length + this.sizeOf(value[at], max - size, levels - 1)
+      } else {
+        for (const key in value) {
+          if (size > max) break
+          size += key.length + this.sizeOf(value[key], max - size, levels - 1)
+        }
+      }
+      return size
+    }
     for (const key of this.keysOf(value)) {
       if (size > max) break
       size += `${key}`.length + this.sizeOf(this.member(value, key), max - size, levels - 1)

@@ -2,16 +2,26 @@
 import { Capture } from './capture.ts'
 import type { Change, Move } from './changes.ts'
 import { KeyIndex } from './key-index.ts'
+import { Shapes } from './shapes.ts'
 import { emptyLike, footprint, withoutPrototypes } from './values.ts'
 import type { Container } from './values.ts'
 
+/** V8 reserves this many further elements when an array grows. */
+const SPARE_ELEMENTS = 16
+
 export class Tree {
   readonly root: Container = emptyLike({})
-  /** An estimate of its heap. */
-  bytes = 0
+  /** The sum of the footprints of the root's members. */
+  footprint = 0
   readonly index: KeyIndex = new KeyIndex()
   /** Weak, because an iterator that is never started cannot release its capture. */
   #captures: WeakRef<Capture>[] = []
+  readonly #shapes = new Shapes()
+
+  /** An estimate of its heap. Like the heap, it depends on how the state was built, so replicas may differ. */
+  get bytes(): number {
+    return this.footprint - this.#shapes.savedBytes
+  }
 
   apply(change: Change): void {
     let target = this.root
@@ -25,10 +35,14 @@ export class Tree {
 
   /** Sets a member, or deletes it if `value` is `undefined`. Use `apply` once the tree may have captures. */
   put(target: Container, key: string | number, value: unknown): void {
+    if (!Array.isArray(target) && (value === undefined || target[key] === undefined))
+      this.#shapes.reshape(target)
     const before = this.#exchange(target, key, value)
-    this.bytes += footprint(target, key, value) - footprint(target, key, before)
-    if (Array.isArray(target)) return
-    if (value === undefined) {
+    this.#subtract(target, key, before)
+    this.footprint += footprint(target, key, value, this.#shapes.add)
+    if (Array.isArray(target)) {
+      if (before === undefined) trim(target)
+    } else if (value === undefined) {
       delete target[key]
       this.index.deleted(target, `${key}`)
     } else if (before === undefined) this.index.added(target, `${key}`)
@@ -57,9 +71,13 @@ export class Tree {
     let next = 0
     for (const [to, , count] of moves)
       for (let at = to; at < to + count; at++)
-        this.bytes -= footprint(target, at, this.#exchange(target, at, moved[next++]))
+        this.#subtract(target, at, this.#exchange(target, at, moved[next++]))
     for (let at = length; at < array.length; at++) this.put(target, at, undefined)
     array.length = Math.min(array.length, length)
+  }
+
+  #subtract(target: Container, key: string | number, value: unknown): void {
+    this.footprint -= footprint(target, key, value, this.#shapes.remove)
   }
 
   #exchange(target: Container, key: string | number, value: unknown): unknown {
@@ -68,4 +86,12 @@ export class Tree {
     target[key] = value
     return before
   }
+}
+
+/** Frees the spare elements of a short array, which can triple its size. V8 does so only if an array shrinks by much. */
+function trim(array: unknown[]): void {
+  const { length } = array
+  if (length > SPARE_ELEMENTS / 2) return
+  array.length = 2 * length + SPARE_ELEMENTS
+  array.length = length
 }

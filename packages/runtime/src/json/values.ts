@@ -15,7 +15,10 @@ export const STATE_DEPTH_MAX = 1_000
 /** The message for a state beyond {@link STATE_DEPTH_MAX}. */
 export const TOO_DEEP: string = `the state must have at most ${STATE_DEPTH_MAX} levels; keep the nodes of a deep structure in one object, and link them by id`
 /** Overheads in V8. A property of a large object has a key, a hash table entry and an index entry; that of a record takes less. */
-const BYTES = { element: 12, property: 80, string: 16, container: 48 }
+export const BYTES = { element: 12, property: 80, string: 16, container: 48 }
+const WIDE = /[\u0100-\uffff]/
+/** Up to this length, a loop is faster than a regular expression. */
+const SHORT_TEXT_LENGTH = 12
 
 export function isContainer(value: unknown): value is Container {
   return typeof value === 'object' && value !== null
@@ -34,8 +37,12 @@ export function withoutPrototypes<T>(
 ): T {
   if (!isContainer(value)) return value
   if (depthMax <= 0) throw new TypeError(tooDeep)
-  if (!Array.isArray(value)) Object.setPrototypeOf(value, null)
-  for (const item of Object.values(value)) withoutPrototypes(item, depthMax - 1, tooDeep)
+  if (Array.isArray(value)) {
+    for (const item of value) withoutPrototypes(item, depthMax - 1, tooDeep)
+  } else {
+    Object.setPrototypeOf(value, null)
+    for (const key in value) withoutPrototypes(value[key], depthMax - 1, tooDeep)
+  }
   return value
 }
 
@@ -44,15 +51,28 @@ export function emptyLike(container: Container): Container {
   return (Array.isArray(container) ? [] : Object.setPrototypeOf({}, null)) as Container
 }
 
-/** An estimate of the heap that one member of a container takes, in bytes; 0 if the member is absent. */
-export function footprint(parent: Container, key: string | number, value: unknown): number {
+/**
+ * The heap that one member of a container takes if it shares no property names, in bytes; 0 if the member is absent. The
+ * charges of end users are stored in this unit, so it must be the same in every release.
+ *
+ * @param onObject - called for each object in the value
+ */
+export function footprint(
+  parent: Container,
+  key: string | number,
+  value: unknown,
+  onObject?: (object: Container, names: readonly string[]) => void,
+): number {
   let bytes = shallowFootprint(parent, key, value)
   if (!isContainer(value)) return bytes
   const pending = [value]
   for (let next; (next = pending.pop()) !== undefined;) {
-    for (const each of Array.isArray(next) ? next.keys() : Object.keys(next)) {
-      const member = next[each]
-      bytes += shallowFootprint(next, each, member)
+    const names = Array.isArray(next) ? undefined : Object.keys(next)
+    if (names !== undefined) onObject?.(next, names)
+    const members = Array.isArray(next) ? (next as unknown[]) : Object.values(next)
+    for (let at = 0; at < members.length; at++) {
+      const member = members[at]
+      bytes += shallowFootprint(next, names?.[at] ?? at, member)
       if (isContainer(member)) pending.push(member)
     }
   }
@@ -68,7 +88,10 @@ function shallowFootprint(parent: Container, key: string | number, value: unknow
 
 /** A string takes two bytes per character unless all are Latin-1. */
 export function textBytes(text: string): number {
-  return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length
+  const { length } = text
+  if (length > SHORT_TEXT_LENGTH) return WIDE.test(text) ? 2 * length : length
+  for (let at = 0; at < length; at++) if (text.charCodeAt(at) > 0xff) return 2 * length
+  return length
 }
 
 /** Throws unless JSON can hold the property. */

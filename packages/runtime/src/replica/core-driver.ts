@@ -305,6 +305,22 @@ export class CoreDriver
     return index
   }
 
+  get isSnapshotDueAtClose(): boolean {
+    return this.running && this.#taker.isDueAtClose
+  }
+
+  /** Takes a snapshot, or finishes the current one, if the close has time for it. Never rejects. */
+  snapshotBeforeClose(options: AbortOptions): Promise<void> {
+    const { closingSnapshots } = this.#context
+    const take = async (how: AbortOptions): Promise<void> => {
+      await this.#taker.take(how)
+      await this.#storage.durable(how, false)
+    }
+    return closingSnapshots
+      .run(take, options)
+      .catch((error: unknown) => this.onSnapshotFailed(error))
+  }
+
   get isSnapshotDue(): boolean {
     return this.#taker.isDue
   }

@@ -25,6 +25,7 @@ import type { ReportSlowRequest } from '../health/slow-requests.ts'
 import type { CommitObserver } from '../api/guard.ts'
 import type { Calls } from '../rpc/calls.ts'
 import type { InWindow } from '../snapshot/chunk-windows.ts'
+import type { ClosingSnapshots } from '../snapshot/closing-snapshots.ts'
 import type { Companion } from './companion.ts'
 import type { Readiness } from './successor.ts'
 import type { MemberChanges } from '../members/member-changes.ts'
@@ -93,6 +94,7 @@ export interface ReplicaContext {
   readonly drainTimeoutMs: number
   /** How long disk and state machine may take to finish after that, in milliseconds. */
   readonly closeTimeoutMs: number
+  readonly closingSnapshots: ClosingSnapshots
   readonly memberChanges: MemberChanges
   readonly consensusChanges: ConsensusChanges
   /** Those of a group's voters that this host has no address of. Stores manage the addresses for their own groups. */
@@ -155,7 +157,7 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   readonly pendingCore: PendingCore | undefined
   /** Why it does not count in its group; `undefined` if it does. */
   readonly admission: PendingGroup | undefined
-  /** Why its calls may fail although a majority runs: the refusals of its peers, or its pending admission. */
+  /** Why its calls may fail although a majority runs: the refusals of its peers, its pending admission, or a replay. */
   readonly obstacle: string | undefined
   changeConsensus(algorithm: string, options?: CallOptions): Promise<void>
   /** As `ConsensusCore.changeAlgorithm`. */
@@ -189,6 +191,10 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
    * Never rejects.
    */
   drain(options?: AbortOptions): Promise<void>
+  /** Whether its log is long, and its disk can take a snapshot. */
+  readonly needsClosingSnapshot: boolean
+  /** Takes a snapshot that shortens the next start, in bounded time; `undefined` if it needs none. Never rejects. */
+  snapshotBeforeClose(options: AbortOptions): Promise<void> | undefined
   /** Ends everything without draining; resolves once disk and state machine are at rest. */
   release(): Promise<void>
 }

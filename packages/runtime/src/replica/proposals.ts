@@ -6,6 +6,7 @@ import { SLOW_REQUEST_MS } from '../health/slow-requests.ts'
 import type { Origin } from '../lanes/envelope.ts'
 import { drawOrigin, wrapCommand } from '../lanes/envelope.ts'
 import type { Meters } from '../metrics/metrics.ts'
+import { withReplayNotice } from '../time/replay-notice.ts'
 import { timeoutOf } from '../time/waiting.ts'
 
 const SWEEP_MS = 50
@@ -50,6 +51,7 @@ export class Proposals {
   readonly #context: ProposalsContext
   readonly #onWaiting: () => void
   readonly #onSlow: (waitedMs: number) => void
+  readonly #replayNotice: (() => string | undefined) | undefined
   /** The last proposal that was reported as slow. */
   #slowSequence = 0
   readonly #pending = new CallTable<Proposal>()
@@ -68,7 +70,9 @@ export class Proposals {
     random: Random,
     onWaiting: () => void,
     onSlow: (waitedMs: number) => void,
+    replayNotice?: () => string | undefined,
   ) {
+    this.#replayNotice = replayNotice
     this.#onSlow = onSlow
     this.#context = context
     this.#onWaiting = onWaiting
@@ -232,18 +236,18 @@ export class Proposals {
       this.#onSlow(now - begunAt)
     }
     for (const proposal of this.#pending.matching(({ deadline }) => deadline <= now)) {
-      this.#fail(proposal, late(proposal))
+      this.#fail(proposal, late(proposal, this.#replayNotice?.()))
     }
     if (this.#pending.size > 0) this.#sweeper = clock.setTimer(SWEEP_MS, () => this.#sweep())
   }
 }
 
-function late(proposal: Proposal): QuorateError {
+function late(proposal: Proposal, notice: string | undefined): QuorateError {
   return proposal.batch === 0
     ? new QuorateError('PROPOSAL_DROPPED', 'the proposal was not submitted in time')
     : new QuorateError(
         'OUTCOME_UNKNOWN',
-        'the proposal was not applied in time; it may still be applied',
+        withReplayNotice('the proposal was not applied in time; it may still be applied', notice),
       )
 }
 

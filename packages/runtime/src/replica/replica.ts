@@ -52,7 +52,9 @@ import { Leaving } from './leaving.ts'
 import { Proposals } from './proposals.ts'
 import type { GroupSpace } from '../space/group-space.ts'
 import type { ChunkRequest } from '../snapshot/snapshot-exchange.ts'
+import { BEFORE_DROP } from '../snapshot/closing-snapshots.ts'
 import { lowOnSpace } from '../space/peer-space.ts'
+import { replayNotice } from '../time/replay-notice.ts'
 import { ignore, isPromise, timeoutOf, within } from '../time/waiting.ts'
 import { ResultPacer } from './result-pacer.ts'
 import { admissionOf } from '../bootstrap/admission.ts'
@@ -153,8 +155,21 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   get obstacle(): string | undefined {
     const { admission } = this
-    if (this.#leader !== undefined || admission?.state === 'not-member') return admission?.message
+    if (this.#leader !== undefined || admission?.state === 'not-member')
+      return admission?.message ?? this.replayNotice
     return this.#context.refusals.describe(this.group, this.#membership) ?? admission?.message
+  }
+
+  get replayNotice(): string | undefined {
+    // Without a leader, calls wait for an election instead.
+    if (this.#leader === undefined || this.#driver.appliedIndex >= this.#recoveredIndex)
+      return undefined
+    return this.#isReplaying ? replayNotice(this.id, this.group, 'replaying the log') : undefined
+  }
+
+  get #isReplaying(): boolean {
+    const { appliedIndex, commitIndex } = this.consensus()
+    return appliedIndex < Math.min(commitIndex, this.#recoveredIndex)
   }
 
   get admission(): PendingGroup | undefined {
@@ -337,6 +352,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
         this.#random.fork('proposals'),
         () => this.#flushSoon(),
         (waitedMs) => this.#reportSlow('write', waitedMs, () => this.#stageOfWrite()),
+        () => this.replayNotice,
       )
       this.#driver.recognise(this.#proposals.origin)
     }
@@ -645,9 +661,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (this.pendingCore?.isWaiting) return 'no'
     if (this.#context.monitor.ofDisk?.verdict === 'stalled') return 'avoids'
     if (this.cramped || this.isSlow) return 'cramped'
-    const { appliedIndex, commitIndex } = this.consensus()
-    const isReplaying = appliedIndex < Math.min(commitIndex, this.#recoveredIndex)
-    return isReplaying || applyBacklogOf(this.#context.clock).isBehind ? 'behind' : 'yes'
+    return this.#isReplaying || applyBacklogOf(this.#context.clock).isBehind ? 'behind' : 'yes'
   }
 
   pending(): Promise<void> | undefined {
@@ -662,6 +676,16 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   close(options: AbortOptions = {}): Promise<void> {
     this.#closing ??= this.#drainAndClose(options)
     return this.#closing
+  }
+
+  get needsClosingSnapshot(): boolean {
+    if (this.cramped || this.isSlow || this.#context.compactor.isShort) return false
+    return this.#driver.isSnapshotDueAtClose
+  }
+
+  snapshotBeforeClose(options: AbortOptions): Promise<void> | undefined {
+    if (options === BEFORE_DROP || options.signal?.aborted || !this.needsClosingSnapshot) return
+    return this.#driver.snapshotBeforeClose(options)
   }
 
   release(): Promise<void> {
@@ -679,7 +703,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { clock, closeTimeoutMs, logger } = this.#context
     const onLate = (error: unknown): void =>
       logger.warn({ group: this.group, error }, 'a replica failed to close after the deadline')
-    const how = await within(clock, this.release(), closeTimeoutMs, options, onLate)
+    const released = this.snapshotBeforeClose(options)?.then(() => this.release()) ?? this.release()
+    const how = await within(clock, released, closeTimeoutMs, options, onLate)
     if (how !== 'late') return
     throw new Failure(
       'TIMEOUT',

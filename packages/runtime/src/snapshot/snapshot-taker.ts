@@ -30,6 +30,11 @@ const REPLACE_MS = 30_000
 const LOG_RATIO_MIN = 2
 /** That delay ends at this many entries, which a restart has to replay. */
 const DELAYED_ENTRIES_MAX = 250_000
+/** A log below both of these sizes is replayed too quickly to be worth a snapshot at a close. */
+const CLOSING_MIN = { bytes: 1_048_576, entries: 10_000 }
+/** So is a log with less than this part of the bytes of the last snapshot. */
+const CLOSING_RATIO_MIN = 1 / 4
+const NO_LOG = { bytes: 0, entries: 0 }
 
 /** What a taker needs of its replica. */
 export interface SnapshotTakerContext {
@@ -96,6 +101,8 @@ export class SnapshotTaker {
   readonly #policy: SnapshotPolicy
   #entriesSince = 0
   #bytesSince = 0
+  /** The log that the last capture covers, until its snapshot is the group's. */
+  #unrecorded = NO_LOG
   /** The index of the group's snapshot. One that the core has ignored, as during a refill, can be taken again. */
   #lastIndex: LogIndex
   #lastId: string | undefined
@@ -156,6 +163,16 @@ export class SnapshotTaker {
     return isSnapshotDue(this.#policy, isEarly ? 0 : this.#entriesSince, this.#bytesSince)
   }
 
+  /** Whether a snapshot would shorten the next start noticeably. A policy with its own thresholds gets no extra snapshot. */
+  get isDueAtClose(): boolean {
+    const { everyBytes, everyEntries } = this.#policy
+    if (everyBytes !== undefined || everyEntries !== undefined) return false
+    const bytes = this.#bytesSince + this.#unrecorded.bytes
+    const entries = this.#entriesSince + this.#unrecorded.entries
+    if (bytes < CLOSING_RATIO_MIN * this.#lastBytes) return false
+    return bytes >= CLOSING_MIN.bytes || entries >= CLOSING_MIN.entries
+  }
+
   /**
    * Entries have been applied: takes a snapshot if the policy requires it.
    *
@@ -175,6 +192,7 @@ export class SnapshotTaker {
     this.#lastIndex = index
     this.#lastId = id
     this.#lastBytes = sizeBytes
+    this.#unrecorded = NO_LOG
     this.#mustReplace = false
   }
 
@@ -315,6 +333,7 @@ export class SnapshotTaker {
             this.#mustReplace && this.#hasSameState() && position.index === this.#lastIndex
           if (position.index <= this.#lastIndex && !isAgain) return resolve(undefined)
           const chunks = this.#context.stateMachine.snapshot()
+          this.#unrecorded = { bytes: this.#bytesSince, entries: this.#entriesSince }
           this.#entriesSince = 0
           this.#bytesSince = 0
           resolve({ position, chunks })

@@ -1,6 +1,7 @@
 // Repeats a request to a group through elections and lost connections, until the caller's deadline.
 import { QuorateError, abortError, backoffMs, isQuorateError, sleep } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
+import { replayNoticeIn } from './replay-notice.ts'
 import { timeoutOf } from './waiting.ts'
 
 /** A frozen leader never responds, so an attempt gets only this long. It doubles for a group that is merely slow. */
@@ -27,6 +28,7 @@ export async function retry<T, Options extends CallOptions>(
   const { signal } = options
   const deadline = clock.now() + timeoutOf(options)
   let reason: string | undefined
+  let notice: string | undefined
   for (let attemptMs = ATTEMPT_MS, retries = 0; ; retries++) {
     const pauseMs = backoffMs(retries, 5, PAUSE_MAX_MS)
     if (signal?.aborted === true) throw abortError(signal, what)
@@ -38,12 +40,15 @@ export async function retry<T, Options extends CallOptions>(
       })
     } catch (cause) {
       if (!isTransient(cause)) throw cause
+      notice = replayNoticeIn(cause.message) ?? notice
       // The last attempt is short, and often fails for that alone.
       if (reason === undefined || deadline - began > 2 * PAUSE_MAX_MS)
         reason = `${cause.code}: ${cause.message}`
       if (clock.now() + pauseMs >= deadline) {
         const advice =
-          replica?.obstacle ?? 'check that a majority of the voters is running and connected'
+          replica?.obstacle ??
+          notice ??
+          'check that a majority of the voters is running and connected'
         const failure = `${what} did not finish within ${timeoutOf(options)} ms (${reason})`
         const message = reason.includes(advice) ? failure : `${failure}; ${advice}`
         throw new QuorateError('TIMEOUT', message, { cause })

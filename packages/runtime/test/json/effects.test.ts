@@ -81,7 +81,7 @@ test(`batches of random commands have the effects of plain JavaScript, key order
     expect(JSON.stringify(stateOf(tree))).toBe(JSON.stringify(before))
     applyAll(tree, changes)
     expect(JSON.stringify(stateOf(tree))).toBe(JSON.stringify(model))
-    expect(tree.bytes).toBe(footprint({}, 'state', model))
+    expect(tree.footprint).toBe(footprint({}, 'state', model))
     expect([...lateSnapshot].map(decodeUtf8)).toEqual(snapshot.map(decodeUtf8))
     const after = model
     const steps = diffed.captured((capture) => diff(capture, ['state'], stateOf(diffed), after))

@@ -201,7 +201,7 @@ test('a stored state beyond the depth limit can be saved, restored, changed and 
   expect(() => run(tree, (state) => (lastOf(state).next = {}))).toThrow('1000 levels')
   const restored = await decodeTree(Readable.from(lines))
   expect(run(restored, (state) => (lastOf(state).n ??= 2))).toBe(2)
-  expect(restored.bytes).toBe(tree.bytes)
+  expect(restored.footprint).toBe(tree.footprint)
   run(tree, (state) => delete state.next)
   expect(tree.bytes).toBe(treeOf({}).bytes)
 })

@@ -360,7 +360,7 @@ test(`random commands on records do the same in one batch as one by one (SOAK_SE
       await shard.deploy({ version, initial: { count: 0, note: '' } })
       expect(shard.machine).toMatchObject({
         records: { size: records.size },
-        tree: { bytes: tree.bytes },
+        tree: { footprint: tree.footprint },
         timers: { nextAt: timers.nextAt },
       })
     }

@@ -126,7 +126,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-empty-ready-while-joining',
     file: `${src}/host/ready.ts`,
-    find: 'if (obstacle !== undefined)',
+    find: 'if (obstacle !== undefined && replayNoticeIn(obstacle) === undefined)',
     replace: 'if (false)',
     breaks: 'A ready host can vote.',
     killedBy: [{ file: emptyReplicas, name: 'replaced in turn' }],

@@ -224,7 +224,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'state-keeps-prototype',
     file: 'packages/runtime/src/json/values.ts',
-    find: 'if (!Array.isArray(value)) Object.setPrototypeOf(value, null)',
+    find: 'Object.setPrototypeOf(value, null)',
     replace: '',
     breaks: 'Any key is safe in the state.',
     killedBy: [{ file: `${TESTS}/guards.test.ts`, name: 'a snapshot is restored' }],

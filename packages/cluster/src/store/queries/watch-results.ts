@@ -17,6 +17,7 @@ export interface Subscriber {
 /** The subscriptions behind one iterator. */
 export interface Watched<Result> {
   readonly clock: Clock
+  readonly replayNotice?: ((shard: ShardId) => string | undefined) | undefined
   readonly shards: readonly ShardId[]
   /** Aborted when the client closes. */
   readonly closed?: AbortSignal
@@ -102,7 +103,10 @@ class Watch<Result> {
       this.end()
     }
     const expire = (): void => {
-      const message = `the subscription had no result within ${timeoutMs} ms; check that a majority of the hosts is running and reachable`
+      const advice =
+        shards.map((shard) => this.#watched.replayNotice?.(shard)).find(Boolean) ??
+        'check that a majority of the hosts is running and reachable, and has finished starting'
+      const message = `the subscription had no result within ${timeoutMs} ms; ${advice}`
       onError(new QuorateError('TIMEOUT', message))
     }
     const timer = timeoutMs === Infinity ? undefined : clock.setTimer(timeoutMs, expire)

@@ -1,5 +1,5 @@
 // Passes the calls of remote users from this host to the shards of one store, and holds the host's subscriptions.
-import { QuorateError, checkInteger, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { QuorateError, checkInteger, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, MaybePromise, ShardId, Unsubscribe } from '@quorate/core'
 import {
   AGAIN,
@@ -8,6 +8,7 @@ import {
   queryCalls,
   refuseInternal,
   unlessPostponed,
+  withReplayNotice,
 } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { fingerprint } from '../../routing/fingerprint.ts'
@@ -30,6 +31,8 @@ import type { Target } from './untrusted.ts'
 
 /** Most users whose sessions this host keeps. */
 const CLIENTS_MAX = 256
+/** The part of a caller's timeout that a request waits during a replay, so that the reason arrives in time. */
+const REPLAY_WAIT_RATIO = 0.8
 
 type User = string | undefined
 
@@ -114,7 +117,13 @@ export class StoreGateway {
     // The user's name can take a full message over the limit.
     if (valid.length === 0 || (requests.length > 1 && bytes.length > this.#channel.commandBytesMax))
       return encodeUtf8(requests.map(() => AGAIN.notRun).join('\n'))
-    const sent = this.#channel.send(shard, tagged(TAGS.commands, bytes), { ...options, once: true })
+    const sent = this.#explainingReplay(shard, options, (timeoutMs) =>
+      this.#channel.send(shard, tagged(TAGS.commands, bytes), {
+        ...options,
+        timeoutMs,
+        once: true,
+      }),
+    )
     if (valid.length === requests.length) return sent
     const responses = [...linesOf(await sent)]
     const lines = requests.map((request) =>
@@ -127,10 +136,12 @@ export class StoreGateway {
     user: User,
     shard: ShardId,
     query: Uint8Array,
-    { timeoutMs }: CallOptions,
+    options: CallOptions,
   ): Promise<Uint8Array> {
     const checked = this.#checkedQuery(user, shard, decodeUtf8(query))
-    const response = await this.#readersOf(shard).queue.run(user ?? '', checked, timeoutMs)
+    const response = await this.#explainingReplay(shard, options, (timeoutMs) =>
+      this.#readersOf(shard).queue.run(user ?? '', checked, timeoutMs),
+    )
     return encodeUtf8(unlessPostponed(response))
   }
 
@@ -176,6 +187,7 @@ export class StoreGateway {
         clock: this.#channel.clock,
         shards,
         onOutdated,
+        replayNotice: this.#channel.replayNotice,
         read: (responses) => responses.map(valueJsonOf),
         subscribe: (shard, subscriber) => this.subscribe(user, shard, query, subscriber),
       },
@@ -206,6 +218,22 @@ export class StoreGateway {
   close(): void {
     this.#closeReason = new QuorateError('CLOSED', 'the store is closed on this host')
     for (const { subscriptions } of this.#readers.values()) subscriptions.close(this.#closeReason)
+  }
+
+  /** A remote caller cannot tell a replay from a lost quorum, unless this host times out first and says so. */
+  #explainingReplay<T>(
+    shard: ShardId,
+    { timeoutMs }: CallOptions,
+    send: (timeoutMs: number | undefined) => Promise<T>,
+  ): Promise<T> {
+    const notice = this.#channel.replayNotice?.(shard)
+    if (notice === undefined || timeoutMs === undefined) return send(timeoutMs)
+    return send(Math.ceil(REPLAY_WAIT_RATIO * timeoutMs)).catch((cause: unknown) => {
+      if (!isQuorateError(cause) || !['TIMEOUT', 'OUTCOME_UNKNOWN'].includes(cause.code))
+        throw cause
+      const { code, message, retryable } = cause
+      throw new QuorateError(code, withReplayNotice(message, notice), { cause, retryable })
+    })
   }
 
   #check(shard: ShardId, bytes: number): void {

@@ -117,8 +117,12 @@ export class SessionClient {
     const { query } = this.#channel
     if (query === undefined) throw new TypeError('commandClient needs the option query for this')
     const bytes = bytesOf(this.#newCall(`{${this.#invocationOf(name, args, key)}}`))
-    const response = await retry(this.#channel.clock, name, options, async (left) =>
-      unlessPostponed(decodeUtf8(await query(bytes, left))),
+    const response = await retry(
+      this.#channel.clock,
+      name,
+      options,
+      async (left) => unlessPostponed(decodeUtf8(await query(bytes, left))),
+      this.#channel.replica,
     )
     return parsedValueOf(response)
   }

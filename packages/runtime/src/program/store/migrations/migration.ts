@@ -34,7 +34,8 @@ export function* migrationSteps(
     return
   }
   try {
-    checkGrowth?.(tree.bytes)
+    // A migration may add or delete a property in every object of the copy.
+    checkGrowth?.(tree.footprint)
     let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
     addMissing(copy, earlyDefaults(program, fields))

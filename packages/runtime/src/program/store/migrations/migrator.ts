@@ -116,7 +116,7 @@ export class Migrator {
       host.reachable(migrator) && isMember(membership, migrator)
         ? CLAIM_MS.reachable
         : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
-    const workMs = machine.tree.bytes / CLAIM_BYTES_PER_MS
+    const workMs = machine.tree.footprint / CLAIM_BYTES_PER_MS
     if (nowMs - this.#progress[1] >= limitMs + workMs) this.#expired.add(revision)
     return !this.#expired.has(revision)
   }

@@ -1,6 +1,6 @@
 // An operator's writes of whole records. They run no function of the application, and so also reach unmigrated records.
 // They are part of an ordinary batch, whose revision check makes each comparison atomic with its write.
-import { footprint } from '../../../json/values.ts'
+import { Shapes } from '../../../json/shapes.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import type { ProgramMachine } from '../../state/machine.ts'
 import { isTask } from '../timers/stored-timers.ts'
@@ -54,6 +54,7 @@ export function planWrites(
 ): WriteResult {
   const { state, records } = machine
   const seenTasks = new Set<string>()
+  const [added, removed] = [new Shapes(), new Shapes()]
   let growth = 0
   const outcomes = documents.map((document): WriteOutcome => {
     const { key } = document
@@ -61,7 +62,7 @@ export function planWrites(
     if (message !== undefined) return { code: 'INVALID_ARGUMENT', message }
     const [outcome, after] = planOf(machine, document, overwrite)
     if (typeof outcome !== 'string' || outcome === 'unchanged') return outcome
-    growth += footprint(state, key, after) - footprint(state, key, records.get(key))
+    growth += added.measure(state, key, after) - removed.measure(state, key, records.get(key))
     write?.(key, after)
     return outcome
   })

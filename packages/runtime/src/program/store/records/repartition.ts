@@ -6,7 +6,8 @@
 import type { Partitioner, ShardId } from '@quorate/core'
 import { ItemReader, LINE_SIZE } from '../../../json/snapshot.ts'
 import type { Item } from '../../../json/snapshot.ts'
-import { emptyLike, footprint, withoutPrototypes } from '../../../json/values.ts'
+import { Shapes } from '../../../json/shapes.ts'
+import { emptyLike, withoutPrototypes } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
 import type { Ledger } from '../../state/machine.ts'
 import { Sessions } from '../../state/sessions.ts'
@@ -26,6 +27,7 @@ export class Repartition {
   bufferedLength = 0
   readonly #partitioner: Pick<Partitioner, 'shardOf'>
   readonly #outputs = new Map<ShardId, Output>()
+  readonly #shapes = new Shapes()
   #ledger: Ledger | undefined
   #hasTables = false
   // The other fields belong to the snapshot that is being read.
@@ -105,7 +107,8 @@ export class Repartition {
       this.#members.set(this.#shard, this.#rootMember)
       this.#write(JSON.stringify([0, this.#rootMember, {}] satisfies Item))
     }
-    this.#sizes[this.#shard] = (this.#sizes[this.#shard] ?? 0) + footprint(parent, key, value)
+    this.#sizes[this.#shard] =
+      (this.#sizes[this.#shard] ?? 0) + this.#shapes.measure(parent, key, value)
     this.#write(JSON.stringify(item))
   }
 

@@ -1,0 +1,35 @@
+// Closing a store takes snapshots of keys and custom stores that have long logs.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { defineStore, openStore } from '../../src/index.ts'
+
+const notes = defineStore({
+  name: 'notes',
+  shards: 1,
+  perKey: { text: '' },
+  commands: { write: (note, text: string) => void (note.text = text) },
+  queries: { read: ({ text }) => text },
+})
+
+test('a close snapshots keys and records, and the next start has them all', async () => {
+  const data = mkdtempSync(join(tmpdir(), 'quorate-closing-'))
+  onTestFinished(() => rmSync(data, { recursive: true, force: true }))
+  const options = { data, shards: 1, stores: [notes], host: { closeTimeoutMs: 60_000 } }
+  const [keys, text] = [['a', 'b', 'c'], 'x'.repeat(400_000)] as const
+  const store = await openStore(options)
+  for (const key of keys) {
+    await store.kv.put(key, text)
+    await store.use(notes).key(key).write(text)
+  }
+  let snapshots = 0
+  for (const replica of store.host.replicas()) replica.on('snapshot', () => snapshots++)
+  await store.close()
+  expect(snapshots).toBe(2)
+  await using reopened = await openStore(options)
+  for (const key of keys) {
+    expect((await reopened.kv.get(key))?.value).toHaveLength(text.length)
+    expect(await reopened.use(notes).key(key).read()).toBe(text)
+  }
+})
