@@ -5,6 +5,7 @@
 export type Steps = Readonly<Record<string, string>>
 
 const SLICES = '--rounds 5 --seconds 0.5'
+const BASELINE = '--baseline "$RELEASE_0_4" --peers none --consensus raft --seconds 0.2'
 const GROWTH = 'growth --megabytes 150 --hash-megabytes 50'
 
 /** The default run, in the order of the performance page. */
@@ -13,6 +14,8 @@ export const STEPS: Steps = {
   puts: `durable-puts ${SLICES} --warm-up 10`,
   connections: `durable-puts ${SLICES} --warm-up 8 --consensus raft --peers etcd --clients 64 --connections 64 --record durable-puts-connections`,
   reads: `reads ${SLICES} --warm-up 6 --clients 64`,
+  'puts-baseline': `durable-puts ${BASELINE} --warm-up 14 --rounds 40 --record durable-puts-baseline`,
+  'reads-baseline': `reads ${BASELINE} --warm-up 5 --rounds 25 --clients 64 --record reads-baseline`,
   'light-load': 'light-load --rounds 5 --calls 15',
   transfers: 'transfers --rounds 3 --seconds 0.6 --warm-up 2.5 --methods atomically',
   embedded: 'embedded --rounds 5 --seconds 0.12 --warm-up 0.5',
@@ -28,7 +31,7 @@ export const STEPS: Steps = {
   'custom-store': 'custom-store --megabytes 50',
   'custom-store-baseline': 'custom-store --baseline "$RELEASE_0_3/packages/quorate/dist/index.js"',
   'per-key': 'per-key --records 30000 --rounds 3',
-  restart: 'restart --baseline "$RELEASE_0_4"',
+  restart: 'restart --baseline "$RELEASE_0_4" --rounds 2',
   'resident-memory': 'resident-memory',
   'large-puts': 'large-puts',
   'disk-writes': 'disk-writes --rows small,large --keys 300000 --values 1000',

@@ -4,7 +4,7 @@ import type { Clock, ShardId, Timer } from '@quorate/core'
 
 /** When batches wait for the previous round. */
 export interface RoundLimits {
-  /** The longest wait. The round may include an unavailable shard. */
+  /** The longest wait for a round that has just begun. It may include an unavailable shard. */
   readonly waitMs: number
   /** With fewer calls in two consecutive rounds, nothing waits. */
   readonly callsMin: number
@@ -13,20 +13,22 @@ export interface RoundLimits {
 }
 
 const CALLER_LIMITS: RoundLimits = { waitMs: 5, callsMin: 16, shardsMin: 2 }
+/** Busy hosts respond later and further apart, so the wait grows with the age of the round, up to this limit. */
+const SLOW_WAIT_MS_MAX = 20
 
 type Batches = ReadonlyMap<ShardId, { readonly calls: readonly unknown[] }>
 
 /** A round is the batches for several shards that leave in one turn. */
 export class WriteRounds {
-  readonly #clock: Pick<Clock, 'setTimer'>
+  readonly #clock: Pick<Clock, 'now' | 'setTimer'>
   readonly #wake: () => void
   readonly #limits: RoundLimits
-  #round = { calls: 0, unanswered: 0 }
+  #round = { calls: 0, unanswered: 0, begunMs: 0 }
   #timer: Timer | undefined
 
   /** @param wake - called when batches that were held may leave */
   constructor(
-    clock: Pick<Clock, 'setTimer'>,
+    clock: Pick<Clock, 'now' | 'setTimer'>,
     wake: () => void,
     limits: RoundLimits = CALLER_LIMITS,
   ) {
@@ -40,7 +42,8 @@ export class WriteRounds {
     const round = this.#round
     if (batches.size < this.#limits.shardsMin || round.unanswered <= 0) return false
     if (round.calls + callsOf(batches) < this.#limits.callsMin) return false
-    this.#timer ??= this.#clock.setTimer(this.#limits.waitMs, () => {
+    const ageMs = Math.min(this.#clock.now() - round.begunMs, SLOW_WAIT_MS_MAX)
+    this.#timer ??= this.#clock.setTimer(Math.max(this.#limits.waitMs, ageMs), () => {
       round.unanswered = 0
       this.#wake()
     })
@@ -52,7 +55,7 @@ export class WriteRounds {
     this.#timer?.cancel()
     this.#timer = undefined
     if (batches.size < 2) return undefined
-    const round = { calls: callsOf(batches), unanswered: batches.size }
+    const round = { calls: callsOf(batches), unanswered: batches.size, begunMs: this.#clock.now() }
     this.#round = round
     return () => {
       if (--round.unanswered === 0 && this.#timer !== undefined) this.#wake()

@@ -68,6 +68,21 @@ test.each(['the last response', '5 ms', 'close'])(
   },
 )
 
+test.each([
+  [2, 5],
+  [12, 12],
+  [500, 20],
+])('after a round has lasted %i ms, the next writes wait up to %i ms', (ageMs, waitMs) => {
+  const { clock, write, sent } = inFlight(16)
+  clock.advance(ageMs)
+  write(0, 1)
+  clock.advance(waitMs - 1)
+  expect(sent).toHaveLength(0)
+  clock.advance(1)
+  clock.advance(0)
+  expect(sent).toHaveLength(2)
+})
+
 test('a lone write of a busy client leaves in its turn', () => {
   const { write, sent } = inFlight(16)
   write(0)
