@@ -19,7 +19,13 @@ export function typeText(type, context = 'none') {
   const text =
     type.visit({
       reference: ({ name, typeArguments = [] }) =>
-        name + angled(typeArguments.map((one) => typeText(one))),
+        name +
+        angled(
+          writtenArguments(
+            name,
+            typeArguments.map((one) => typeText(one)),
+          ),
+        ),
       union: ({ types }) => types.map((one) => typeText(one, 'unionElement')).join(' | '),
       intersection: ({ types }) =>
         types.map((one) => typeText(one, 'intersectionElement')).join(' & '),
@@ -121,6 +127,16 @@ export function fieldsOf(type, aliases = []) {
   return fieldsOf(base, aliases).filter(
     (field) => typeText(keys).includes(`'${field.name}'`) === (name === 'Pick'),
   )
+}
+
+/**
+ * Type arguments without the defaults that the compiler adds to iterables.
+ * @param {string} name
+ * @param {string[]} texts
+ */
+function writtenArguments(name, texts) {
+  const hasDefaults = /^(?:Async)?Itera/.test(name) && texts.slice(1).join() === 'any,any'
+  return hasDefaults ? texts.slice(0, 1) : texts
 }
 
 /** @param {string[]} names */

@@ -5,7 +5,8 @@ import { QuorateError } from './errors.ts'
 /**
  * Host ID: 1 to 64 characters from `A-Z a-z 0-9 _ -`.
  *
- * An ID must never be reused for another host.
+ * Two running hosts must never share an ID. A host keeps its ID when it restarts, even on an empty
+ * disk.
  */
 export type NodeId = string
 

@@ -82,6 +82,10 @@ export interface OfflineGroups {
 /**
  * Gives access to the groups of a stopped host, for recovery from quorum loss.
  *
+ * Stop all surviving hosts and copy their directories first. With several survivors, `inspect` each,
+ * pick one with {@link chooseSurvivor}, `force` that one and `reset` the others. Writes that the
+ * chosen host lacks are lost, and the lost hosts must never start with their old data.
+ *
  * @param host ID of the host that owns the storage.
  * @param storage An open storage that no running host uses.
  * @param consensus The algorithm that wrote the groups.
@@ -89,15 +93,24 @@ export interface OfflineGroups {
  *
  * @example
  * ```ts
- * import type { HostStorage } from '@quorate/core'
+ * import { noMetrics, silentLogger, systemClock } from '@quorate/core'
  * import { raft } from '@quorate/raft'
  * import { offlineGroups } from '@quorate/runtime'
+ * import { fsStorage } from '@quorate/storage-fs'
  *
- * declare const storage: HostStorage // open, while host a is stopped
- *
+ * // Host a is the only survivor, and is stopped.
+ * const storage = fsStorage('./data/a')
+ * await storage.open({
+ *   cluster: 'quorate', // as in the options of createHost
+ *   host: 'a',
+ *   clock: systemClock(),
+ *   logger: silentLogger,
+ *   metrics: noMetrics,
+ * })
  * const groups = offlineGroups('a', storage, raft())
  * const replica = await groups.inspect('orders')
- * console.log(replica?.lastIndex)
+ * if (replica !== undefined) await groups.force('orders')
+ * await storage.close() // at its next start, a is the only voter
  * ```
  */
 export function offlineGroups(

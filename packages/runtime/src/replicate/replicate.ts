@@ -272,6 +272,17 @@ const RESERVED = ['read', 'with', 'replica', 'status', 'close', 'then']
  * timeout, and take effect exactly once. Only after `OUTCOME_UNKNOWN` is it unknown whether a
  * command has taken effect.
  *
+ * Besides your commands, the returned object has these methods:
+ *
+ * - {@link ReplicatedState.read | read} returns a value that you select from the state.
+ * - {@link GroupMethods.watch | watch} yields such a value whenever it changes.
+ * - {@link GroupMethods.watchLeader | watchLeader} yields each change of leadership.
+ * - {@link GroupMethods.addMember | addMember} and {@link GroupMethods.removeMember | removeMember}
+ *   change the voters.
+ * - {@link ConsensusMethods.changeConsensus | changeConsensus} swaps the algorithm.
+ * - {@link ReplicatedState.with | with} returns the commands with another timeout or a signal.
+ * - `close` stops this host's replica.
+ *
  * The errors of {@link Host.createReplica} also apply.
  *
  * @typeParam Commands - the functions that change the state, by name
