@@ -110,6 +110,7 @@ const manual: DefaultTheme.SidebarItem[] = [
     text: 'Extend',
     items: pages('extend', [
       'compose-a-store',
+      'swap-a-part',
       'state-machines',
       'operate-a-group',
       'own-shards',
