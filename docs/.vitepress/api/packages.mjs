@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
  * @property {string} folder below `packages`
  * @property {string} name
  * @property {string} description
+ * @property {string[]} keywords
  * @property {{ name: string, file: string }[]} entryPoints import specifiers and source files
  */
 
@@ -55,7 +56,7 @@ export function unscoped(name) {
  */
 function readPackage(folder) {
   const path = join(packagesPath, folder)
-  const { name, description, exports } = JSON.parse(
+  const { name, description, keywords, exports } = JSON.parse(
     readFileSync(join(path, 'package.json'), 'utf8'),
   )
   const options = join(path, 'typedoc.json')
@@ -71,5 +72,5 @@ function readPackage(folder) {
       throw new Error(`${name} must export ${file}, or omit it from entryPoints in ${options}`)
     return { name: name + subpath.slice(1), file: join(path, file) }
   })
-  return { folder, name, description, entryPoints }
+  return { folder, name, description, keywords, entryPoints }
 }

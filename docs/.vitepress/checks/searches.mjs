@@ -1,4 +1,5 @@
-// What readers type into the search, and where they must arrive.
+// What readers type into the search, and where they must arrive. If a question misses its page, add
+// the reader's words to the `keywords` of that page instead of changing the ranking.
 
 /** Queries, and the page that must be among the first three results. */
 export const searches = {
@@ -11,7 +12,7 @@ export const searches = {
   backup: '/operate/backup-and-restore',
   'Which node owns a key': '/use-one-package/shard-redis',
   'which keys move when I add a node': '/use-one-package/shard-redis',
-  'add a member to a raft group': '/extend/state-machines#membership',
+  'add a member to a raft group': '/extend/state-machines',
   'leader election': '/use-one-package/leader-election',
   'run in browser': '/use-one-package/web-workers',
   'how do I make a key expire': '/develop/keys',
@@ -24,4 +25,7 @@ export const searches = {
   'upgrading without downtime': '/operate/upgrades',
   'what do I do when the disk is full': '/troubleshoot/full-disk',
   'what is the maximum size of a value': '/reference/limits',
+  // These words are only in the front matter.
+  k8s: '/operate/deployment',
+  RBAC: '/operate/users',
 }

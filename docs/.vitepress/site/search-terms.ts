@@ -10,21 +10,10 @@
  * The browser receives this function as text, so the function must use nothing outside itself.
  */
 export function termsOf(text: string, field?: string): string[] {
-  const stopWords = `a an and are as at be by can could do does for from has have how i if in into
-    is it its me my of on or our s should that the their there this to was we what when where which
-    who why will with would you your`.split(/\s+/)
-  // The manual has one word for each thing. Readers may know the thing by one of the others.
-  const synonyms = {
-    host: 'node server',
-    shard: 'partition',
-    watch: 'notify notification subscribe',
-    lock: 'mutex',
-    tls: 'ssl encrypt',
-    limit: 'maximum max',
-    ttl: 'expire expiration lifetime',
-    blob: 'file upload',
-    transaction: 'atomic atomically',
-  }
+  const stopWords = `a about after an and any are as at be but by can could did do does for from
+    happen happens has have how i if in into is it its me my need of on or other our s should so some
+    something t that the their them there this to very want was we what when where which who why will
+    with would you your`.split(/\s+/)
   const stemOf = (word: string): string =>
     word
       .replace(/(?<=..)ie[sd]$/, 'y')
@@ -41,7 +30,5 @@ export function termsOf(text: string, field?: string): string[] {
   if (field !== undefined) return terms
   // "hash ring" may mean `hashRing`.
   if (words.length > 1) terms.push(`=${words.join('')}`)
-  for (const [word, others] of Object.entries(synonyms))
-    if (others.split(' ').some((other) => terms.includes(stemOf(other)))) terms.push(stemOf(word))
   return [...new Set(terms)]
 }

@@ -1,5 +1,6 @@
 // One search for the manual and the reference. To keep the index small, a symbol or member
-// contributes only its name and first sentence.
+// contributes only its name and first sentence. A page of the manual is also found by the
+// `description` and `keywords` of its front matter.
 import type { DefaultTheme } from 'vitepress'
 import type { ApiSymbol, Entry } from '../api/catalog.mjs'
 import { termsOf } from './search-terms.js'
@@ -10,13 +11,39 @@ interface Section {
   text: string
 }
 
+/** A section as VitePress adds it to the index. `titles` has the headings above it. */
+interface Indexed extends Record<string, unknown> {
+  id: string
+  titles: string[]
+}
+
+/** How much a match counts in each field of the index. */
+const FIELD_WEIGHTS = { title: 4, titles: 1, text: 2, description: 3, keywords: 12 }
+
 /** The options of VitePress's local search. */
 export function searchOptions(symbols: readonly ApiSymbol[]): DefaultTheme.LocalSearchOptions {
   const byUrl = new Map(symbols.map((symbol) => [symbol.url, symbol]))
+  const frontMatters = new Map<string, Record<string, unknown> | undefined>()
+  const options = {
+    fields: Object.keys(FIELD_WEIGHTS),
+    tokenize: termsOf,
+    // Only the build calls this. The front matter counts for a page's first section alone, so that
+    // the sections of one page do not fill the results.
+    extractField(section: Indexed, field: string): string {
+      const page =
+        section.titles.length === 0 ? frontMatters.get(section.id.replace(/#.*/, '')) : undefined
+      return (section[field] ?? page?.[field] ?? '') as string
+    },
+  }
   return {
     detailedView: false,
-    _render: (source, env, markdown) =>
-      env.relativePath.startsWith('generated/api/') ? '' : markdown.render(source, env),
+    _render(source, env, markdown) {
+      if (env.relativePath.startsWith('generated/api/')) return ''
+      const html = markdown.render(source, env)
+      const url = `/${env.relativePath.replaceAll(/^generated\/|(?:\bindex)?\.md$/g, '')}`
+      frontMatters.set(url, env.frontmatter)
+      return html
+    },
     miniSearch: {
       _splitIntoSections(file) {
         const url = /\/generated(\/api\/.*)\.md$/.exec(file.replaceAll('\\', '/'))?.[1]
@@ -24,8 +51,12 @@ export function searchOptions(symbols: readonly ApiSymbol[]): DefaultTheme.Local
         // For `undefined`, which its types omit, VitePress splits the page at its headings.
         return (symbol && sectionsOf(symbol)) as Section[]
       },
-      options: { tokenize: termsOf },
+      options,
       searchOptions: {
+        boost: FIELD_WEIGHTS,
+        // Nearly every page is about these stems, so they say little about which page is meant.
+        boostTerm: (term) =>
+          /^(?:quorat|stor|cluster|host|nod|server|key|data)$/.test(term) ? 0.4 : 1,
         boostDocument: weightOf,
         // With one letter changed, a short word is usually another word: "lock" and "look".
         fuzzy: (term) => term.length > 4 && !term.startsWith('=') && 0.2,
@@ -55,6 +86,7 @@ function sectionsOf(symbol: ApiSymbol): Section[] {
 function weightOf(id: string, term: string, fields: Record<string, unknown> = {}): number {
   if (id.startsWith('/adr/')) return 0.4
   if (id.startsWith('/internals/')) return 0.8
+  if (id.startsWith('/packages/')) return 1
   if (!id.startsWith('/api/')) return 1.5
   const isExact = term.startsWith('=')
   // A search for the full name must still find a deprecated symbol.
