@@ -67,12 +67,15 @@ const manual: DefaultTheme.SidebarItem[] = [
   {
     text: 'Custom stores',
     items: pages('custom-stores', [
+      'tutorial',
       'define',
       'calls',
+      'timers',
       'tasks',
       'end-users',
       'testing',
       'migrations',
+      'operation',
       'records',
     ]),
     collapsed: false,

@@ -7,7 +7,14 @@ import { dirname, join } from 'node:path'
  * @type {Record<string, { to: string, sections?: Record<string, string> }>}
  */
 export const redirects = {
-  '/extend/sharded-store': { to: '/custom-stores/define' },
+  '/extend/sharded-store': {
+    to: '/custom-stores/define',
+    sections: {
+      '#calls': '/custom-stores/calls#timeouts-and-outcomes',
+      '#timers': '/custom-stores/timers',
+      '#operate-it': '/custom-stores/operation',
+    },
+  },
   '/extend/call-a-store': { to: '/custom-stores/calls' },
   '/extend/tasks': { to: '/custom-stores/tasks' },
   '/extend/end-users': { to: '/custom-stores/end-users' },
