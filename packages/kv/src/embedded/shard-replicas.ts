@@ -21,6 +21,11 @@ import { checkKeyHash } from '../compat/key-hash-check.ts'
 
 /** A store of ranges may start with a single range, and splits it as it grows. */
 const RANGES_EXPECTED = 16
+/**
+ * The runtime's default. Setting it turns off the snapshot at a close, after which no watch could resume: a start rebuilds
+ * the watch history from the log.
+ */
+const SNAPSHOT_EVERY_BYTES = 67_108_864
 
 /** The options of a store that concern its replicas. */
 export interface ShardReplicasOptions extends DiskShardsOptions {
@@ -160,7 +165,8 @@ export class ShardReplicas {
     isSplitOff: boolean,
   ): Promise<void> {
     const store = this.#store
-    const { snapshots, rejoin } = this.#options
+    const { snapshots: given, rejoin } = this.#options
+    const snapshots = { ...given, everyBytes: given?.everyBytes ?? SNAPSHOT_EVERY_BYTES }
     const options = this.#machineOptions(shard, isSplitOff)
     const onDisk = this.#disk && (await this.#disk.open(options))
     if (onDisk !== undefined)

@@ -1,4 +1,4 @@
-// Closing a store takes snapshots of keys and custom stores that have long logs.
+// Closing a store takes snapshots of custom stores that have long logs, and keeps the watch history of keys.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,12 +13,21 @@ const notes = defineStore({
   queries: { read: ({ text }) => text },
 })
 
-test('a close snapshots keys and records, and the next start has them all', async () => {
+async function firstOf<T>(events: AsyncIterable<T>): Promise<T> {
+  for await (const event of events) return event
+  throw new Error('the watch has ended')
+}
+
+test('a close snapshots records, and the next start has them, the keys and the watch history', async () => {
   const data = mkdtempSync(join(tmpdir(), 'quorate-closing-'))
   onTestFinished(() => rmSync(data, { recursive: true, force: true }))
   const options = { data, shards: 1, stores: [notes], host: { closeTimeoutMs: 60_000 } }
   const [keys, text] = [['a', 'b', 'c'], 'x'.repeat(400_000)] as const
   const store = await openStore(options)
+  const watch = store.kv.watch({ prefix: '' })
+  await watch.ready
+  await store.kv.put('seen', '')
+  const { token } = await firstOf(watch)
   for (const key of keys) {
     await store.kv.put(key, text)
     await store.use(notes).key(key).write(text)
@@ -26,8 +35,10 @@ test('a close snapshots keys and records, and the next start has them all', asyn
   let snapshots = 0
   for (const replica of store.host.replicas()) replica.on('snapshot', () => snapshots++)
   await store.close()
-  expect(snapshots).toBe(2)
   await using reopened = await openStore(options)
+  const resumed = reopened.kv.watch({ prefix: '', after: token })
+  expect(await firstOf(resumed)).toMatchObject({ type: 'put' })
+  expect(snapshots).toBe(1)
   for (const key of keys) {
     expect((await reopened.kv.get(key))?.value).toHaveLength(text.length)
     expect(await reopened.use(notes).key(key).read()).toBe(text)

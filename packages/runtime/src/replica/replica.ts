@@ -680,6 +680,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   get needsClosingSnapshot(): boolean {
     if (this.cramped || this.isSlow || this.#context.compactor.isShort) return false
+    // Without a transfer, the groups that this host leads accept no writes until it has closed.
+    if (this.#context.drainTimeoutMs === 0 && this.#membership.voters.length > 1) return false
     return this.#driver.isSnapshotDueAtClose
   }
 
