@@ -10,7 +10,9 @@ export const LARGE_REQUEST_BYTES = 65_536
 
 const MIB = 1_048_576
 const TICK_MS = 25
-/** A sender must deliver `LARGE_REQUEST_BYTES` within so many ticks. Ticks do not count a pause of this process. */
+/** The least that a full budget receives per tick, 40 MiB/s. Each sender must deliver its part, or slow links would idle the host. */
+const TICK_BYTES = MIB
+/** A sender may fall behind by so many ticks. Ticks do not count a pause of this process. */
 const SLOW_TICKS = 4
 /** Bounds how long the writes to an unavailable shard delay those to other shards. */
 const TURN_MS = 2_000
@@ -56,7 +58,7 @@ function defaultBytes(): number {
 
 class Budget implements RequestBudget {
   readonly #clock: Clock
-  readonly #bytesMax: number
+  readonly bytesMax: number
   readonly #active = new Set<Turn>()
   /** The waiting turns of each user, with their callbacks. The first user is served next, and then goes last. */
   readonly #queues = new Map<string, Map<Turn, () => void>>()
@@ -66,12 +68,12 @@ class Budget implements RequestBudget {
 
   constructor(clock: Clock, bytesMax: number) {
     this.#clock = clock
-    this.#bytesMax = bytesMax
+    this.bytesMax = bytesMax
   }
 
   receive(user: string | undefined, bytes: number | undefined, onStart: () => void): RequestTurn {
     const turn = new Turn(this, user ?? '', bytes ?? MIB, SLOW_TICKS)
-    if (this.#queues.size === 0 && this.#usedBytes < this.#bytesMax) return this.#start(turn)
+    if (this.#queues.size === 0 && this.#usedBytes < this.bytesMax) return this.#start(turn)
     const queue = this.#queues.get(turn.user) ?? new Map<Turn, () => void>()
     this.#queues.set(turn.user, queue.set(turn, onStart))
     if (!this.#isTicking) this.#clock.setTimer(TICK_MS, this.#tick)
@@ -103,7 +105,7 @@ class Budget implements RequestBudget {
 
   readonly #startWaiting = (): void => {
     for (const [user, queue] of this.#queues) {
-      if (this.#usedBytes >= this.#bytesMax) return
+      if (this.#usedBytes >= this.bytesMax) return
       const [turn, onStart] = queue.entries().next().value as [Turn, () => void]
       queue.delete(turn)
       this.#queues.delete(user)
@@ -138,7 +140,7 @@ class Turn implements RequestTurn {
   }
 
   progress(bytes: number): void {
-    const earned = (SLOW_TICKS * bytes) / LARGE_REQUEST_BYTES
+    const earned = (bytes / TICK_BYTES) * (this.#budget.bytesMax / this.bytes)
     this.ticksLeft = Math.min(SLOW_TICKS, this.ticksLeft + earned)
   }
 

@@ -105,6 +105,7 @@ export function nodeConnection(
   return {
     connection,
     check() {
+      if (ws.isPaused) return liveness.skipCheck()
       const fault = liveness.check()
       if (fault !== undefined) abort(fault)
     },

@@ -66,6 +66,13 @@ export class Liveness {
     return undefined
   }
 
+  /** Replaces a check while this side does not read. It sees no pings then, so it shows unasked that it is alive. */
+  skipCheck(): void {
+    this.#silent = 0
+    this.#stuck = 0
+    this.#report()
+  }
+
   /** Sends a ping at once; without an answer, the next check ends the connection. */
   doubt(): void {
     this.#silent = Math.max(this.#silent, BAD_CHECKS_MAX - 1)

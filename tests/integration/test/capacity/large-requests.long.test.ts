@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { requestBudget, responseBudget } from '@quorate/core'
 import type { RequestBudget, RequestTurn } from '@quorate/core'
@@ -108,11 +109,34 @@ test.each(Object.entries(PROTOCOLS))(
   60_000,
 )
 
-test('an HTTP put that gets no turn within its timeout is refused, and leaves the queue', async () => {
+test('the timeout of an HTTP put does not limit the wait for its turn', async () => {
   const turns = holdTurns()
-  expect(await statusOf('/v1/kv/refused?timeoutMs=20', { body: LARGE })).toBe(503)
-  expect(turns).toMatchObject([{ state: 'ended' }])
-  expect(await store.kv.get('refused')).toBeUndefined()
+  const write = statusOf('/v1/kv/patient?timeoutMs=20', { body: LARGE })
+  await vi.waitUntil(() => turns.length === 1, WAIT)
+  await setTimeout(50)
+  expect(turns).toMatchObject([{ state: 'waiting' }])
+  turns[0]!.start()
+  await write
+})
+
+test.each([
+  ['PUT', 'small', 5],
+  ['DELETE', '', undefined],
+])('a pipelined %s does not overtake a put that waits', async (method, value, length) => {
+  const turns = holdTurns()
+  const { hostname, host, port } = new URL(store.httpAddress!)
+  const head = (verb: string, header: string, bytes: number): string =>
+    `${verb} /v1/kv/ordered HTTP/1.1\r\nhost: ${host}\r\n${header}\r\ncontent-length: ${bytes}\r\n\r\n`
+  const body = gzipSync(LARGE)
+  const socket = createConnection(Number(port), hostname)
+  socket.write(head('PUT', 'content-encoding: gzip', body.length))
+  socket.write(body)
+  socket.write(head(method, 'connection: close', value.length) + value)
+  await vi.waitUntil(() => turns.length === 1, WAIT)
+  await put('/v1/kv/other', { body: '' })
+  turns[0]!.start()
+  expect((await socket.toArray()).join('').match(/200 OK/g)).toHaveLength(2)
+  expect((await store.kv.get('ordered'))?.value.length).toBe(length)
 })
 
 test('a slow HTTP upload continues after its turn has expired, and queues again to run', async () => {

@@ -1,5 +1,5 @@
 // The order and the expiry of turns in a host's request budget.
-import { LARGE_REQUEST_BYTES, fairPool, requestBudget } from '@quorate/core'
+import { fairPool, requestBudget } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
@@ -35,7 +35,7 @@ test('users are served in rotation, and a closed turn leaves the queue', async (
 })
 
 test.each([
-  [LARGE_REQUEST_BYTES, 'waiting'],
+  [2 * BYTES, 'waiting'],
   [100, 'active'],
 ])('behind a sender of %i bytes every 50 ms, the next turn is %s', async (bytes, state) => {
   const { clock, receive } = setUp()
@@ -53,4 +53,15 @@ test('a request that never ends delays others for two seconds', async () => {
   receive('ann')
   await clock.advance(2_050)
   expect(started).toEqual(['ann'])
+})
+
+test('100 uploads at 800 kB/s all start within two seconds on the smallest host', async () => {
+  const clock = manualClock()
+  const budget = requestBudget(fairPool(1, clock), clock, 8 * 2 ** 20)
+  const turns = Array.from({ length: 100 }, () => budget.receive('ann', BYTES, () => {}))
+  for (let tick = 0; tick < 80; tick++) {
+    for (const turn of turns) if (turn.state === 'active') turn.progress(20_000)
+    await clock.advance(25)
+  }
+  expect(turns.filter(({ state }) => state === 'waiting').length).toBe(0)
 })

@@ -5,7 +5,7 @@ import type { PoolShare, RequestBudget } from '@quorate/core'
 import { LARGE_REQUEST_BYTES, QuorateError, fairPool } from '@quorate/core'
 import { textOf } from '../../json/bytes-json.ts'
 import { checkBodyHeaders, isGzip } from './body-headers.ts'
-import { BodyTurn, busy, disconnected } from './body-turn.ts'
+import { BodyTurn, disconnected } from './body-turn.ts'
 import { gunzipBody, gunzipChunks, gzipBytesMax } from './gzip.ts'
 
 /** All bodies that are being received, or wait for their response. */
@@ -26,6 +26,7 @@ export class Bodies {
   readonly #transfers = fairPool(TRANSFERS_BYTES_MAX, performance)
   readonly #users = new WeakMap<IncomingMessage, string>()
   readonly #deadlines = new WeakMap<IncomingMessage, NodeJS.Timeout>()
+  readonly #lastReads = new WeakMap<object, Promise<void>>()
   readonly #budget: RequestBudget | undefined
 
   /** @param budget - omitted by servers that accept only small bodies */
@@ -54,7 +55,7 @@ export class Bodies {
   ): AsyncGenerator<Uint8Array> {
     checkBodyHeaders(request)
     if (request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
-    const turn = new BodyTurn(this.#budget, this.#users.get(request), response, TIMEOUT_MS)
+    const turn = new BodyTurn(this.#budget, this.#users.get(request), response)
     let bytes = 0
     try {
       // Destroying the request would close the connection before an error is sent.
@@ -100,19 +101,31 @@ export class Bodies {
   /**
    * Resolves with the whole, decoded body.
    *
-   * @param waitMs - how long a large body may wait for its turn
    * @throws QuorateError `LIMIT_EXCEEDED` where it has more than `bytesMax` bytes, or with all others more than
    * the host keeps (`retryable`); `ABORTED` where its sender has gone; `INVALID_ARGUMENT` for a partial or undecodable body
    */
-  async read(
+  read(request: IncomingMessage, response: ServerResponse, bytesMax: number): Promise<Uint8Array> {
+    const earlier = this.earlier(response)
+    const own = this.#read(request, response, bytesMax)
+    const body = earlier === undefined ? own : own.finally(() => earlier)
+    this.#lastReads.set(request.socket, body.then(ignore, ignore))
+    return body
+  }
+
+  /** For a pipelined request: resolves once the bodies before it are read, so that it does not overtake one that waits. */
+  earlier(response: ServerResponse): Promise<void> | undefined {
+    // A response gets its socket when the earlier responses have finished.
+    return response.socket === null ? this.#lastReads.get(response.req.socket) : undefined
+  }
+
+  async #read(
     request: IncomingMessage,
     response: ServerResponse,
     bytesMax: number,
-    waitMs?: number,
   ): Promise<Uint8Array> {
     checkBodyHeaders(request)
     const user = this.#users.get(request)
-    const turn = new BodyTurn(this.#budget, user, response, waitMs)
+    const turn = new BodyTurn(this.#budget, user, response)
     const share = this.#received.open(user)
     try {
       const sent = await this.#receive(request, response, bytesMax, turn)
@@ -143,16 +156,17 @@ export class Bodies {
    *
    * @throws QuorateError `INVALID_ARGUMENT` for another type, and as `read`
    */
-  async readJson(
+  readJson(
     request: IncomingMessage,
     response: ServerResponse,
     bytesMax: number,
-    waitMs?: number,
   ): Promise<Uint8Array> {
     if (!/^application\/json\s*(?:;|$)/i.test(request.headers['content-type'] ?? '')) {
-      throw invalid('the body must be JSON, with the content type application/json')
+      return Promise.reject(
+        invalid('the body must be JSON, with the content type application/json'),
+      )
     }
-    return this.read(request, response, bytesMax, waitMs)
+    return this.read(request, response, bytesMax)
   }
 
   /** The body as it was sent. `limit` is that of its decoded content. */
@@ -237,6 +251,8 @@ function linger(request: IncomingMessage): void {
   request.once('close', () => clearTimeout(timer))
 }
 
+function ignore(): void {}
+
 function invalid(message: string): QuorateError {
   return new QuorateError('INVALID_ARGUMENT', message)
 }
@@ -245,4 +261,9 @@ function tooLong(bytesMax: number): QuorateError {
   return new QuorateError('LIMIT_EXCEEDED', `the body may have at most ${bytesMax} bytes here`, {
     details: { limit: bytesMax },
   })
+}
+
+function busy(): QuorateError {
+  const message = 'the host receives too many bodies at once: try again'
+  return new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
 }

@@ -43,12 +43,7 @@ export interface Call extends CallScope {
 
 /** How long the store may take. */
 export function timeoutOf(query: Query): number {
-  return givenTimeoutOf(query) ?? TIMEOUT_MS
-}
-
-/** The timeout that the request has set, which also limits the wait of a large body. */
-export function givenTimeoutOf(query: Query): number | undefined {
-  return query.integer('timeoutMs', 1, TIMEOUT_MS_MAX)
+  return query.integer('timeoutMs', 1, TIMEOUT_MS_MAX) ?? TIMEOUT_MS
 }
 
 /** Calls `start` once the host has the heap to parse `json` and to keep the result while the request runs. */

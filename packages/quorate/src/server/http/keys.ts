@@ -4,7 +4,7 @@ import type { StepTransactionResult, WriteStep } from '@quorate/kv'
 import { entryAsJson, found } from '../../json/scanned.ts'
 import { send, sendJson } from './answer.ts'
 import type { Call } from './call.ts'
-import { givenTimeoutOf, timeoutOf } from './call.ts'
+import { timeoutOf } from './call.ts'
 import { etagOf, passesConditions, preconditionsOf } from './conditions.ts'
 
 /** `GET /v1/kv/{key}`: the value, or the whole entry as JSON where the client prefers that. */
@@ -36,7 +36,7 @@ export async function putKey(call: Call): Promise<void> {
   const ttlMs = query.integer('ttlMs', 1, Number.MAX_SAFE_INTEGER)
   const options = { timeoutMs: timeoutOf(query), ttlMs }
   const { match, noneMatch } = preconditionsOf(request)
-  const value = await bodies.read(request, response, kvLimits.valueBytesMax, givenTimeoutOf(query))
+  const value = await bodies.read(request, response, kvLimits.valueBytesMax)
   const written = await ((match ?? noneMatch)
     ? writeIf(call, { type: 'put', key, value, ttlMs })
     : kv.put(key, value, options))
@@ -50,6 +50,7 @@ export async function deleteKey(call: Call): Promise<void> {
   query.allow('timeoutMs')
   const options = { timeoutMs: timeoutOf(query) }
   const { match, noneMatch } = preconditionsOf(request)
+  await call.bodies.earlier(response)
   if (!match && !noneMatch)
     return sendJson(response, 200, { existed: await kv.delete(key, options) })
   const result = (await writeIf(call, { type: 'delete', key }))?.results[0]

@@ -8,7 +8,7 @@ import {
   unknownStore,
 } from '@quorate/cluster/internal'
 import { auditedRecords, storeNeeds } from '../stores/store-needs.ts'
-import { givenTimeoutOf, withinBudget } from './call.ts'
+import { withinBudget } from './call.ts'
 import type { Call } from './call.ts'
 
 const ROWS = 25
@@ -26,12 +26,7 @@ export async function listRecords(
 
 /** `POST /api/records?store=NAME`, with a `RecordRequest`. */
 export async function accessRecords(call: Call): Promise<object> {
-  const body = await call.bodies.readJson(
-    call.request,
-    call.response,
-    RECORD_REQUEST_BYTES_MAX,
-    givenTimeoutOf(call.query),
-  )
+  const body = await call.bodies.readJson(call.request, call.response, RECORD_REQUEST_BYTES_MAX)
   return withinBudget(call, body, async (timeoutMs) => {
     const request = parseRecordRequest(body)
     const action = recordActionOf(text(call, 'store') ?? '', request)

@@ -7,7 +7,7 @@ import type { NamedCall } from '../../client/untyped-calls.ts'
 import { textOf } from '../../json/bytes-json.ts'
 import { storeNeeds } from '../stores/store-needs.ts'
 import { send, sendJson } from './answer.ts'
-import { givenTimeoutOf, timeoutOf, withinBudget } from './call.ts'
+import { timeoutOf, withinBudget } from './call.ts'
 import type { Call } from './call.ts'
 import { EVENT_HEADERS, event, keepAlive, sendInChunks, takeSlot } from './event-stream.ts'
 
@@ -63,7 +63,7 @@ export async function callStore(call: Call): Promise<void> {
   const key = selectKey(gateway.description, 'the parameter key', keyParameter(call, 'key'))
   const shard = shardOf(call, gateway)
   const json = isPost
-    ? await call.bodies.readJson(request, response, BODY_BYTES_MAX, givenTimeoutOf(call.query))
+    ? await call.bodies.readJson(request, response, BODY_BYTES_MAX)
     : (query.bytes('args') ?? Buffer.from('[]'))
   // Parsed arguments are large, so nothing that waits outside the call budget may hold them.
   const parse = (): NamedCall => {

@@ -1,0 +1,32 @@
+// A connection stays alive while the listener has paused it for the request budget.
+import { fairPool, requestBudget } from '@quorate/core'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { WebSocket } from 'ws'
+import { webSocketListener } from '../src/index.ts'
+import { frame, upgraded } from './raw.ts'
+import { Caller, context, ManualClock } from './rig.ts'
+
+test('a client that waits for its turn gets pongs, and is not dropped as silent', async () => {
+  const [caller, clock] = [new Caller(), new ManualClock()]
+  const responses = fairPool(1_000_000, clock)
+  const budget = requestBudget(responses, clock, 1)
+  budget.run(1)
+  const receive = vi.spyOn(budget, 'receive')
+  const pong = vi.spyOn(WebSocket.prototype, 'pong')
+  const listener = webSocketListener({ port: 0, checkIntervalMs: 100 })
+  await listener.start({ ...context('a', { clock }), responses }, () => caller)
+  const { socket } = await upgraded(listener.port!)
+  onTestFinished(() => {
+    pong.mockRestore()
+    socket.destroy()
+    return listener.close({ signal: AbortSignal.abort() })
+  })
+  for (const opcode of [2, 0]) socket.write(frame(new Uint8Array(60_000), { opcode, fin: false }))
+  await vi.waitUntil(() => receive.mock.calls.length > 0, { timeout: 30_000 })
+  for (let check = 0; check < 10; check++) {
+    clock.advance(100)
+    await new Promise(setImmediate)
+  }
+  expect(caller.lines).toEqual([])
+  expect(pong.mock.calls.length).toBeGreaterThan(3)
+})
