@@ -30,6 +30,9 @@ const FULL_MAX = 10
 const DELAY_MIN_MS = 4
 const DELAY_MAX_MS = 250
 
+/** The last replay that each route has reported. A write that waits for its session makes no attempt of its own. */
+const replays = new WeakMap<object, { readonly notice: string; readonly atMs: number }>()
+
 /** What the calls of a client share. */
 export interface RoutingContext<Request> {
   readonly clock: Clock
@@ -78,8 +81,6 @@ export class RoutedCall<T, Request> implements Expiring {
   #cursor: number
   #timer: Timer | undefined
   #last: ReplyError | undefined
-  /** Set if any attempt has waited for a replay. The last attempt usually ends without a response. */
-  #replayNotice: string | undefined
 
   constructor(
     context: RoutingContext<Request>,
@@ -237,12 +238,24 @@ export class RoutedCall<T, Request> implements Expiring {
         this.#measure(clock.now() - now, reply.ok)
       }
       if (this.#attempts.hasEnded) return
-      if (!reply.ok) this.#replayNotice ??= replayNoticeIn(reply.error.message)
+      if (!reply.ok) this.#noteReplay(reply.error)
       if (this.#waiting !== waiting) return this.#onLateReply(reply)
       this.#waiting = undefined
       this.#onReply(target, reply)
     }
     exchange.send(target, this.#spec.request(timeoutMs), respond, this.#attempts)
+  }
+
+  #noteReplay({ message }: ReplyError): void {
+    const notice = replayNoticeIn(message)
+    if (notice !== undefined)
+      replays.set(this.#spec.route, { notice, atMs: this.#context.clock.now() })
+  }
+
+  /** Set if the shard has reported a replay since this call began. */
+  get #replayNotice(): string | undefined {
+    const replay = replays.get(this.#spec.route)
+    return replay && replay.atMs >= this.#until - this.#timeoutMs ? replay.notice : undefined
   }
 
   /** Records whether the route is slow. A quick refusal, or a quick read at any replica, says nothing about the leader. */

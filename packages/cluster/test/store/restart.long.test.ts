@@ -1,4 +1,6 @@
 // Snapshots at a close, and calls that wait while a restarted host rebuilds its state.
+import { raft } from '@quorate/raft'
+import { replicate } from '@quorate/runtime'
 import { ProgramMachine, drainBeforeSnapshots } from '@quorate/runtime/internal'
 import { afterEach, expect, test, vi } from 'vitest'
 import { connectStore, defineStore, hostStore, serveStores } from '../../src/index.ts'
@@ -153,3 +155,25 @@ test('a restarted host first loads the shard that a call waits for', () =>
     expect([...loaded].indexOf(2)).toBe(1)
     await world.eventually(() => expect(loaded.size).toBe(6))
   }))
+
+test('calls of replicate that time out say that the host was replaying the log', () =>
+  simulated(
+    ({ host }) =>
+      replicate(host, {
+        group: 'counter',
+        consensus: raft(),
+        voters: HOSTS,
+        initial: { count: 0 },
+        commands: { add: (state) => ++state.count },
+      }),
+    async ({ sim, on, start, pass }) => {
+      await on('a').part.add()
+      await pass(1_000)
+      vi.spyOn(ProgramMachine.prototype, 'apply').mockReturnValue(new Promise(() => {}) as never)
+      for (const id of HOSTS) sim.crash(id)
+      await start(...HOSTS)
+      const { part } = on('a')
+      await expect(part.add()).rejects.toThrow('was still replaying the log')
+      await expect(part.read(({ count }) => count)).rejects.toThrow('was still replaying the log')
+    },
+  ))

@@ -23,6 +23,8 @@ import { OPERATIONS } from './actions.ts'
 
 const ENDPOINT_VALID_MS = 5_000
 const ENDPOINTS_WAIT_MS = 1_000
+/** Longer than the leader's attempt, so that the caller gets the leader's reason for a timeout. */
+const FORWARD_MS = ATTEMPT_MS + 200
 
 /** The sender of a request, if it is not a host. */
 export interface RemoteClient {
@@ -81,7 +83,7 @@ export class Broker {
       const isAppend = head.op === 'append' || head.op === 'import'
       const forwarded = isAppend ? bytes : pack({ ...head, user: client?.user })
       const reply = await host.call(to, peers.service, forwarded, {
-        timeoutMs: ATTEMPT_MS + (head.op === 'fetch' ? POLL_MS : 0),
+        timeoutMs: FORWARD_MS + (head.op === 'fetch' ? POLL_MS : 0),
       })
       if (client !== undefined) this.#hint(client, head, to).catch(ignore)
       return reply
