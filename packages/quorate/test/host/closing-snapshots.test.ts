@@ -32,13 +32,15 @@ test('a close snapshots records, and the next start has them, the keys and the w
     await store.kv.put(key, text)
     await store.use(notes).key(key).write(text)
   }
-  let snapshots = 0
-  for (const replica of store.host.replicas()) replica.on('snapshot', () => snapshots++)
+  const groups: string[] = []
+  for (const replica of store.host.replicas())
+    replica.on('snapshot', () => groups.push(replica.group))
   await store.close()
   await using reopened = await openStore(options)
   const resumed = reopened.kv.watch({ prefix: '', after: token })
   expect(await firstOf(resumed)).toMatchObject({ type: 'put' })
-  expect(snapshots).toBe(1)
+  // The shard map takes a snapshot of its own soon after a start.
+  expect(groups.filter((group) => !group.endsWith('-map'))).toHaveLength(1)
   for (const key of keys) {
     expect((await reopened.kv.get(key))?.value).toHaveLength(text.length)
     expect(await reopened.use(notes).key(key).read()).toBe(text)
