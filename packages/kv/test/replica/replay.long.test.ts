@@ -9,7 +9,9 @@ test('calls that time out say that the host was replaying the log', async () => 
   await cluster.kill('a')
   let resume = (): void => {}
   const resumed = new Promise<void>((resolve) => (resume = resolve))
-  const prototype = Object.getPrototypeOf(shardMachine({ shard: 0 }))
+  const prototype: { apply: (commands: unknown) => unknown } = Object.getPrototypeOf(
+    shardMachine({ shard: 0 }),
+  )
   const { apply } = prototype
   const spy = vi.spyOn(prototype, 'apply').mockImplementation(function (this: unknown, commands) {
     return resumed.then(() => apply.call(this, commands))

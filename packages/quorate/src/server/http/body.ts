@@ -107,7 +107,7 @@ export class Bodies {
   read(request: IncomingMessage, response: ServerResponse, bytesMax: number): Promise<Uint8Array> {
     const earlier = this.earlier(response)
     const own = this.#read(request, response, bytesMax)
-    const body = earlier === undefined ? own : own.finally(() => earlier)
+    const body = earlier === undefined ? own : Promise.allSettled([earlier, own]).then(() => own)
     this.#lastReads.set(request.socket, body.then(ignore, ignore))
     return body
   }
