@@ -136,6 +136,7 @@ export class CustomStore extends ShardCalls {
       send: (shard, request, within) => this.send(shard, request, within),
       subscribe: (...given) => this.gateway.subscribeEmbedded(...given),
       replayNotice: (shard) => this.#replayNotice(shard),
+      obstacle: (shard) => this.#replayNotice(shard) ?? this.#soleVoterAdvice(cluster, shard),
       checkIdempotency: support.check,
       countsUserBytes: () => support.isAvailable(),
       listKeys: (...given) => listStoreKeys(access, ...given),
@@ -236,6 +237,16 @@ export class CustomStore extends ShardCalls {
       replayNotice?(set: number, shard: ShardId): string | undefined
     }
     return set && handle.replayNotice?.(set.id, shard)
+  }
+
+  /** A sole voter needs no majority. Until the shard map is loaded, the host's other groups show whether it is one. */
+  #soleVoterAdvice({ host }: Cluster, shard: ShardId): string | undefined {
+    const [set] = this.handle.sets()
+    const voters =
+      (set && this.handle.locate(set.id, shard)?.voters) ??
+      host.replicas().flatMap((replica) => replica.consensus().membership.voters)
+    if (voters.length === 0 || voters.some((id) => id !== host.id)) return undefined
+    return `host ${host.id} may still be starting, or be overloaded: retry, or raise timeoutMs`
   }
 
   #register(cluster: Cluster, kind: string, options: HostStoreOptions): KindHandle<StoreShard> {

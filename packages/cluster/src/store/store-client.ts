@@ -159,6 +159,8 @@ export interface ShardChannel {
   readonly countsUserBytes?: () => boolean
   /** On a host: says so if the host is still loading or replaying a shard. */
   readonly replayNotice?: (shard: ShardId) => string | undefined
+  /** On a host: a better reason for a timeout than a missing majority. */
+  readonly obstacle?: (shard: ShardId) => string | undefined
   /** Sends a tagged request to the leader of a shard. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
@@ -321,7 +323,7 @@ export class ShardCalls {
   }
 
   #sessionOf(shard: ShardId): SessionClient {
-    const { clock, random, commandBytesMax, isFromHost, send, replayNotice } = this.#channel
+    const { clock, random, commandBytesMax, isFromHost, send, obstacle } = this.#channel
     // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
     const { initial, hasContext } = this.#spec.program
     const session =
@@ -333,7 +335,7 @@ export class ShardCalls {
         isFromHost,
         replica: {
           get obstacle() {
-            return replayNotice?.(shard)
+            return obstacle?.(shard)
           },
         },
         user: this.#channel.user,

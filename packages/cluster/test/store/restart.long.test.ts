@@ -177,3 +177,26 @@ test('calls of replicate that time out say that the host was replaying the log',
       await expect(part.read(({ count }) => count)).rejects.toThrow('was still replaying the log')
     },
   ))
+
+test('a timeout on a sole voter does not blame the majority', () => {
+  const lone = defineStore({
+    name: 'lone',
+    shards: 1,
+    replicas: 1,
+    initial: { count: 0 },
+    commands: { add: (state) => ++state.count },
+  })
+  return simulated(
+    (cluster) => hostStore(cluster, lone),
+    async ({ on }) => {
+      await on('a').part.shard(0).add()
+      vi.spyOn(RestorableMachine.prototype, 'apply').mockReturnValue(new Promise<never>(() => {}))
+      const messages = await Promise.all(
+        HOSTS.map((id) => on(id).part.shard(0, { timeoutMs: 500 }).add().then(String, String)),
+      )
+      expect(messages.filter((message) => !message.includes('majority'))).toEqual([
+        expect.stringContaining('may still be starting'),
+      ])
+    },
+  )
+})
