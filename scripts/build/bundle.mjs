@@ -112,7 +112,10 @@ function writeTypes(entries, parts) {
   }
 }
 
-/** Whether no source has changed since the last build. */
+/**
+ * Whether no source has changed since the last build. Turbo cannot decide this for `npm start` and `npx quorate`, because they
+ * run without Turbo and pnpm.
+ */
 function isFresh() {
   if (!existsSync(stamp)) return false
   const built = statSync(stamp).mtimeMs
@@ -124,14 +127,11 @@ function isFresh() {
     )
     return [join(at, 'package.json'), ...nested, ...files]
   })
-  const own = [
-    'bundle.mjs',
-    'bundle-web.mjs',
-    'declarations.mjs',
-    'direct-imports.mjs',
-    'lua-engine.mjs',
-    'version-check.mjs',
-  ].map((name) => join(root, 'scripts', 'build', name))
+  const own = ['scripts/build', 'apps/lab'].flatMap((folder) =>
+    readdirSync(join(root, folder))
+      .filter((name) => name.endsWith('.mjs'))
+      .map((name) => join(root, folder, name)),
+  )
   return [...own, ...inputs].every((path) => !existsSync(path) || statSync(path).mtimeMs < built)
 }
 
