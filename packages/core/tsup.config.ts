@@ -2,5 +2,9 @@ import { defineConfig } from 'tsup'
 import { packageBuild } from '../../tsup.base.ts'
 
 export default defineConfig(
-  packageBuild({ index: 'src/index.ts', algorithm: 'src/algorithm/index.ts' }),
+  packageBuild({
+    index: 'src/index.ts',
+    algorithm: 'src/algorithm/index.ts',
+    internal: 'src/internal.ts',
+  }),
 )

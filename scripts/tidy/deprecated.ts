@@ -29,7 +29,8 @@ function adviceIn({ path, text }: SourceFile): string[] {
 export function noDeprecatedAdvice(files: readonly SourceFile[]): FileRule {
   const rule = 'no-deprecated-advice'
   const names = files
-    .filter(({ path }) => isPackageSource(path))
+    // The internals of core keep their names in `@quorate/core/internal`.
+    .filter(({ path }) => isPackageSource(path) && path !== 'packages/core/src/deprecated.ts')
     .flatMap(({ text }) => Array.from(text.matchAll(declaration), ([, name = '']) => name))
   const deprecated = new Set(names.filter((name) => compound.test(name)))
   return {

@@ -9,7 +9,6 @@ import { unscoped } from './packages.mjs'
 const internalFiles = [
   /^blobs\/src\/blocks\//,
   /^cluster\/src\/identity\/offline\./,
-  /^core\/src\/(active-calls|byte-pool|call-table|fair-queue|memory-limits|options|request-budget|response-budget|shared|sleep|system-code|volume-space)\./,
   /^kv\/src\/(machine|recovery)\//,
   /^kv\/src\/embedded\/service-access\./,
   /^log\/src\/recovery\//,

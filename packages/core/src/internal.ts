@@ -1,0 +1,28 @@
+// What other Quorate packages build on. It is not a public API, and may change in any release.
+export { ActiveCalls, activeCalls } from './active-calls.ts'
+export { BytePool } from './byte-pool.ts'
+export { CallTable } from './call-table.ts'
+export type { NumberedCall } from './call-table.ts'
+export { FairQueue } from './fair-queue.ts'
+export { memoryLimits, spareBytes } from './memory-limits.ts'
+export type { MemoryLimits, NodeProcess } from './memory-limits.ts'
+export {
+  rejectUnknownOptions,
+  rejectMisspeltOptions,
+  rejectStringForList,
+  checkOptionNames,
+  checkTimeout,
+  checkSignal,
+  isInteger,
+  checkInteger,
+  requirePart,
+  nearestName,
+} from './options.ts'
+export type { SpellingHints, OptionNames } from './options.ts'
+export { LARGE_REQUEST_BYTES, requestBudget } from './request-budget.ts'
+export type { RequestTurn, RequestBudget } from './request-budget.ts'
+export { responseBudget, responseBudgetError, chargeResponse } from './response-budget.ts'
+export { sharedState } from './shared.ts'
+export { backoffMs, sleep, finishesWithin } from './sleep.ts'
+export { volumeSpace } from './volume-space.ts'
+export type { BlockCounts } from './volume-space.ts'
