@@ -5,6 +5,7 @@ import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
+import lint from '../../.oxlintrc.json' with { type: 'json' }
 import { addressesOf } from '../release/repository.mjs'
 import { check, describeProblem, fileRules, readFiles, readPackages } from '../tidy/index.ts'
 import { noDeprecatedAdvice } from '../tidy/deprecated.ts'
@@ -321,6 +322,7 @@ it('ARCHITECTURE.md names an existing rule or test for each invariant', () => {
     forbidden: { name: string }[]
   }
   const rules = new Set([
+    ...lint.overrides.flatMap((override) => Object.keys(override.rules)),
     ...[...fileRules, ...forbidden].map(({ name }) =>
       name.replace(/^imports-of-.*/, 'imports-of-*'),
     ),

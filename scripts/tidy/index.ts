@@ -7,37 +7,27 @@ import type { Manifest, PackageFolder } from './manifest.ts'
 import { isText, noMachinePaths, noRegistryHosts, noTarballs } from './origin.ts'
 import {
   noAsync,
-  noBannedGlobals,
+  noDeclaredGlobals,
   noBsize,
   noIo,
-  noNode,
   noSystemClock,
   noTopLevelAwait,
 } from './platform.ts'
 import type { FileRule, Problem, SourceFile } from './rule.ts'
-import {
-  fileName,
-  headerComment,
-  namedContract,
-  noMarkers,
-  noSilentSkips,
-  plainLanguage,
-} from './shape.ts'
+import { fileName, headerComment, namedContract, noMarkers, noSilentSkips } from './shape.ts'
 import { noHiddenFailures, noSleeps } from './tests.ts'
 import { noEchoes } from './comments.ts'
 
 /** Every rule about a single file. */
 export const fileRules: readonly FileRule[] = [
-  noBannedGlobals,
+  noDeclaredGlobals,
   noBsize,
   noSystemClock,
   noIo,
-  noNode,
   noAsync,
   noTopLevelAwait,
   headerComment,
   fileName,
-  plainLanguage,
   namedContract,
   noMarkers,
   noSilentSkips,

@@ -1,45 +1,15 @@
-// What keeps algorithms replayable and packages portable: no clock, no randomness, no timers,
-// no operating system where they were not handed in, and no promise inside an algorithm.
+// The rules that keep algorithms replayable and packages portable, as far as the linter cannot express them.
+// Banned globals and imports of Node are in `.oxlintrc.json`.
 import { builtinModules } from 'node:module'
 import ts from 'typescript'
+import lint from '../../.oxlintrc.json' with { type: 'json' }
 import { isPackageSource, packageOf, syntaxRule, type FileRule } from './rule.ts'
 import { isLocal } from './scope.ts'
 
-const pure: ReadonlySet<string> = new Set([
-  'core',
-  'ring',
-  'raft',
-  'paxos',
-  'runtime',
-  'cluster',
-  'kv',
-  'keyv',
-  'sim',
-  'linearizability',
-  'storage-memory',
-  'transport-memory',
-])
+/** The sources of portable packages, as the linter's configuration lists them. */
+const portable =
+  lint.overrides.find(({ rules }) => 'no-restricted-properties' in rules)?.files ?? []
 const synchronous = /^packages\/(?:ring|raft|paxos|core\/src\/algorithm)\//
-const bannedGlobals: ReadonlySet<string> = new Set([
-  'Buffer',
-  'process',
-  'Date',
-  'performance',
-  'crypto',
-  'setTimeout',
-  'setInterval',
-  'setImmediate',
-  'require',
-  '__dirname',
-  '__filename',
-  'navigator',
-  // Each of these reaches every other global, as in `Reflect.get(globalThis, 'process')`.
-  'globalThis',
-  'global',
-  'self',
-  'window',
-  'eval',
-])
 const promises: ReadonlySet<string> = new Set([
   'Promise',
   'PromiseLike',
@@ -47,18 +17,18 @@ const promises: ReadonlySet<string> = new Set([
   'AsyncGenerator',
   'queueMicrotask',
 ])
-/** The files that wrap the platform, with the banned globals that each may use. */
-const wrappers: Readonly<Record<string, readonly string[]>> = {
-  'packages/core/src/clock.ts': ['globalThis', 'Date', 'performance'],
-  'packages/core/src/random.ts': ['crypto'],
-  'packages/core/src/memory-limits.ts': ['globalThis'],
-  'packages/core/src/run-within.ts': ['globalThis'],
-  'packages/core/src/shared.ts': ['globalThis'],
-  'packages/core/src/volume-space.ts': ['globalThis'],
-  'packages/core/src/watchdog.ts': ['globalThis'],
-  'packages/kv/src/disk/free-space.ts': ['globalThis'],
-  'packages/kv/src/transactions/async-context.ts': ['globalThis'],
-}
+/** The files that wrap the platform. */
+const wrappers: ReadonlySet<string> = new Set([
+  'packages/core/src/clock.ts',
+  'packages/core/src/random.ts',
+  'packages/core/src/memory-limits.ts',
+  'packages/core/src/run-within.ts',
+  'packages/core/src/shared.ts',
+  'packages/core/src/volume-space.ts',
+  'packages/core/src/watchdog.ts',
+  'packages/kv/src/disk/free-space.ts',
+  'packages/kv/src/transactions/async-context.ts',
+])
 /** The files that may import `systemClock` and `randomSeed`. */
 const systemUsers: ReadonlySet<string> = new Set([
   // Defaults of the options `clock` and `random`.
@@ -75,13 +45,6 @@ const systemUsers: ReadonlySet<string> = new Set([
   // Yields to the event loop, and reads no time.
   'packages/sim/src/run/turn.ts',
 ])
-/** Files outside the pure packages that a browser bundles too. */
-const browserSide: readonly RegExp[] = [
-  /^packages\/transport-ws\/src\/(?:browser[a-z-]*|client-connection|positive)\.ts$/,
-  /^packages\/quorate\/src\/(?:browser|client\/addresses|client\/connect-with)\.ts$/,
-  /^packages\/storage-adapter\/src\/(?!files\.ts$)/,
-  /^packages\/conformance\/src\//,
-]
 /** The packages that may open files and connections. */
 const withIo =
   /^(?:storage-(?:fs|sqlite|adapter)|transport-ws|blobs|log|resp|kv-etcd|quorate|create-quorate)$/
@@ -96,7 +59,7 @@ const ioGlobals: ReadonlySet<string> = new Set([
 const modulesWithoutIo: ReadonlySet<string> = new Set(['node:crypto', 'node:module'])
 
 function isPure(path: string): boolean {
-  return isPackageSource(path) && pure.has(packageOf(path) ?? '')
+  return isPackageSource(path) && portable.includes(`packages/${packageOf(path)}/src/**`)
 }
 
 /** Whether an identifier reads a global, rather than a variable, a member or a property. */
@@ -125,25 +88,17 @@ function memberName(node: ts.Node): string | undefined {
   return undefined
 }
 
-/** No ambient time, randomness, timers or process in a package that runs anywhere. */
-export const noBannedGlobals: FileRule = syntaxRule('banned-globals', isPure, (node, { path }) => {
-  if (!ts.isIdentifier(node)) return undefined
-  // The type of a date reads no clock.
-  if (node.text === 'Date' && ts.isTypeReferenceNode(node.parent)) return undefined
-  const name = bannedUse(node)
-  if (name === undefined || wrappers[path]?.includes(name) === true || !isGlobal(node))
-    return undefined
-  return `${name} is not available here: take it from the context`
-})
-
-/** The banned global or member that an identifier gives access to, if any. */
-function bannedUse({ text, parent }: ts.Identifier): string | undefined {
-  if (bannedGlobals.has(text)) return text
-  // Without a member, as in `const { random } = Math`, every member is within reach.
-  if (text === 'Math' && (memberName(parent) ?? 'random') === 'random') return 'Math.random'
-  if (text === 'AbortSignal' && memberName(parent) === 'timeout') return 'AbortSignal.timeout'
-  return text === 'Function' && ts.isCallOrNewExpression(parent) ? text : undefined
-}
+/** The linter takes `declare const process` for a local variable, and would then allow its use. */
+export const noDeclaredGlobals: FileRule = syntaxRule(
+  'no-declared-globals',
+  (path) => isPure(path) && !wrappers.has(path),
+  (node) =>
+    node.kind === ts.SyntaxKind.DeclareKeyword &&
+    (ts.isVariableStatement(node.parent) || ts.isFunctionDeclaration(node.parent)) &&
+    !node.parent.getText().endsWith('unique symbol')
+      ? 'a declared global escapes the linter: take it from the context'
+      : undefined,
+)
 
 /** Code uses the clock and the randomness that it is given, which the simulator replaces. */
 export const noSystemClock: FileRule = syntaxRule(
@@ -178,19 +133,6 @@ function importedBuiltin(node: ts.Node): string | undefined {
   return name.startsWith('node:') || builtinModules.includes(name) ? name : undefined
 }
 
-/** No `node:` import and no Buffer where a browser runs the code. */
-export const noNode: FileRule = syntaxRule(
-  'no-node',
-  (path) => isPure(path) || browserSide.some((files) => files.test(path)),
-  (node) => {
-    if (ts.isIdentifier(node) && node.text === 'Buffer' && isGlobal(node)) {
-      return 'Buffer exists in Node alone: use Uint8Array'
-    }
-    const name = importedBuiltin(node)
-    return name === undefined ? undefined : `imports ${name}, which a browser does not have`
-  },
-)
-
 /** No files and no network, except in the packages that provide them. */
 export const noIo: FileRule = syntaxRule(
   'no-io',
@@ -199,7 +141,7 @@ export const noIo: FileRule = syntaxRule(
     const remedy = 'can perform I/O: take a storage or a transport instead'
     if (ts.isIdentifier(node) && ioGlobals.has(node.text) && isGlobal(node))
       return `${node.text} ${remedy}`
-    if (memberName(node) === 'getBuiltinModule' && !(path in wrappers))
+    if (memberName(node) === 'getBuiltinModule' && !wrappers.has(path))
       return `getBuiltinModule ${remedy}`
     const name = importedBuiltin(node)
     if (name === undefined || modulesWithoutIo.has(name)) return undefined

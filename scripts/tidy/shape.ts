@@ -54,23 +54,6 @@ export const fileName: FileRule = {
   },
 }
 
-function hasModifier(node: ts.Node, kind: ts.SyntaxKind): boolean {
-  return ts.canHaveModifiers(node) && (ts.getModifiers(node) ?? []).some((it) => it.kind === kind)
-}
-
-/** No default export, enum, namespace or parameter property in what is published. */
-export const plainLanguage: FileRule = syntaxRule('plain-language', isPackageSource, (node) => {
-  if (ts.isExportAssignment(node)) return 'default export'
-  if (ts.isExportSpecifier(node) && node.name.text === 'default') return 'default export'
-  if (hasModifier(node, ts.SyntaxKind.DefaultKeyword)) return 'default export'
-  if (ts.isEnumDeclaration(node)) return 'enum: use a union of strings'
-  if (ts.isModuleDeclaration(node) && ts.isIdentifier(node.name)) return 'namespace'
-  if (ts.isParameter(node) && ts.isParameterPropertyDeclaration(node, node.parent)) {
-    return 'parameter property'
-  }
-  return undefined
-})
-
 /** Work that is left is an issue, not a note in the code. */
 export const noMarkers: FileRule = {
   name: 'no-markers',

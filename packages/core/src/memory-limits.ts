@@ -26,6 +26,7 @@ export interface NodeProcess {
 
 /** Reads the limits of a process. */
 export function memoryLimits(
+  // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
   node: NodeProcess = Reflect.get(globalThis, 'process') as NodeProcess,
 ): MemoryLimits {
   try {

@@ -10,6 +10,7 @@ let script: InstanceType<Vm['Script']> | false | undefined
 
 function compile(): NonNullable<typeof script> {
   try {
+    // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
     const node = Reflect.get(globalThis, 'process') as { getBuiltinModule(name: string): unknown }
     const vm = node.getBuiltinModule('vm') as Vm
     vm.createContext(globals)

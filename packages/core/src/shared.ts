@@ -2,6 +2,7 @@
 
 /** Returns the state that all copies of a package share under `name`, and creates it on first use. */
 export function sharedState<T extends object>(name: string, create: () => T): T {
+  // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
   const states = globalThis as unknown as Record<symbol, T | undefined>
   return (states[Symbol.for(`@quorate/${name}`)] ??= create())
 }

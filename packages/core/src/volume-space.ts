@@ -48,6 +48,7 @@ export function blockBytes(
 /** The size of a volume according to `df`; `undefined` if that program is missing or fails. */
 function totalKibibytes(path: string): number | undefined {
   try {
+    // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
     const node = Reflect.get(globalThis, 'process') as NodeProcess
     const table = node
       .getBuiltinModule('child_process')

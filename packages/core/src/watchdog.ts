@@ -149,6 +149,7 @@ function runLimited(work: WatchedWork, begin: (label: string) => void): boolean 
 
 function start(): Pick<Watchdog, 'watch'> {
   try {
+    // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
     return new Watchdog(Reflect.get(globalThis, 'process') as Process)
   } catch {
     // A browser, or a process that may not start threads.

@@ -11,6 +11,7 @@ interface NodeProcess {
 export function freeBytesOf({ location }: KvDatabase): number {
   if (location === undefined) return Infinity
   try {
+    // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
     const node = Reflect.get(globalThis, 'process') as NodeProcess
     return volumeSpace(location, node.getBuiltinModule('fs').statfsSync(location)).freeBytes
   } catch {

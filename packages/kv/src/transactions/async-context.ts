@@ -27,6 +27,7 @@ interface NodeModules {
 }
 
 function nodeModule<Name extends keyof NodeModules>(name: Name): NodeModules[Name] | undefined {
+  // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
   const node = Reflect.get(globalThis, 'process') as
     | { getBuiltinModule?(name: Name): NodeModules[Name] | undefined }
     | undefined
@@ -72,6 +73,7 @@ export class AsyncValue<T> {
 export function warn(code: string, message: string): void {
   const node = nodeModule('process')
   if (node !== undefined) node.emitWarning(message, { code })
+  // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
   else (Reflect.get(globalThis, 'console') as { warn(text: string): void }).warn(message)
 }
 
