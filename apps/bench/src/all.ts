@@ -3,7 +3,7 @@
 //   bench all [STEP…] [--long] [--list] [--timeout SECONDS]
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { checkInteger } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { runStep } from './all/run-step.ts'
 import { LONG_STEPS, STEPS } from './all/steps.ts'
 

@@ -4,7 +4,8 @@
 //                  [--warm-up 1] [--seed 1] [--dir DIRECTORY]
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { checkInteger, createRandom } from '@quorate/core'
+import { createRandom } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { timedLoop } from './durable-puts/load.ts'
 import type { LoopResult } from './durable-puts/load.ts'
 import {

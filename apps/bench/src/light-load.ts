@@ -4,7 +4,7 @@
 //                    [--baseline CHECKOUT]
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { checkInteger } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import {
   clusterOptions,
   etcdWithOwnClient,

@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { checkInteger } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import type { LoopResult } from './durable-puts/load.ts'
 import { median, round } from './record.ts'
 

@@ -3,7 +3,8 @@ import type { Obstacle } from '@quorate/cluster/internal'
 import { readinessRuleOf } from '@quorate/cluster/internal'
 import { registerBackupSection } from '@quorate/cluster'
 import type { AbortOptions, Lifecycle, NodeId, Unsubscribe } from '@quorate/core'
-import { QuorateError, activeCalls, checkId, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError, checkId } from '@quorate/core'
+import { activeCalls, rejectUnknownOptions } from '@quorate/core/internal'
 import { within } from '@quorate/runtime/internal'
 import type {
   BlobBody,

@@ -1,5 +1,5 @@
 // The body of one `get`: fetches a block when the reader needs it, and passes on only verified bytes.
-import type { ActiveCalls } from '@quorate/core'
+import type { ActiveCalls } from '@quorate/core/internal'
 import { QuorateError } from '@quorate/core'
 import type { BlobGetOptions } from './blobs.ts'
 import type { Failures } from './blocks/exchange.ts'

@@ -1,7 +1,8 @@
 // The options of a blob store, their defaults, and the checks of options and arguments.
 import type { Cluster } from '@quorate/cluster'
 import type { AbortOptions } from '@quorate/core'
-import { QuorateError, checkInteger, isId, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { QuorateError, isId } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import type { BasicKv, EmbeddedKv, KvIdentity } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import type { BlobsSimulation } from './blocks/simulated-files.ts'

@@ -1,14 +1,7 @@
 // Cancellation and retries for the asynchronous work of a blob store.
 import type { Clock } from '@quorate/core'
-import {
-  QuorateError,
-  abortError,
-  backoffMs,
-  isQuorateError,
-  offAbort,
-  onAbort,
-  sleep,
-} from '@quorate/core'
+import { QuorateError, abortError, isQuorateError, offAbort, onAbort } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 
 const WHAT = 'the call of the blob store'
 

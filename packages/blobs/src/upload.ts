@@ -1,7 +1,8 @@
 // One `put`: register the upload, then reference and replicate each block, then commit the name.
 import { createHash } from 'node:crypto'
 import type { NodeId, Timer } from '@quorate/core'
-import { QuorateError, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { BlobBody, BlobInfo, BlobPutOptions } from './blobs.ts'
 import type { Failures } from './blocks/exchange.ts'
 import { describeFailures } from './blocks/exchange.ts'

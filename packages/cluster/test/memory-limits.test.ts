@@ -1,6 +1,6 @@
 // The default quota under the limits of heaps, containers and machines.
-import type { NodeProcess } from '@quorate/core'
-import { memoryLimits } from '@quorate/core'
+import type { NodeProcess } from '@quorate/core/internal'
+import { memoryLimits } from '@quorate/core/internal'
 import { expect, test } from 'vitest'
 import { defaultQuotaBytes } from '../src/hosts/memory-limits.ts'
 

@@ -1,13 +1,7 @@
 // The shared client layer with a minimal codec, against a mock host.
-import {
-  ByteReader,
-  QuorateError,
-  createRandom,
-  silentLogger,
-  sleep,
-  systemClock,
-} from '@quorate/core'
+import { ByteReader, QuorateError, createRandom, silentLogger, systemClock } from '@quorate/core'
 import type { CallOptions, ClientDialer } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { okReply, replyError } from '../src/protocol/reply.ts'
 import {

@@ -1,6 +1,6 @@
 // Arrays from a pool share buffers, but never bytes.
 import { expect, test } from 'vitest'
-import { BytePool } from '../src/index.ts'
+import { BytePool } from '../src/internal.ts'
 
 test('copies keep their content, and short ones share buffers', () => {
   const pool = new BytePool()

@@ -1,6 +1,7 @@
 // A table of calls against a Map, with calls that end soon and calls that stay.
 import { expect, test } from 'vitest'
-import { CallTable, createRandom } from '../src/index.ts'
+import { createRandom } from '../src/index.ts'
+import { CallTable } from '../src/internal.ts'
 
 interface Call {
   readonly id: number

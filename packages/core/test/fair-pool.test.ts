@@ -1,6 +1,7 @@
 // The rule by which users share a pool, and the response budget that is built on it.
 import { expect, test } from 'vitest'
-import { fairPool, noMetrics, responseBudget, systemClock } from '../src/index.ts'
+import { fairPool, noMetrics, systemClock } from '../src/index.ts'
+import { responseBudget } from '../src/internal.ts'
 import type { FairPoolOptions, PoolShare } from '../src/index.ts'
 
 function poolOf(capacity: number, options?: FairPoolOptions) {

@@ -1,6 +1,6 @@
 // The order in which the jobs of several users start.
 import { expect, test } from 'vitest'
-import { FairQueue } from '../src/index.ts'
+import { FairQueue } from '../src/internal.ts'
 
 test('users take turns, and a failed job frees its slot', async () => {
   const queue = new FairQueue(1)

@@ -1,6 +1,6 @@
 // Misspelt options: refused, with the name that was probably meant.
 import { describe, expect, test } from 'vitest'
-import { nearestName, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { nearestName, rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 
 const known = ['id', 'transport', 'storage', 'drainTimeoutMs', 'closeTimeoutMs']
 

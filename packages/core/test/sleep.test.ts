@@ -1,7 +1,8 @@
 // The sleep and the backoff that all retry loops share.
 import { getEventListeners } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { backoffMs, createRandom, sleep, systemClock } from '../src/index.ts'
+import { createRandom, systemClock } from '../src/index.ts'
+import { backoffMs, sleep } from '../src/internal.ts'
 
 test('backoffMs doubles up to its maximum, and jitter takes off at most half', () => {
   expect([0, 1, 2, 3, 5_000].map((retries) => backoffMs(retries, 10, 50))).toEqual([

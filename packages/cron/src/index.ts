@@ -4,7 +4,8 @@
  *
  * @packageDocumentation
  */
-import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { QuorateError, flatPrefix } from '@quorate/core'
+import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import type { KeyPart } from '@quorate/kv'
 import { Coordinator } from './coordinator.ts'
 import type { CoordinatorKv, RunCoordinator } from './coordinator.ts'

@@ -5,7 +5,8 @@
  *
  * @packageDocumentation
  */
-import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { QuorateError, flatPrefix } from '@quorate/core'
+import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import type { AdapterKv, Consistency, KeyPart, WriteStep } from '@quorate/kv'
 
 /** Options of a {@link KeyvStore}. */

@@ -1,7 +1,8 @@
 // The time of a call: it ends by its limit, by its caller's signal, or with the store, and the error says
 // which of them it was and whether the call may have been done.
-import { QuorateError, abortError, offAbort, onAbort, sleep, systemClock } from '@quorate/core'
+import { QuorateError, abortError, offAbort, onAbort, systemClock } from '@quorate/core'
 import type { Timer } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { EngineCall } from '@quorate/kv/engine'
 import { CallFailure, UNAVAILABLE } from './channel.ts'
 

@@ -1,6 +1,7 @@
 // The changes that a watch of etcd reports: in whole revisions, from any member, and from where the last one
 // ended after a connection has failed.
-import { QuorateError, backoffMs, offAbort, onAbort } from '@quorate/core'
+import { QuorateError, offAbort, onAbort } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import type { EngineChange, EngineChanges, EngineWatch } from '@quorate/kv/engine'
 import { CallTime } from './call-time.ts'
 import { CallFailure } from './channel.ts'

@@ -1,7 +1,8 @@
 // Calls to a cluster: to whichever member answers, within the caller's time, and a write only again where it
 // certainly was not done.
 import type { ConnectionOptions } from 'node:tls'
-import { QuorateError, backoffMs } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import type { EngineCall } from '@quorate/kv/engine'
 import { CallTime, unlessStopped } from './call-time.ts'
 import { CallFailure, Channel } from './channel.ts'

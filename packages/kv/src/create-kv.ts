@@ -17,30 +17,29 @@ import {
   defaultQuotaBytes,
 } from '@quorate/cluster/internal'
 import type { Administration, HostZones, ManagedPlacement } from '@quorate/cluster/internal'
-import {
-  ActiveCalls,
-  QuorateError,
-  activeCalls,
-  checkOptionNames,
-  isId,
-  memoryLimits,
-  requirePart,
-  responseBudget,
-  sharedState,
-  rejectStringForList,
-} from '@quorate/core'
+import { QuorateError, isId } from '@quorate/core'
 import type {
   AbortOptions,
   ConsensusFactory,
   EventSource,
   Lifecycle,
   NodeId,
-  OptionNames,
   Partitioner,
   Replica,
   ShardId,
   Unsubscribe,
 } from '@quorate/core'
+import {
+  ActiveCalls,
+  activeCalls,
+  checkOptionNames,
+  memoryLimits,
+  requirePart,
+  responseBudget,
+  sharedState,
+  rejectStringForList,
+} from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import type { Cluster, KvIdentity } from '@quorate/cluster'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import { earlierPlacement, layoutOf } from './embedded/layout.ts'

@@ -1,5 +1,6 @@
 // The limits of a log, and the checks of arguments that both clients and hosts make.
-import { checkInteger, isQuorateError, QuorateError, rejectUnknownOptions } from '@quorate/core'
+import { isQuorateError, QuorateError } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import type { Retention, RetentionChange, Topic, TopicOptions, TopicSettings } from './log.ts'
 
 /** Most encoded bytes in one append, and in one command. */

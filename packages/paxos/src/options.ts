@@ -1,6 +1,7 @@
 // The options of Paxos and their validation. Invalid timings and quorums are rejected when the
 // factory or a replica is created, so that they are not discovered during an outage.
-import { QuorateError, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { rejectUnknownOptions } from '@quorate/core/internal'
 
 /**
  * The quorum sizes of the two phases; see {@link PaxosOptions.quorums}.

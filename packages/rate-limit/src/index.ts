@@ -5,7 +5,8 @@
  *
  * @packageDocumentation
  */
-import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { QuorateError, flatPrefix } from '@quorate/core'
+import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import type { AdapterKv, KeyPart, KvEntry } from '@quorate/kv'
 import { SharingCheck } from './sharing.ts'
 

@@ -1,7 +1,7 @@
 // Warns when limiters with the default prefix share their counters by accident. Limiters find each other through two
 // marker keys, because clients, views and wrappers do not reveal which store they reach.
 import { randomUUID } from 'node:crypto'
-import { sharedState } from '@quorate/core'
+import { sharedState } from '@quorate/core/internal'
 import type { AdapterKv } from '@quorate/kv'
 
 /** The shortest time between two checks of a limiter. */

@@ -1,5 +1,5 @@
 // Which limiters are warned that they share their counters.
-import { sharedState } from '@quorate/core'
+import { sharedState } from '@quorate/core/internal'
 import { tracedStore } from '@quorate/kv'
 import type { Kv, KvStore } from '@quorate/kv'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest'

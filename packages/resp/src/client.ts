@@ -1,8 +1,9 @@
 // One client: its commands in, its replies out in the same order, and no more of either in memory than
 // the limits allow. The commands of a client that does not read its replies wait in a backlog.
 import type { Socket } from 'node:net'
-import { LARGE_REQUEST_BYTES } from '@quorate/core'
-import type { RequestTurn, Timer } from '@quorate/core'
+import type { Timer } from '@quorate/core'
+import { LARGE_REQUEST_BYTES } from '@quorate/core/internal'
+import type { RequestTurn } from '@quorate/core/internal'
 import type { AdapterKv, KvCaller } from '@quorate/kv'
 import { ClientShares, TOO_MANY_CLIENTS } from './client-shares.ts'
 import { shownText, wrongCount } from './commands/arguments.ts'

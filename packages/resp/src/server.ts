@@ -11,13 +11,11 @@ import {
   noMetrics,
   randomSeed,
   readableErrors,
-  rejectUnknownOptions,
-  requirePart,
-  responseBudget,
   silentLogger,
   systemClock,
 } from '@quorate/core'
 import type { AbortOptions, Clock, Closeable, Lifecycle, Logger } from '@quorate/core'
+import { rejectUnknownOptions, requirePart, responseBudget } from '@quorate/core/internal'
 import { kvLimits, serviceAccess } from '@quorate/kv'
 import type { AdapterKv, Consistency, KvView } from '@quorate/kv'
 import { certificateGate, requiresCertificate } from './certificate-gate.ts'

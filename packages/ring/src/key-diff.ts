@@ -1,6 +1,6 @@
 // What changes for given keys: the comparison for algorithms that have no finite table to compare.
-import { rejectStringForList } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
+import { rejectStringForList } from '@quorate/core/internal'
 import type { Placement } from './placement.ts'
 
 /** Counts of the keys whose owner differs between two placements. */

@@ -1,7 +1,8 @@
 // The members. They are checked once, on input, and sorted by id, so that no result depends on the
 // order in the options.
-import { QuorateError, rejectMisspeltOptions, rejectStringForList } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { rejectMisspeltOptions, rejectStringForList } from '@quorate/core/internal'
 import { warnOfMisspeltOptions } from './spelling.ts'
 
 /** The most members that one snapshot can have; the owner of a point is a 16-bit index. */

@@ -1,5 +1,5 @@
 // The check of option names that all placements share.
-import { rejectMisspeltOptions, rejectUnknownOptions } from '@quorate/core'
+import { rejectMisspeltOptions, rejectUnknownOptions } from '@quorate/core/internal'
 import { rejectMisspeltMembers } from './members.ts'
 import { warnOfMisspeltOptions } from './spelling.ts'
 

@@ -1,6 +1,7 @@
 // Warns of misspelt options. Releases up to 0.3.0 ignored them, so a refusal would stop programs that work.
-import { isQuorateError, rejectMisspeltOptions } from '@quorate/core'
-import type { SpellingHints } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
+import { rejectMisspeltOptions } from '@quorate/core/internal'
+import type { SpellingHints } from '@quorate/core/internal'
 
 declare const console: { warn(message: string): void }
 

@@ -1,6 +1,7 @@
 // What the stores for Express and for Fastify have in common: sessions as JSON, each under a key of its own that
 // lives as long as its cookie.
-import { QuorateError, flatPrefix, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { QuorateError, flatPrefix } from '@quorate/core'
+import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import type { AdapterKv, KeyPart } from '@quorate/kv'
 import { contentOf, decodeSession, encodeSession } from './record.ts'
 import type { AnySession } from './record.ts'

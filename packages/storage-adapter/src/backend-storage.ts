@@ -18,14 +18,13 @@ import {
   abortError,
   assert,
   checkId,
-  checkInteger,
   closeAll,
   compareIds,
   noMetrics,
   offAbort,
   onAbort,
-  rejectUnknownOptions,
 } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import type { LogBackend, SnapshotStore } from './backend.ts'
 import { Committer } from './committer.ts'
 import { throwTyped } from './errors.ts'

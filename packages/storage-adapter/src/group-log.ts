@@ -12,7 +12,8 @@ import type {
   SnapshotWriter,
   WriteBatch,
 } from '@quorate/core'
-import { QuorateError, abortError, assert, checkInteger, defined } from '@quorate/core'
+import { QuorateError, abortError, assert, defined } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import type { Commit, Committer } from './committer.ts'
 import { GroupSnapshots } from './group-snapshots.ts'
 import type { Change, GroupState, StoredSnapshot } from './group-state.ts'

@@ -16,7 +16,7 @@ import {
   unlinkSync,
   writevSync,
 } from 'node:fs'
-import { volumeSpace } from '@quorate/core'
+import { volumeSpace } from '@quorate/core/internal'
 import type { Fs, FsFile } from './files/fs.ts'
 import { giveToOwner } from './files/ownership.ts'
 import { lockFile } from './lock/lock.ts'

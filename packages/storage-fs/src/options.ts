@@ -1,5 +1,6 @@
 // What a user can set, with its defaults and bounds.
-import { QuorateError, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { rejectUnknownOptions } from '@quorate/core/internal'
 import { SEGMENT_HEADER_BYTES } from './format/layout.ts'
 
 /** Options of {@link fsStorage}. */

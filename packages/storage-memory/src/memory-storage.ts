@@ -11,15 +11,8 @@ import type {
   StorageSupports,
   StoredGroup,
 } from '@quorate/core'
-import {
-  QuorateError,
-  abortError,
-  assert,
-  checkId,
-  compareIds,
-  defined,
-  rejectMisspeltOptions,
-} from '@quorate/core'
+import { QuorateError, abortError, assert, checkId, compareIds, defined } from '@quorate/core'
+import { rejectMisspeltOptions } from '@quorate/core/internal'
 import { LogImage } from './log-image.ts'
 import type { DiskChange, MemoryDisk } from './memory-disk.ts'
 import { DiskState, memoryDisk } from './memory-disk.ts'

@@ -1,7 +1,8 @@
 // The log backend on SQLite: a table of entries, a table of states, and one fsync per transaction.
 import { chmodSync, existsSync, mkdirSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
-import { QuorateError, defined, volumeSpace } from '@quorate/core'
+import { QuorateError, defined } from '@quorate/core'
+import { volumeSpace } from '@quorate/core/internal'
 import type { LogBackend } from '@quorate/storage-adapter'
 import { CommitCount } from './commit-count.ts'
 import type { Database, Driver, Statement } from './driver.ts'

@@ -1,7 +1,8 @@
 // Combines the SQLite backend and snapshot files into a storage.
 import { join, resolve } from 'node:path'
 import type { HostStorage } from '@quorate/core'
-import { QuorateError, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { rejectUnknownOptions } from '@quorate/core/internal'
 import { backendStorage } from '@quorate/storage-adapter'
 import { snapshotFiles } from '@quorate/storage-adapter/files'
 import { loadDriver } from './driver.ts'

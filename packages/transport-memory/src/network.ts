@@ -11,8 +11,8 @@ import {
   type NodeId,
   type Transport,
   type TransportContext,
-  rejectMisspeltOptions,
 } from '@quorate/core'
+import { rejectMisspeltOptions } from '@quorate/core/internal'
 import { dialer, MemoryListener } from './client.ts'
 import { MemoryTransport, type Switchboard } from './transport.ts'
 

@@ -3,11 +3,11 @@ import {
   abortError,
   defaultLimits,
   QuorateError,
-  rejectUnknownOptions,
   systemClock,
   type ClientDialer,
   type Clock,
 } from '@quorate/core'
+import { rejectUnknownOptions } from '@quorate/core/internal'
 import { ClientConnection, type ConnectionLimits } from './client-connection.ts'
 import { positive } from './positive.ts'
 

@@ -2,13 +2,13 @@
 // bulk lane out of the fast lane's way, and notices when the other side has gone silent.
 import type { Socket } from 'node:net'
 import {
-  BytePool,
   isQuorateError,
   QuorateError,
   type Lane,
   type Limits,
   type SendOutcome,
 } from '@quorate/core'
+import { BytePool } from '@quorate/core/internal'
 import type { RawData, WebSocket } from 'ws'
 import { readFrames } from './batch.ts'
 import type { Peer } from './handshake.ts'

@@ -7,13 +7,13 @@ import {
   abortError,
   defaultLimits,
   QuorateError,
-  rejectUnknownOptions,
   systemClock,
   type ClientDialer,
   type Clock,
   type Connection,
   type Timer,
 } from '@quorate/core'
+import { rejectUnknownOptions } from '@quorate/core/internal'
 import { WebSocket, type ClientOptions } from 'ws'
 import { nodeConnection } from './client-socket.ts'
 import { addressLimit } from './dial.ts'

@@ -4,8 +4,6 @@ import type { TlsOptions } from 'node:tls'
 import {
   QuorateError,
   fairPool,
-  rejectUnknownOptions,
-  requestBudget,
   type AbortOptions,
   type ClientListener,
   type Connection,
@@ -16,6 +14,7 @@ import {
   type MaybePromise,
   type Timer,
 } from '@quorate/core'
+import { rejectUnknownOptions, requestBudget } from '@quorate/core/internal'
 import { nodeConnection, type NodeConnection } from './client-socket.ts'
 import { Listening, type Accepted, type ListenOptions } from './listening.ts'
 import { payloadBytesMax } from './paced-sender.ts'

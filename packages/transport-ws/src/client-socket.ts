@@ -1,7 +1,8 @@
 // A client's connection over a socket of `ws`, at either end: what Node adds to the part that
 // also runs in a browser.
 import type { Socket } from 'node:net'
-import type { FairPool, RequestBudget } from '@quorate/core'
+import type { FairPool } from '@quorate/core'
+import type { RequestBudget } from '@quorate/core/internal'
 import type { RawData, WebSocket } from 'ws'
 import { ClientConnection, type ConnectionLimits } from './client-connection.ts'
 import { Liveness } from './liveness.ts'

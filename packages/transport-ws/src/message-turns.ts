@@ -1,7 +1,7 @@
 // Pauses a client's socket at the start of a large message, until the host's request budget has a turn for it.
 import type { Socket } from 'node:net'
-import { LARGE_REQUEST_BYTES } from '@quorate/core'
-import type { RequestBudget, RequestTurn } from '@quorate/core'
+import { LARGE_REQUEST_BYTES } from '@quorate/core/internal'
+import type { RequestBudget, RequestTurn } from '@quorate/core/internal'
 import type { WebSocket } from 'ws'
 
 /** The turns of one socket. */

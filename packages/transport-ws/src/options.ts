@@ -1,7 +1,8 @@
 // What a user sets on the transport between hosts, and the checks that turn a mistake into a
 // typed error before anything is opened.
 import type { PeerCertificate, TlsOptions } from 'node:tls'
-import { checkId, QuorateError, rejectUnknownOptions, type NodeId } from '@quorate/core'
+import { checkId, QuorateError, type NodeId } from '@quorate/core'
+import { rejectUnknownOptions } from '@quorate/core/internal'
 import type { BackoffOptions } from './backoff.ts'
 import type { ListenOptions } from './listening.ts'
 import { positive } from './positive.ts'

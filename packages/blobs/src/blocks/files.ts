@@ -1,7 +1,7 @@
 // The file system calls that blocks need, so that tests can replace them by a model of power loss.
 import { mkdir, open, readdir, rename, rm, statfs, writeFile } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
-import { volumeSpace } from '@quorate/core'
+import { volumeSpace } from '@quorate/core/internal'
 
 /** The content of a file. */
 export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>

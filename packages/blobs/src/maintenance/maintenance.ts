@@ -1,6 +1,6 @@
 // Schedules repair, garbage collection and scrubbing on one host, and reports their results.
-import { backoffMs, sleep } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import { Exclusive } from '@quorate/runtime/internal'
 import type { MaintenanceReport, ScrubReport } from '../blobs.ts'
 import type { BlobsContext } from '../context.ts'

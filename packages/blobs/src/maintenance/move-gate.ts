@@ -1,5 +1,5 @@
 // Applies the cluster's pause, cordon and move rate to the blocks that move to this host.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { BlobsContext } from '../context.ts'
 
 /** A pass leaves later moves to the next pass, so that a low rate does not delay garbage collection and damaged blocks. */

@@ -1,6 +1,7 @@
 // The validated options and the progress of one backup or restore.
 import { QuorateError, abortError, encodeUtf8, flatPrefix } from '@quorate/core'
-import type { CallOptions, Key, KeyPart, OptionNames } from '@quorate/core'
+import type { CallOptions, Key, KeyPart } from '@quorate/core'
+import type { OptionNames } from '@quorate/core/internal'
 import type { BackupOptions, BackupProgress, RestoreOptions, SectionContents } from './api.ts'
 
 const TIMEOUT_MS = 60_000

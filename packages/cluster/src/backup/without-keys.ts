@@ -1,6 +1,6 @@
 // Backup and restore of a cluster that has no key-value store, from the sections on the calling host.
-import type { OptionNames } from '@quorate/core'
-import { checkOptionNames } from '@quorate/core'
+import type { OptionNames } from '@quorate/core/internal'
+import { checkOptionNames } from '@quorate/core/internal'
 import type { Cluster } from '../api/cluster.ts'
 import { withMapHosts } from '../map/map-group.ts'
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from './api.ts'

@@ -1,13 +1,8 @@
 // Starts a cluster without a key-value store: a host record, a shard map, and the sets that stores register.
-import {
-  QuorateError,
-  checkOptionNames,
-  compareIds,
-  isId,
-  requirePart,
-  rejectStringForList,
-} from '@quorate/core'
-import type { AbortOptions, ConsensusFactory, NodeId, OptionNames } from '@quorate/core'
+import { QuorateError, compareIds, isId } from '@quorate/core'
+import type { AbortOptions, ConsensusFactory, NodeId } from '@quorate/core'
+import { checkOptionNames, requirePart, rejectStringForList } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import type { Cluster } from '../api/cluster.ts'
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from '../backup/api.ts'

@@ -1,15 +1,8 @@
 // Implements `Cluster` on one host, for both a key-value store and `createCluster`: the host's view
 // of the shard map, its readiness, and the registration of kinds and services.
-import {
-  ByteReader,
-  QuorateError,
-  abortError,
-  checkId,
-  checkTimeout,
-  requirePart,
-  sleep,
-} from '@quorate/core'
+import { ByteReader, QuorateError, abortError, checkId } from '@quorate/core'
 import type { CallOptions, MaybePromise, NodeId, Unsubscribe } from '@quorate/core'
+import { checkTimeout, requirePart, sleep } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import type { ClusterAdmin } from '../api/admin.ts'
 import type { Cluster, ClusterService, ClusterView } from '../api/cluster.ts'

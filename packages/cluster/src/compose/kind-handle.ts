@@ -1,6 +1,7 @@
 // What a registered kind does with its sets: create, change and delete them, and reach their replicas.
-import { ByteWriter, QuorateError, abortError, sleep } from '@quorate/core'
+import { ByteWriter, QuorateError, abortError } from '@quorate/core'
 import type { AbortOptions, CallOptions, NodeId, ShardId } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type {
   KindHandle,
   OpenShard,

@@ -1,14 +1,8 @@
 // Composes a managed placement on a host: the replica of the map's group where this host has one,
 // what follows the map, and what changes it.
 import { QuorateError, isId, membersOf } from '@quorate/core'
-import type {
-  AbortOptions,
-  CallOptions,
-  ConsensusFactory,
-  NodeId,
-  OptionNames,
-  Replica,
-} from '@quorate/core'
+import type { AbortOptions, CallOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
+import type { OptionNames } from '@quorate/core/internal'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import { createStoreReplica } from '../hosts/store-groups.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'

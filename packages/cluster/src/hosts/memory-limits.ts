@@ -1,6 +1,7 @@
 // The thresholds of quotas, and the defaults that follow from the memory of this process.
-import { QuorateError, spareBytes } from '@quorate/core'
-import type { MemoryLimits } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { spareBytes } from '@quorate/core/internal'
+import type { MemoryLimits } from '@quorate/core/internal'
 
 const MIB = 1_048_576
 /** The smallest quota. */

@@ -1,6 +1,6 @@
 // Records which replicas belong to stores, as opposed to those that an application has created itself.
-import { sharedState } from '@quorate/core'
 import type { Replica } from '@quorate/core'
+import { sharedState } from '@quorate/core/internal'
 import type { Host, ReplicaOptions } from '@quorate/runtime'
 
 interface StoreReplicas {

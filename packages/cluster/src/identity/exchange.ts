@@ -1,6 +1,7 @@
 // Exchanges host records with connected peers, and recognises peers of release 0.1.0, which have none.
-import { backoffMs, decodeUtf8, isQuorateError, sleep } from '@quorate/core'
+import { decodeUtf8, isQuorateError } from '@quorate/core'
 import type { GroupId, NodeId, Unsubscribe } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { decodeHello, encodeIdentity } from './record.ts'
 import type { Hello } from './record.ts'

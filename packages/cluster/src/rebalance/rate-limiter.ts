@@ -1,7 +1,8 @@
 // How fast moves may copy: a debt of bytes that time pays off. What is large may begin as soon as
 // nothing is owed, and what follows waits until it is paid for.
-import { abortError, sleep } from '@quorate/core'
+import { abortError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 
 /** A bound on bytes over time. */
 export interface RateLimiter {

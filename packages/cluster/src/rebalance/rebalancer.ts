@@ -1,8 +1,8 @@
 // Schedules the work of the shard map's leader. Once per interval, a check detects failures (`failure-detector.ts`),
 // advances moves (`shard-mover.ts`), plans new moves (`../plan`), reports on them (`move-reports.ts`) and balances leaders
 // (`leader-balancer.ts`). Each check starts from the replicated state, so the next leader can continue from any point.
-import { sleep } from '@quorate/core'
 import type { NodeId, ShardId, Timer } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { JobReport } from '../hosts/administration.ts'
 import { allShards, isBusy, setShards, shardName } from '../map/shards.ts'
 import type { NumberedShard } from '../map/shards.ts'

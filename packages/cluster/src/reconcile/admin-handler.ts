@@ -1,6 +1,7 @@
 // Answers the administrative requests that operators and the leader of the shard map send to this host.
-import { QuorateError, decodeUtf8, finishesWithin } from '@quorate/core'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
+import { finishesWithin } from '@quorate/core/internal'
 import { leaveObjections } from '@quorate/runtime'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { encodeChange } from '../map/map-machine.ts'

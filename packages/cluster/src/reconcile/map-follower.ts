@@ -1,13 +1,7 @@
 // Keeps this host's copy of the shard map and its routes current, and finds the hosts of the map's group.
-import {
-  QuorateError,
-  compareIds,
-  decodeUtf8,
-  finishesWithin,
-  isId,
-  isQuorateError,
-} from '@quorate/core'
+import { QuorateError, compareIds, decodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
+import { finishesWithin } from '@quorate/core/internal'
 import { encodeRequest } from '../protocol/admin.ts'
 import type { AnyRequest } from '../protocol/admin.ts'
 import { decodeChangeResult } from '../protocol/map-changes.ts'

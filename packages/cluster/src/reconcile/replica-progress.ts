@@ -1,6 +1,6 @@
 // Tells the leader of the shard map whether this host's replicas make progress, so that no move relies on one that does not.
-import { sleep } from '@quorate/core'
 import type { LogIndex, Replica, ShardId } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { JobReport } from '../hosts/administration.ts'
 import { isSetShard, placementOf } from '../map/shards.ts'
 import { THE_MAP } from '../protocol/admin.ts'

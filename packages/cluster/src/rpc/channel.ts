@@ -1,7 +1,8 @@
 // One connection of a client: signs in, matches responses with requests, and reports silence.
 // It does not time out calls. Their requests stay pending until the response arrives or the call has ended.
-import { CallTable, QuorateError, decodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, Timer } from '@quorate/core'
+import { CallTable } from '@quorate/core/internal'
 import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts } from './call-spec.ts'

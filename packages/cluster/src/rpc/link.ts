@@ -1,7 +1,8 @@
 // Keeps a client connected to one address. It redials a lost connection, and also a suspect one: silence does not tell a
 // dead connection from a slow one, so the link dials a second connection and uses the one that responds first (ADR 98).
-import { QuorateError, backoffMs, isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Clock, Connection, NodeId, Random, Timer } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import { errorReply } from '../protocol/reply.ts'
 import type { Attempts } from './call-spec.ts'
 import { Channel, unavailable } from './channel.ts'

@@ -1,5 +1,5 @@
 // The connections of a client: discovers hosts, stays within one cluster, and picks the connection for each request.
-import { QuorateError, abortError, isQuorateError, sleep } from '@quorate/core'
+import { QuorateError, abortError, isQuorateError } from '@quorate/core'
 import type {
   CallOptions,
   ClientDialer,
@@ -11,6 +11,7 @@ import type {
   Random,
   Timer,
 } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts, RequestExchange } from './call-spec.ts'

@@ -1,7 +1,8 @@
 // The retry loop of every store. It owns the deadline of a call, follows the leader, backs off, and never reports a
 // failure for a command that may have been applied.
-import { QuorateError, abortError, backoffMs, offAbort, onAbort } from '@quorate/core'
+import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Random, Timer } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import { replayNoticeIn, withReplayNotice } from '@quorate/runtime/internal'
 import { errorOf } from '../protocol/reply.ts'
 import type { Reply, ReplyError } from '../protocol/reply.ts'

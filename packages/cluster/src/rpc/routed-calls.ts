@@ -1,6 +1,7 @@
 // The calls in flight of one client: starts them within a limit, and ends them when the client closes.
-import { QuorateError, checkSignal, checkTimeout } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
+import { checkSignal, checkTimeout } from '@quorate/core/internal'
 import type { Prepare, RequestSpec } from './call-spec.ts'
 import { deadlines } from './deadlines.ts'
 import { RoutedCall } from './routed-call.ts'

@@ -1,6 +1,7 @@
 // Checks the description of a new set before it reaches the shard map.
-import type { OptionNames } from '@quorate/core'
-import { QuorateError, checkOptionNames, encodeUtf8, isId } from '@quorate/core'
+import type { OptionNames } from '@quorate/core/internal'
+import { QuorateError, encodeUtf8, isId } from '@quorate/core'
+import { checkOptionNames } from '@quorate/core/internal'
 import type { SetOptions } from '../api/sets.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { areVoterLists } from '../map/set-changes.ts'

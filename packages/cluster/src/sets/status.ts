@@ -1,6 +1,7 @@
 // Builds the status of sets and services from the shard map and the reports of the hosts that respond.
-import { compareIds, finishesWithin, isQuorateError } from '@quorate/core'
+import { compareIds, isQuorateError } from '@quorate/core'
 import type { CallOptions, ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
+import { finishesWithin } from '@quorate/core/internal'
 import type { HostProgress } from '@quorate/runtime'
 import type { ClusterStatus, ServiceHealth, ServiceStatus, SetStatus } from '../api/status.ts'
 import { askJson } from '../hosts/placed-store.ts'

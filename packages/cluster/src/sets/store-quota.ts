@@ -1,7 +1,8 @@
 // Limits the memory of custom stores. The host that runs a command refuses growth while any voter of the shard is full, so
 // replicas apply whatever is committed.
-import { QuorateError, memoryLimits } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
+import { memoryLimits } from '@quorate/core/internal'
 import type { StoreUsage } from '../api/status.ts'
 import {
   REPLACEMENT_RATIO,

@@ -1,6 +1,7 @@
 // Checks the definition of a custom store, so that a mistake fails when its module is imported.
-import { QuorateError, checkInteger, checkOptionNames } from '@quorate/core'
-import type { OptionNames } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { checkInteger, checkOptionNames } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import { hashRing } from '@quorate/ring'
 import type { StateFunctions } from '@quorate/runtime'
 import { programOf } from '@quorate/runtime/internal'

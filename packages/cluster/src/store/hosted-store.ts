@@ -1,6 +1,6 @@
 // A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
-import { activeCalls, rejectUnknownOptions, requirePart } from '@quorate/core'
 import type { AbortOptions, CallOptions, Clock, QuorateError, ShardId } from '@quorate/core'
+import { activeCalls, rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import { TaskRunner, within as waitFor } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'

@@ -1,6 +1,7 @@
 // A custom store in one call on a host, without versions, timers or remote clients.
-import { checkOptionNames, requirePart } from '@quorate/core'
-import type { CallOptions, Key, KeyPart, OptionNames, Partitioner, ShardId } from '@quorate/core'
+import type { CallOptions, Key, KeyPart, Partitioner, ShardId } from '@quorate/core'
+import { checkOptionNames, requirePart } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import type { Calls, SnapshotPolicy, StateDefinition, StateFunctions } from '@quorate/runtime'
 import { programOf } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'

@@ -1,6 +1,7 @@
 // A custom store without its types, as hosts and clients work with it.
-import { QuorateError, isId, requirePart, sharedState } from '@quorate/core'
+import { QuorateError, isId } from '@quorate/core'
 import type { Partitioner } from '@quorate/core'
+import { requirePart, sharedState } from '@quorate/core/internal'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import type { Program, TaskSettings } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'

@@ -1,5 +1,5 @@
 // The typed calls of a custom store, over any way of reaching its shards.
-import { QuorateError, activeCalls, flatKey, flatPrefix, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError, flatKey, flatPrefix } from '@quorate/core'
 import type {
   AbortOptions,
   CallOptions,
@@ -10,6 +10,7 @@ import type {
   ShardId,
   Unsubscribe,
 } from '@quorate/core'
+import { activeCalls, rejectUnknownOptions } from '@quorate/core/internal'
 import type { Calls } from '@quorate/runtime'
 import {
   SessionClient,

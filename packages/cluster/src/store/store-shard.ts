@@ -1,5 +1,6 @@
 // One replica of a custom store. It handles commands, queries, verification and backups.
-import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8, memoryLimits } from '@quorate/core'
+import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
+import { memoryLimits } from '@quorate/core/internal'
 import { ProgramMachine, ProgramReplica, snapshotPolicyOf } from '@quorate/runtime/internal'
 import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'

@@ -1,5 +1,5 @@
 // The first byte of each request and log entry of a custom store says what it is.
-import { BytePool } from '@quorate/core'
+import { BytePool } from '@quorate/core/internal'
 
 const pool = new BytePool()
 

@@ -1,5 +1,6 @@
 // When a host starts and drops replicas to follow the shard map, and how it responds to the map leader.
-import { QuorateError, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { MapMachine, encodeChange } from '../../src/map/map-machine.ts'
 import { encodeRequest } from '../../src/protocol/admin.ts'

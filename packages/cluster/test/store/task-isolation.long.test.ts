@@ -1,5 +1,5 @@
 // Tasks whose service hangs, whose function crashes its host, or whose backlog or failures fill the quota.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore, withTasks } from '../../src/index.ts'
 import type { Cluster, WithTasksOptions } from '../../src/index.ts'

@@ -1,5 +1,6 @@
 // Tasks on simulated hosts: outcomes, retries, signals, leases, backlogs and hosts without the implementation.
-import { encodeUtf8, sleep } from '@quorate/core'
+import { encodeUtf8 } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { describe, expect, test } from 'vitest'
 import { ApplicationError, defineStore, hostStore, withTasks } from '../../src/index.ts'
 import type { Cluster, TaskContext } from '../../src/index.ts'

@@ -1,6 +1,7 @@
 // A fake host whose peers report configurable clock offsets.
-import { ByteWriter, QuorateError, silentLogger, sleep } from '@quorate/core'
+import { ByteWriter, QuorateError, silentLogger } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { prometheusMetrics } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
 import { ClusterTime } from '../../src/time/cluster-time.ts'

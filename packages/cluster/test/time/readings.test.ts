@@ -1,6 +1,6 @@
 // How a host samples the clocks of its peers, and reports its own offset.
-import { sleep } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../support/manual-clock.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'

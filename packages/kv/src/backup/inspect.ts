@@ -1,7 +1,7 @@
 // Lists what a backup contains, without a cluster.
 import type { BackupProgress, BackupSource, RestoreOptions } from '@quorate/cluster'
 import { BackupJob, selectSections, verifyBackup } from '@quorate/cluster/internal'
-import { checkOptionNames } from '@quorate/core'
+import { checkOptionNames } from '@quorate/core/internal'
 import { shownKey } from '../key.ts'
 import { added } from './backup.ts'
 import { readEntries } from './captures.ts'

@@ -1,7 +1,8 @@
 // Computes the table that a program's calls of `with()` gave up to release 0.3.0. `compat/table-history.ts` of
 // `@quorate/ring` records the calls.
-import { isQuorateError, sharedState } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
 import type { Partitioner } from '@quorate/core'
+import { sharedState } from '@quorate/core/internal'
 
 interface History {
   readonly origin: Partitioner

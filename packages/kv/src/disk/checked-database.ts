@@ -1,5 +1,6 @@
 // Adds checksums and error codes to a database: LevelDB does not verify what it reads.
-import { BytePool, ByteReader, QuorateError, crc32c, encodeUtf8 } from '@quorate/core'
+import { ByteReader, QuorateError, crc32c, encodeUtf8 } from '@quorate/core'
+import { BytePool } from '@quorate/core/internal'
 import { ENCODINGS } from './database.ts'
 import type { KvDatabase, KvDatabaseWrite } from './database.ts'
 import { DatabaseScheduler } from './database-scheduler.ts'

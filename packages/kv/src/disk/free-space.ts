@@ -1,6 +1,6 @@
 // Tells whether the volume of a database is full. It need not be the volume of the log.
-import { volumeSpace } from '@quorate/core'
-import type { BlockCounts } from '@quorate/core'
+import { volumeSpace } from '@quorate/core/internal'
+import type { BlockCounts } from '@quorate/core/internal'
 import type { KvDatabase } from './database.ts'
 
 interface NodeProcess {

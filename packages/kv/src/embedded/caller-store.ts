@@ -1,7 +1,8 @@
 // The calls of a store for one of its users, made on a host: of HTTP requests, say. They go the same way as the
 // host's own, after the same check as the requests of remote clients.
-import { checkSignal, isQuorateError, offAbort, onAbort } from '@quorate/core'
+import { isQuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
+import { checkSignal } from '@quorate/core/internal'
 import type { KvBackups } from '../backup/backup.ts'
 import type { KvStatus } from '../kv.ts'
 import type { KvView } from '../kv-view.ts'

@@ -1,7 +1,7 @@
 // The store as the services of its own host use it: HTTP, Redis and blobs. Their reads count towards the response
 // budget, and their calls continue while the store finishes those of the application.
-import { FairQueue, chargeResponse, responseBudgetError, sharedState } from '@quorate/core'
 import type { FairPool, PoolShare, ShardId } from '@quorate/core'
+import { FairQueue, chargeResponse, responseBudgetError, sharedState } from '@quorate/core/internal'
 import type { KvCaller } from '../access/access.ts'
 import type { KvView } from '../kv-view.ts'
 import type { FoundValue } from '../machine/result.ts'

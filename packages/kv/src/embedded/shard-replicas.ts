@@ -1,8 +1,9 @@
 // Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
 import { HostMark, createStoreReplica, logWindowBytes } from '@quorate/cluster/internal'
 import type { HostIdentity } from '@quorate/cluster/internal'
-import { QuorateError, defaultLimits, memoryLimits } from '@quorate/core'
+import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
+import { memoryLimits } from '@quorate/core/internal'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import type { DiskShard } from '../disk/disk-shard.ts'
 import { openDiskShards } from '../disk/disk-shards.ts'

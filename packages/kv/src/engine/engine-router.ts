@@ -1,8 +1,9 @@
 // The operations of a store send requests to shards. For a store on another database there is one shard,
 // and the requests go to its engine.
 import { DEFAULT_TIMEOUT_MS } from '@quorate/cluster/internal'
-import { QuorateError, checkTimeout } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ShardId } from '@quorate/core'
+import { checkTimeout } from '@quorate/core/internal'
 import type { Consistency, ReadOptions } from '../kv.ts'
 import type { Comparison, Op, TransactionBody } from '../machine/command.ts'
 import type { KvAnswer, KvQuery } from '../machine/query.ts'

@@ -1,7 +1,8 @@
 // What a shard has of a lock, and the wait until that changes: a watch of one shard shows it, so that
 // waiting callers need not ask again and again.
-import { decodeUtf8, encodeUtf8, sleep } from '@quorate/core'
+import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Clock, ShardId } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { prefixEnd } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import type { RangeQuery } from '../machine/query.ts'

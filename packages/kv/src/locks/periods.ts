@@ -1,6 +1,7 @@
 // Jobs that run once in each period: a lock keeps two processes from running one at a time, and a record of
 // the last finished period from running it again.
-import { QuorateError, checkInteger, decodeUtf8, sleep } from '@quorate/core'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { checkInteger, sleep } from '@quorate/core/internal'
 import type { BasicKv } from '../kv.ts'
 import { mayPass } from './failures.ts'
 import type { KeptKey, KeptKeyContext } from './kept-key.ts'

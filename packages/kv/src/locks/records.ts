@@ -1,6 +1,7 @@
 // The keys and values of locks and elections. The keys have a reserved prefix, and names are
 // encoded, so that no name conflicts with another or with a key of a user.
-import { QuorateError, checkInteger, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 
 /** Most bytes of a name. */
 const NAME_BYTES_MAX = 256

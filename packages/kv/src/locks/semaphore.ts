@@ -1,5 +1,6 @@
 // The permits of a semaphore: one key for each, so that no two holders ever have the same.
-import { checkInteger, encodeUtf8 } from '@quorate/core'
+import { encodeUtf8 } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import type { Router } from '../routing/router.ts'
 import { keyInShard } from './holders.ts'
 import { holderKey } from './records.ts'

@@ -3,8 +3,8 @@
 // A transaction is atomic without an undo log: its operations are first staged in a separate map,
 // and written only if all succeed. If a put is followed by an increment of a value that is not an
 // integer, the put is discarded too.
-import { BytePool } from '@quorate/core'
 import type { MaybePromise } from '@quorate/core'
+import { BytePool } from '@quorate/core/internal'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { Comparison, Op, TransactionBody } from './command.ts'

@@ -1,6 +1,6 @@
 // The entries of a shard in memory, packed into pages outside the JavaScript heap. A capture shares all pages,
 // and a shared page is copied before its first change.
-import { BytePool } from '@quorate/core'
+import { BytePool } from '@quorate/core/internal'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { EntryPage, PAGE_BYTES } from './entry-page.ts'

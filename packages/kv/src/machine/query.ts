@@ -1,6 +1,7 @@
 // Encodes the queries to a shard and their responses. Queries change no keys and bypass the log.
 // Each response carries the revision of the state that it was read from.
-import { BytePool, ByteReader, ByteWriter, QuorateError } from '@quorate/core'
+import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
+import { BytePool } from '@quorate/core/internal'
 import { kvLimits } from '../limits.ts'
 import { transientBytes } from '../transient-bytes.ts'
 import { rawKey, rawKeyBytes } from '../key.ts'

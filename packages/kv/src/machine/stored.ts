@@ -1,5 +1,5 @@
 // What is stored under a key, as the keyspace holds it and snapshots and range transfers carry it.
-import type { BytePool } from '@quorate/core'
+import type { BytePool } from '@quorate/core/internal'
 
 /** In memory, a value up to this size is stored in a page, and reading it gives a view of that page. */
 export const INLINE_BYTES_MAX = 1_024

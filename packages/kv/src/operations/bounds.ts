@@ -1,5 +1,5 @@
 // Turns the prefix, bounds and cursor of a scan into one range of stored keys: their intersection.
-import { checkInteger } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { prefixEnd, rawKey } from '../key.ts'
 import type { ScanOptions } from '../kv.ts'
 import { kvLimits } from '../limits.ts'

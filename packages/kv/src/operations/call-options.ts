@@ -1,7 +1,8 @@
 // The options of single calls: a misspelt one would otherwise change what a call does in silence, and
 // a scan of everything is a bad answer to a scan of a prefix that was written in another way.
-import { checkOptionNames, checkTimeout, rejectUnknownOptions } from '@quorate/core'
-import type { CallOptions, OptionNames } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
+import { checkOptionNames, checkTimeout, rejectUnknownOptions } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import type { BackupOptions } from '../backup/backup.ts'
 import type { BatchOptions, KeyBounds, ReadOptions, ScanOptions } from '../kv.ts'
 import type {

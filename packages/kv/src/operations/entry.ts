@@ -8,9 +8,9 @@ import {
   flatKey,
   flatPrefix,
   isQuorateError,
-  checkOptionNames,
 } from '@quorate/core'
 import type { Codec, Key } from '@quorate/core'
+import { checkOptionNames } from '@quorate/core/internal'
 import { strictCodec } from '../codecs.ts'
 import { boundBytes, checkKeyLength, checkedValue, keyBytes, shownKey, valueBytes } from '../key.ts'
 import type { KvEntry, KvValue } from '../kv.ts'

@@ -1,16 +1,10 @@
 // The operations of a store, on top of a router: what a caller passes is checked and becomes
 // transactions and queries of single shards.
 import { DEFAULT_TIMEOUT_MS, KeysMovedError } from '@quorate/cluster/internal'
-import {
-  ActiveCalls,
-  QuorateError,
-  abortError,
-  checkOptionNames,
-  flatKey,
-  offAbort,
-  onAbort,
-} from '@quorate/core'
-import type { CallOptions, OptionNames, ShardId } from '@quorate/core'
+import { QuorateError, abortError, flatKey, offAbort, onAbort } from '@quorate/core'
+import type { CallOptions, ShardId } from '@quorate/core'
+import { ActiveCalls, checkOptionNames } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import { keyBytes, rawKey, shownKey } from '../key.ts'
 import type {
   BatchOptions,

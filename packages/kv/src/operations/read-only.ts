@@ -1,8 +1,9 @@
 // Finishes read-only transactions without the logs (ADR 88). If no shard has changed what was read from it, all reads were
 // true between the last read and the first validation.
 import { DEFAULT_TIMEOUT_MS } from '@quorate/cluster/internal'
-import { checkTimeout, isQuorateError } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
+import { checkTimeout } from '@quorate/core/internal'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'

@@ -1,8 +1,9 @@
 // Orders writes after the watches that the same store or client has created before them. A watch needs a round trip
 // to learn its start revision, and would miss a write that overtook that request.
 import { DEFAULT_TIMEOUT_MS } from '@quorate/cluster/internal'
-import { QuorateError, abortError, checkSignal, offAbort, onAbort } from '@quorate/core'
+import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
+import { checkSignal } from '@quorate/core/internal'
 import type { Router } from '../routing/router.ts'
 import type { Watched } from './watching.ts'
 

@@ -1,6 +1,7 @@
 // The polls of one watch. They fetch what is too large to push, and wait for changes on engines and on hosts before 0.3.0.
-import { QuorateError, backoffMs, equalBytes, isQuorateError, sleep } from '@quorate/core'
+import { QuorateError, equalBytes, isQuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import type { ReadChange } from '../machine/change.ts'
 import { decodeWatchPage } from '../protocol/watch-page.ts'
 import type { WatchPage } from '../protocol/watch-page.ts'

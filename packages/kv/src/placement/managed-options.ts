@@ -1,7 +1,7 @@
 // The options of a managed store: those of the cluster, and those of sorted ranges.
 import type { PlacementOptions, RebalanceOptions } from '@quorate/cluster'
 import { PLACEMENT_OPTIONS } from '@quorate/cluster/internal'
-import type { OptionNames } from '@quorate/core'
+import type { OptionNames } from '@quorate/core/internal'
 import type { RangeOptions } from './ranges/range-planner.ts'
 
 /** Options of the rebalancer, which moves replicas between hosts. */

@@ -1,8 +1,9 @@
 // The commands of a leader that have their time and are not applied yet. One that is older than the end of a lifetime
 // still finds the key, and may renew it: until then no fresh read may report the key as absent. The keys that they
 // write may expire before they are applied, and then use up the removals of the next command.
-import { CallTable, QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { LogIndex, Replica } from '@quorate/core'
+import { CallTable } from '@quorate/core/internal'
 import { rawBound, rawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { decodeCommand } from '../machine/command.ts'

@@ -1,7 +1,8 @@
 // Finishes the transactions of callers that have stopped, and removes decisions that no shard needs. Each host does this
 // for the shards that it leads. Every step is safe at any time and from any host; the timer only limits the work.
-import { decodeUtf8, sleep } from '@quorate/core'
+import { decodeUtf8 } from '@quorate/core'
 import type { Logger, NodeId, ShardId, Timer } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { phaseBody } from '../machine/command.ts'
 import type { Outcome, Phase } from '../machine/phase.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'

@@ -1,7 +1,8 @@
 // The caller's side of a session with one shard: it numbers commands, keeps within the window that
 // the shard allows, and reports which answers have arrived.
-import { CallTable } from '@quorate/core'
-import type { CallOptions, NumberedCall, QuorateError, ShardId } from '@quorate/core'
+import type { CallOptions, QuorateError, ShardId } from '@quorate/core'
+import { CallTable } from '@quorate/core/internal'
+import type { NumberedCall } from '@quorate/core/internal'
 import { kvLimits } from '../limits.ts'
 
 /** Options of a write in a session. */

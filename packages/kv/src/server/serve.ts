@@ -1,15 +1,15 @@
 // Serves a key-value store to remote clients: the options, defaults and lifecycle of the key server.
 import { ConnectionServer } from '@quorate/cluster/internal'
-import { checkInteger, checkOptionNames } from '@quorate/core'
 import type {
   AbortOptions,
   ClientListener,
   Closeable,
   Connection,
   Lifecycle,
-  OptionNames,
   Unsubscribe,
 } from '@quorate/core'
+import { checkInteger, checkOptionNames } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import type { KvCaller } from '../access/access.ts'
 import { storeOf } from '../create-kv.ts'
 import type { EmbeddedKv } from '../create-kv.ts'

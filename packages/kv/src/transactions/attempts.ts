@@ -3,16 +3,14 @@ import { DEFAULT_TIMEOUT_MS } from '@quorate/cluster/internal'
 import {
   QuorateError,
   abortError,
-  backoffMs,
-  checkSignal,
   createRandom,
   isQuorateError,
   offAbort,
   onAbort,
   randomSeed,
-  sleep,
 } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
+import { backoffMs, checkSignal, sleep } from '@quorate/core/internal'
 import type { AtomicallyOptions } from '../kv-transaction.ts'
 import type { Footprint } from '../machine/footprint.ts'
 import { retryIfKeysMoved } from '../routing/moved-keys.ts'

@@ -1,6 +1,7 @@
 // Detects a transaction function that awaits a write of its own keys through the store instead of `tx`. That write
 // conflicts with the transaction, so every retry would wait for its own reservation and repeat the write (ADR 72).
-import { QuorateError, finishesWithin } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { finishesWithin } from '@quorate/core/internal'
 import { rawKey, shownKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { Router } from '../routing/router.ts'

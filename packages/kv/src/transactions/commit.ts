@@ -1,7 +1,8 @@
 // The caller's side of two-phase commit (ADR 64): prepare all shards but one, decide on that one, and resolve the others.
 // A remote client first asks a host to do that, and continues from wherever the host has stopped.
-import { QuorateError, isQuorateError, sleep } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { phaseBody } from '../machine/command.ts'
 import type { TransactionBody } from '../machine/command.ts'
 import type { Outcome, Phase } from '../machine/phase.ts'

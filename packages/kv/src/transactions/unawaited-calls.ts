@@ -1,6 +1,7 @@
 // Detects a missing `await` in the function of a transaction, which would otherwise commit only some of its writes.
 // A helper that only reads is no mistake: it may be an unused prefetch, or the loser of a `Promise.race` (ADR 72).
-import { QuorateError, backoffMs, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import { ResumedCode, afterMicrotasks, warn } from './async-context.ts'
 import { withinDeadline } from './attempts.ts'
 import type { Attempt } from './attempts.ts'

@@ -1,5 +1,6 @@
 // Whose sessions are: an owner is known as long as a shard keeps the session.
-import { QuorateError, createRandom, sleep } from '@quorate/core'
+import { QuorateError, createRandom } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { SessionOwners } from '../../src/access/session-owners.ts'

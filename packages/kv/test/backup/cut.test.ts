@@ -1,5 +1,5 @@
 // A backup whose last shard is captured late, after the pauses of the other shards have ended.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { expect, test, vi } from 'vitest'
 import { holdState } from '../../src/backup/captures.ts'
 import { captureCut } from '../../src/backup/cut.ts'

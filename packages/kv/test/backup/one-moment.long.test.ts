@@ -1,5 +1,6 @@
 // A backup has all keys as of one moment, and pauses writers only for a bounded time.
-import { QuorateError, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { BackupOptions, HostedKv } from '../../src/index.ts'

@@ -1,5 +1,5 @@
 // A backup by a client whose routes name a shard that was removed after a merge.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
 import { expect, onTestFinished, test, vi } from 'vitest'

@@ -1,7 +1,8 @@
 // Users and the sections of other services in a backup: transport, refusals, permissions and interrupted restores.
 import { registerBackupSection } from '@quorate/cluster'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from '@quorate/cluster'
-import { QuorateError, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { describe, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { BackupSource } from '../../src/index.ts'

@@ -1,6 +1,6 @@
 // The server of a store against connections that the test plays: its limits at their boundaries, and when it ends one.
-import { responseBudget } from '@quorate/core'
 import type { ClientListener, Connection, ConnectionHandlers, SendOutcome } from '@quorate/core'
+import { responseBudget } from '@quorate/core/internal'
 import { describe, expect, test, vi } from 'vitest'
 import {
   CLUSTER_RECORD,

@@ -1,5 +1,5 @@
 // Mistakes in the function of `atomically` are refused, and correct functions that resemble them still commit.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { KvTransaction } from '../../src/index.ts'
 import { balances, collect, openBank, transfer } from '../support/bank.ts'

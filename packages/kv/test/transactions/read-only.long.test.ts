@@ -1,5 +1,6 @@
 // Read-only transactions append no log entries, and still see one moment.
-import { QuorateError, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { describe, expect, test, vi } from 'vitest'
 import { demandOfQuery } from '../../src/access/demands.ts'
 import { storeOf } from '../../src/create-kv.ts'

@@ -1,5 +1,5 @@
 // Plain reads and writes finish although transactions keep their keys locked or reserved.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { expect, test } from 'vitest'
 import { connect, jsonCodec, kvLimits, serveKv } from '../../src/index.ts'
 import { collect, openBank, stopBefore, transfer } from '../support/bank.ts'

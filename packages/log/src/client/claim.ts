@@ -1,5 +1,6 @@
 // One member of a group in one partition: sends heartbeats, and runs the handler while it owns the partition.
-import { backoffMs, isQuorateError, sleep } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import type { BatchHandler, ConsumeOptions, StoredRecord } from '../log.ts'
 import type { Scope } from '../tasks.ts'
 import { ignore, until } from '../tasks.ts'

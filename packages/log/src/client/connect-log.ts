@@ -2,16 +2,14 @@
 import { randomUUID } from 'node:crypto'
 import type { CallOptions, ClientDialer, ConnectionObserver, Logger } from '@quorate/core'
 import {
-  checkInteger,
   createRandom,
   QuorateError,
   randomSeed,
   readableErrors,
-  rejectUnknownOptions,
-  requirePart,
   silentLogger,
   systemClock,
 } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import type { Log } from '../log.ts'
 import { bufferBytesOf, LogClient } from './log-client.ts'
 import type { ClientContext } from './log-calls.ts'

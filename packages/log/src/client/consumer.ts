@@ -1,7 +1,8 @@
 // A member of a consumer group: one claim for each partition of the topic, and their common end.
 import { inspect } from 'node:util'
 import type { AbortOptions } from '@quorate/core'
-import { checkId, checkInteger, QuorateError, rejectUnknownOptions } from '@quorate/core'
+import { checkId, QuorateError } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { isMissingTopic, LEASE_MS_MAX, LEASE_MS_MIN } from '../checks.ts'
 import type { BatchHandler, ConsumeOptions, Consumer } from '../log.ts'
 import { Resource } from '../resource.ts'

@@ -7,14 +7,8 @@ import {
   retryOperation,
 } from '@quorate/cluster/internal'
 import type { CallOptions, Clock, ErrorCode, Logger, Random } from '@quorate/core'
-import {
-  abortError,
-  checkInteger,
-  isQuorateError,
-  offAbort,
-  onAbort,
-  QuorateError,
-} from '@quorate/core'
+import { abortError, isQuorateError, offAbort, onAbort, QuorateError } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { Scope } from '../tasks.ts'
 import type { Message } from '../wire/message.ts'
 import { pack, unpackReply } from '../wire/message.ts'

@@ -1,12 +1,7 @@
 // The calls of a log, on the broker of the same process or on remote hosts.
 import type { AbortOptions, CallOptions, Key, KeyPart } from '@quorate/core'
-import {
-  QuorateError,
-  activeCalls,
-  checkId,
-  checkInteger,
-  rejectUnknownOptions,
-} from '@quorate/core'
+import { QuorateError, checkId } from '@quorate/core'
+import { activeCalls, checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { checkTopicName, retentionChange, topicSettings } from '../checks.ts'
 import type {
   AppendOptions,

@@ -1,5 +1,6 @@
 // Reads a partition page by page. The next page is requested only when the last one is consumed.
-import { checkInteger, isInteger, isQuorateError, QuorateError } from '@quorate/core'
+import { isQuorateError, QuorateError } from '@quorate/core'
+import { checkInteger, isInteger } from '@quorate/core/internal'
 import type { ReadOptions, StoredRecord } from '../log.ts'
 import { blocksOf, readBatch, recordsOf } from '../wire/batch.ts'
 import type { Address, Requests } from '../wire/requests.ts'

@@ -1,5 +1,6 @@
 // Moves a consumer group to other offsets. All offsets are resolved and checked before the first one changes.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import type { Position, ResetGroupOptions, Topic } from '../log.ts'
 import { settleAll } from '../tasks.ts'
 import { checkStart, locate } from './reader.ts'

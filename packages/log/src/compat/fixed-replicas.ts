@@ -2,7 +2,8 @@
 // release 0.1.0.
 import { createStoreReplica } from '@quorate/cluster/internal'
 import type { Replica } from '@quorate/core'
-import { isQuorateError, sleep } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { Topic } from '../log.ts'
 import type { HostContext } from '../replica/context.ts'
 import { Partition } from '../replica/partition.ts'

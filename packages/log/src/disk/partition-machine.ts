@@ -1,7 +1,8 @@
 // A partition as a durable state machine. The manifest is the only commit point: it has the state and the length of each
 // segment. A start ignores all other bytes, and the consensus log supplies the commands after it.
 import type { Command, DurableStateMachine } from '@quorate/core'
-import { FairQueue, QuorateError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { FairQueue } from '@quorate/core/internal'
 import { Exclusive } from '@quorate/runtime/internal'
 import type { TopicSettings } from '../log.ts'
 import { Condition } from '../tasks.ts'

@@ -1,6 +1,7 @@
 // Answers one attempt of a client: from the list of topics, or at the leader of a partition. Clients do the retries.
 import type { NodeId, Random } from '@quorate/core'
-import { finishesWithin, isId, isQuorateError, QuorateError } from '@quorate/core'
+import { isId, isQuorateError, QuorateError } from '@quorate/core'
+import { finishesWithin } from '@quorate/core/internal'
 import { missingTopic, retentionChange } from '../checks.ts'
 import type { Topic } from '../log.ts'
 import { catalogGroupOf } from '../compat/catalog.ts'

@@ -5,16 +5,13 @@ import type { Cluster } from '@quorate/cluster'
 import { registerBackupSection } from '@quorate/cluster'
 import { ClusterTime, SharedTimers, readinessRuleOf } from '@quorate/cluster/internal'
 import type { Closeable, ConsensusFactory, NodeId } from '@quorate/core'
+import { closeAll, defaultLimits, membershipOf, QuorateError } from '@quorate/core'
 import {
   checkInteger,
-  closeAll,
-  defaultLimits,
-  membershipOf,
-  QuorateError,
   rejectUnknownOptions,
   requirePart,
   sharedState,
-} from '@quorate/core'
+} from '@quorate/core/internal'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import { TopicsSection } from '../backup/topics-section.ts'
 import { bufferBytesOf, LogClient } from '../client/log-client.ts'

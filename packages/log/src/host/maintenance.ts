@@ -1,5 +1,5 @@
 // Background work on the replicas of a host: retention, compaction and scrubbing, one partition at a time.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { Retention } from '../log.ts'
 import type { Placement } from '../placement/placement.ts'
 import type { HostContext } from '../replica/context.ts'

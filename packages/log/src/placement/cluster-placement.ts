@@ -1,6 +1,7 @@
 // Topics as a kind of set: the cluster places, moves, repairs and balances their partitions, and this host opens them.
 import type { Cluster, KindHandle, OpeningShard, OpenShard, SetShard } from '@quorate/cluster'
-import { isQuorateError, QuorateError, sleep } from '@quorate/core'
+import { isQuorateError, QuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { Exclusive } from '@quorate/runtime/internal'
 import type { HostContext } from '../replica/context.ts'
 import { Partition } from '../replica/partition.ts'

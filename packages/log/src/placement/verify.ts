@@ -1,7 +1,8 @@
 // Verifies the checksums of every replica of every partition. A replica that finds damage starts its own repair.
 import type { VerifyOptions, VerifyProblem, VerifyResult } from '@quorate/cluster'
 import type { NodeId } from '@quorate/core'
-import { isQuorateError, sleep } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { HostContext } from '../replica/context.ts'
 import type { Address } from '../wire/requests.ts'
 import type { TopicList } from './placement.ts'

@@ -1,7 +1,8 @@
 // One replica of a partition: answers requests while it leads, and decides what retention deletes.
 import type { OpeningShard } from '@quorate/cluster'
 import type { CallOptions, Clock, NodeId, PoolShare, Replica } from '@quorate/core'
-import { QuorateError, chargeResponse, membersOf, responseBudget } from '@quorate/core'
+import { QuorateError, membersOf } from '@quorate/core'
+import { chargeResponse, responseBudget } from '@quorate/core/internal'
 import { Exclusive } from '@quorate/runtime/internal'
 import { BATCH_RECORDS_MAX } from '../checks.ts'
 import type { View } from '../disk/partition-machine.ts'

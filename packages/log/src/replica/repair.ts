@@ -1,7 +1,7 @@
 // Replaces the damaged records of a replica: it gives up leadership and fetches a snapshot. Its consensus log is intact,
 // so it keeps voting, and its records are deleted only once a complete copy has arrived.
-import { backoffMs, sleep } from '@quorate/core'
 import type { Replica } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import type { PartitionMachine } from '../disk/partition-machine.ts'
 import { ATTEMPT_MS } from '../wire/requests.ts'

@@ -1,6 +1,7 @@
 // What clients ask of hosts, and the replies. A host checks every field of a request.
 import type { Membership } from '@quorate/core'
-import { isId, isInteger, QuorateError } from '@quorate/core'
+import { isId, QuorateError } from '@quorate/core'
+import { isInteger } from '@quorate/core/internal'
 import {
   BATCH_BYTES_MAX,
   isTopicName,

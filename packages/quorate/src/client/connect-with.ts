@@ -1,14 +1,10 @@
 // The part of `connect` and `connectStore` that Node and browsers share: addresses and credentials.
 import { connectStore } from '@quorate/cluster'
 import type { RemoteStore, RemoteStoreOptions, StoreDefinition } from '@quorate/cluster'
-import { QuorateError, checkOptionNames, encodeUtf8, isQuorateError } from '@quorate/core'
-import type {
-  CallOptions,
-  ClientDialer,
-  ConnectionObserver,
-  Logger,
-  OptionNames,
-} from '@quorate/core'
+import { QuorateError, encodeUtf8, isQuorateError } from '@quorate/core'
+import type { CallOptions, ClientDialer, ConnectionObserver, Logger } from '@quorate/core'
+import { checkOptionNames } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import { connect } from '@quorate/kv'
 import type { ConnectOptions, KvClient } from '@quorate/kv'
 import type { WebSocketDialerOptions } from '@quorate/transport-ws'

@@ -1,6 +1,6 @@
 // Reads a configuration file, YAML or JSON, and finds everything that is wrong with it at once: each
 // problem has its line, and an unknown name the one that was probably meant.
-import { nearestName } from '@quorate/core'
+import { nearestName } from '@quorate/core/internal'
 import type { Document, YAMLMap } from 'yaml'
 import { readFileText } from './file-text.ts'
 import { lineMistake } from './mistakes.ts'

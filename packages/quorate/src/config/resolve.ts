@@ -1,7 +1,8 @@
 // Puts the settings of a host together: a flag counts more than a variable of the environment, that
 // more than the file, and that more than the default.
 import type { Command } from 'commander'
-import { nearestName, QuorateError } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { nearestName } from '@quorate/core/internal'
 import { problemText, readConfigFile } from './config-file.ts'
 import type { Setting } from './settings.ts'
 import { checkText, REJOIN_HINT, settingsOf, valueFromVariable, variableOf } from './settings.ts'

@@ -1,7 +1,8 @@
 // The checks of options that need no file and no socket: a mistake is refused before anything is opened,
 // with the option that is meant.
 import { checkZone } from '@quorate/cluster/internal'
-import { checkId, isId, QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { checkId, isId, QuorateError } from '@quorate/core'
+import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard } from '../net/address.ts'
 import type { StoreOptions } from './options.ts'
 import { STORE_OPTIONS } from './options.ts'

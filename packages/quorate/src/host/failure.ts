@@ -1,14 +1,9 @@
 // What happens when a host cannot go on, because its disk has failed or its start was refused. Every part ends its calls with
 // the cause. The HTTP server keeps running until the host is closed, so that probes can report the failure.
 import type { HostIdentity } from '@quorate/cluster/internal'
-import {
-  QuorateError,
-  ActiveCalls,
-  activeCalls,
-  finishesWithin,
-  isQuorateError,
-} from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { Clock, Closeable } from '@quorate/core'
+import { ActiveCalls, activeCalls, finishesWithin } from '@quorate/core/internal'
 import type { HostedKv } from '@quorate/kv'
 
 /** The first permanent failure of a host. */

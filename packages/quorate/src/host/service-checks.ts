@@ -1,6 +1,6 @@
 // Checks the options of `openStore` for ports and credentials, before anything is opened.
 import { isIP } from 'node:net'
-import { checkSignal, rejectUnknownOptions } from '@quorate/core'
+import { checkSignal, rejectUnknownOptions } from '@quorate/core/internal'
 import { isOrigin } from '../net/address.ts'
 import { invalid, isPlain, shown } from './checks.ts'
 import type { StoreOptions, StoreReloadOptions } from './options.ts'

@@ -3,8 +3,9 @@
 import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { StoreDefinition } from '@quorate/cluster'
-import { QuorateError, sharedState } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { AbortOptions, Closeable, Logger } from '@quorate/core'
+import { sharedState } from '@quorate/core/internal'
 import { ReloadableCode, withoutCode } from './hot-reload.ts'
 import type { StoreOptions } from './options.ts'
 

@@ -1,7 +1,8 @@
 // The graceful shutdown of a host: fail the readiness probe, wait for load balancers, finish the calls in flight, and
 // close the parts.
-import { activeCalls, closeAll, sleep } from '@quorate/core'
+import { closeAll } from '@quorate/core'
 import type { AbortOptions } from '@quorate/core'
+import { activeCalls, sleep } from '@quorate/core/internal'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '@quorate/runtime/internal'
 import { markShuttingDown } from '../server/monitor/readiness.ts'
 import type { HostParts } from './host-parts.ts'

@@ -1,7 +1,8 @@
 // Turns the option `topics` of a host into a log whose partitions the store's cluster places.
 import { join } from 'node:path'
-import { defined, rejectUnknownOptions } from '@quorate/core'
+import { defined } from '@quorate/core'
 import type { ConsensusFactory } from '@quorate/core'
+import { rejectUnknownOptions } from '@quorate/core/internal'
 import type { HostedKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import { createLog } from '@quorate/log'

@@ -1,6 +1,7 @@
 // How a new host joins a running cluster: it sends its name and address to one of the hosts, and
 // receives the options of the cluster and the addresses of all others.
-import { isQuorateError, QuorateError, sleep } from '@quorate/core'
+import { isQuorateError, QuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { EmbeddedKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { askHost, askInTurn } from './ask-host.ts'

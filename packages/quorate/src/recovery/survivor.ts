@@ -2,14 +2,8 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ConsensusFactory, GroupId, HostStorage, NodeId } from '@quorate/core'
-import {
-  isQuorateError,
-  noMetrics,
-  QuorateError,
-  requirePart,
-  silentLogger,
-  systemClock,
-} from '@quorate/core'
+import { isQuorateError, noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
+import { requirePart } from '@quorate/core/internal'
 import type { HeldRange, OfflineKv } from '@quorate/kv'
 import { offlineKv } from '@quorate/kv'
 import type { OfflineLog } from '@quorate/log'

@@ -1,7 +1,7 @@
 // Keeps LevelDB's compactions small on a nearly full volume. A compaction that runs out of space keeps its partial
 // output and stops the database, after which no delete can free anything.
 import { statfs } from 'node:fs/promises'
-import { volumeSpace } from '@quorate/core'
+import { volumeSpace } from '@quorate/core/internal'
 import type { ClassicLevel } from 'classic-level'
 
 /** An automatic compaction copies up to twelve write buffers, and the next level, before it frees any of them. */

@@ -1,7 +1,8 @@
 // A host that changes its mode writes a second copy of its data before it frees the first.
 import fs from 'node:fs'
 import { join } from 'node:path'
-import { QuorateError, volumeSpace } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { volumeSpace } from '@quorate/core/internal'
 
 /**
  * Refuses a conversion unless the volume has as many free bytes as the data takes now.

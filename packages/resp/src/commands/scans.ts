@@ -1,5 +1,6 @@
 // Commands that look through all keys of the store, in the order of their bytes.
-import { chargeResponse, isQuorateError } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
+import { chargeResponse } from '@quorate/core/internal'
 import { kvLimits, prefixEnd } from '@quorate/kv'
 import { EncodedList, Failure } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'

@@ -1,7 +1,7 @@
 // Runs Lua in worker threads, so that no script can stall consensus. Ending a thread is a limit that `pcall` cannot catch.
 import { Worker } from 'node:worker_threads'
-import { FairQueue } from '@quorate/core'
 import type { Clock } from '@quorate/core'
+import { FairQueue } from '@quorate/core/internal'
 import { library } from './lua-library.ts'
 import { luaProgram } from './lua-program.ts'
 import type { LuaJob, LuaMessage, LuaValue } from './lua-program.ts'

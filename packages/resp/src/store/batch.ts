@@ -1,6 +1,7 @@
 // Executes a batch as one read or one transaction of the store, so that no client sees its commands out of order.
-import { QuorateError, chargeResponse, isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, PoolShare } from '@quorate/core'
+import { chargeResponse } from '@quorate/core/internal'
 import type { KvTransaction, KvView } from '@quorate/kv'
 import { noList } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'

@@ -1,7 +1,8 @@
 // Settles every unit of a batch. If the store refuses the whole batch, its halves are tried, so that only the
 // command at fault gets the error.
 import type { PoolShare } from '@quorate/core'
-import { isQuorateError, responseBudgetError } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
+import { responseBudgetError } from '@quorate/core/internal'
 import { Failure, noList } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'
 import { Batch } from './batch.ts'

@@ -1,6 +1,6 @@
 // A store of one host in memory, and a server for Redis clients on it.
-import { responseBudget } from '@quorate/core'
 import type { Clock } from '@quorate/core'
+import { responseBudget } from '@quorate/core/internal'
 import { createKv } from '@quorate/kv'
 import type { Kv, KvOptions } from '@quorate/kv'
 import { raft } from '@quorate/raft'

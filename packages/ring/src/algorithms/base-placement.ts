@@ -1,7 +1,7 @@
 // The base of all algorithms that are not rings or tables: their members, and the list of replicas
 // by an order of preference.
-import { checkInteger } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { checkHash } from '../hashes/hash.ts'
 import type { KeyHash } from '../hashes/hash.ts'
 import { readMembers } from '../members.ts'

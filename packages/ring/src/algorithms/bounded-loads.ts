@@ -1,7 +1,8 @@
 // Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, arXiv:1608.01350): no
 // member has more than (1 + epsilon) times its share, in slots or in current requests.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { checkKey } from '../key.ts'
 import { indexById } from '../members.ts'
 import type { Member, MembershipChange } from '../members.ts'

@@ -1,6 +1,7 @@
 // Maglev hashing (Eisenbud and others, NSDI 2016): one look-up in a table of prime size, nearly
 // perfect balance, a little more movement than needed. Weights as Envoy takes them.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { BasePlacement, readHead } from './base-placement.ts'
 import type { PlacementHead, PlacementOptions } from './base-placement.ts'
 import { changeMembers } from '../members.ts'

@@ -1,6 +1,6 @@
 // Multi-probe consistent hashing (Appleton and O'Reilly, arXiv:1505.00062): one point per member,
 // several probes per key, the nearest point wins. Even shares at the memory of one point each.
-import { checkInteger } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { BasePlacement, readHead } from './base-placement.ts'
 import type { PlacementHead, PlacementOptions } from './base-placement.ts'
 import { mix32 } from '../hashes/hash.ts'

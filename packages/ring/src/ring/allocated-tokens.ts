@@ -1,7 +1,7 @@
 // Tokens chosen with the others in view, so that few virtual nodes balance as well as very many
 // random ones. The aim is that of Cassandra's replica-aware allocation (CASSANDRA-7032): what a
 // member holds over all replicas, no more than 1 + 4 / (tokens * replicas) times its share.
-import { checkInteger } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { REPLICAS_MAX } from '../zones.ts'
 import type { TokenAllocator, TokenRequest } from './tokens.ts'
 import { warnOfMisspeltOptions } from '../spelling.ts'

@@ -1,7 +1,7 @@
 // A picture of a ring with the owner of each arc. It is plain SVG text, for a page, a document or a
 // dashboard, and needs neither a browser nor a style sheet.
-import { rejectStringForList } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { rejectStringForList } from '@quorate/core/internal'
 import type { Arc, HashRing } from './hash-ring.ts'
 import type { Placement } from '../placement.ts'
 import type { ShardTable } from '../table/shard-table.ts'

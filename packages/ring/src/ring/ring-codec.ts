@@ -1,5 +1,6 @@
 // A ring as bytes: six for each point, read back without hashing anything.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { checkHash } from '../hashes/hash.ts'
 import { ringOfParts, ringPartsOf } from './hash-ring.ts'
 import type { HashRing, HashRingOptions } from './hash-ring.ts'

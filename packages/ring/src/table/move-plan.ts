@@ -1,7 +1,8 @@
 // From one table of shards to the next as single moves, in batches that hosts can bear, with a
 // certificate that the moves are the fewest possible.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { countMoved, NONE } from './assignment.ts'
 import { level, lowerBound, settle } from './exchange.ts'
 import { leastOwnerChanges } from './leaders.ts'

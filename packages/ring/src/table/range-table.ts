@@ -1,7 +1,8 @@
 // Keys in order: every shard is a range of keys, which can be split where it grows too large and
 // merged where it has become small. Ranges are assigned to members like the shards of any table.
-import { QuorateError, checkInteger, flatKey, rejectStringForList } from '@quorate/core'
+import { QuorateError, flatKey } from '@quorate/core'
 import type { Key, KeyPart, NodeId, Partitioner, ShardId } from '@quorate/core'
+import { checkInteger, rejectStringForList } from '@quorate/core/internal'
 import { NONE } from './assignment.ts'
 import { derived, earlierChange } from '../compat/table-history.ts'
 import { checkKey } from '../key.ts'

@@ -1,7 +1,8 @@
 // Keys to a fixed number of shards, shards to members by an explicit table: the placement for a
 // replicated store, because moves can be planned, counted and proved minimal.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Key, NodeId, Partitioner, ShardId } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { NONE } from './assignment.ts'
 import type { KeyHash } from '../hashes/hash.ts'
 import { derived, earlierChange } from '../compat/table-history.ts'

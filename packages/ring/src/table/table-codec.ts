@@ -1,5 +1,5 @@
 // A table of shards as bytes: one or two for each replica.
-import { checkInteger } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { murmur3 } from '../hashes/murmur3.ts'
 import { slotRule } from './redis-slots.ts'
 import { partsOf, SHARDS_MAX, tableOf } from './shard-table.ts'

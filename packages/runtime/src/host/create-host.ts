@@ -28,13 +28,12 @@ import {
   onAbort,
   QuorateError as Failure,
   randomSeed,
-  rejectUnknownOptions,
-  requirePart,
   resolveLimits,
   readableErrors,
   silentLogger,
   systemClock,
 } from '@quorate/core'
+import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import { Calls } from '../rpc/calls.ts'
 import { chunkWindows } from '../snapshot/chunk-windows.ts'
 import { BEFORE_DROP, ClosingSnapshots } from '../snapshot/closing-snapshots.ts'

@@ -1,6 +1,7 @@
 // Gathers the facts for `decideGroup` from connected hosts, starts the empty replicas, and reports to other hosts.
-import { QuorateError, backoffMs, isMember } from '@quorate/core'
+import { QuorateError, isMember } from '@quorate/core'
 import type { Clock, GroupId, Limits, Logger, NodeId, Random, Timer } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import type { HostOptions } from '../api/host.ts'
 import { decideGroup } from '../bootstrap/decide.ts'
 import type { PeerReport } from '../bootstrap/decide.ts'

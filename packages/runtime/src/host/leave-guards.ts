@@ -1,7 +1,7 @@
 // Services on a host, such as topics and blobs, keep data that the key-value store cannot move.
 // They register here, so that the store can refuse to remove a host that they still need.
-import { sharedState } from '@quorate/core'
 import type { NodeId, Unsubscribe } from '@quorate/core'
+import { sharedState } from '@quorate/core/internal'
 import type { Host } from '../api/host.ts'
 
 /** Resolves with why a host must not leave the cluster and what to do, or `undefined` if it may leave. */

@@ -1,13 +1,7 @@
 // Waits until a host can vote in all its groups.
-import {
-  QuorateError,
-  abortError,
-  checkSignal,
-  checkTimeout,
-  rejectUnknownOptions,
-  sleep,
-} from '@quorate/core'
+import { QuorateError, abortError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
+import { checkSignal, checkTimeout, rejectUnknownOptions, sleep } from '@quorate/core/internal'
 import type { Host } from '../api/host.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { replayNoticeIn } from '../time/replay-notice.ts'

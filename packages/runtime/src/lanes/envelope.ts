@@ -1,7 +1,8 @@
 // A proposal's identity travels inside its entry, so that a proposer recognises its own commands
 // when they are applied, at any index and after any change of leader.
 import { assert, QuorateError } from '@quorate/core'
-import type { BytePool, Entry, Random } from '@quorate/core'
+import type { Entry, Random } from '@quorate/core'
+import type { BytePool } from '@quorate/core/internal'
 
 const VERSION = 1
 /** Adds a batch size. Releases before 0.2.0 stop at this version instead of misreading the command (ADR 66). */

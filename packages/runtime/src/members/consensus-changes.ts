@@ -1,15 +1,7 @@
 // Changes the algorithm of a group from any member's host (ADR 104). The leader's core decides when that is safe.
-import {
-  QuorateError,
-  checkSignal,
-  checkTimeout,
-  decodeUtf8,
-  encodeUtf8,
-  membersOf,
-  rejectUnknownOptions,
-  sleep,
-} from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, GroupId, NodeId } from '@quorate/core'
+import { checkSignal, checkTimeout, rejectUnknownOptions, sleep } from '@quorate/core/internal'
 import { lacksService } from '../rpc/calls.ts'
 import { retry } from '../time/retry.ts'
 import { timeoutOf } from '../time/waiting.ts'

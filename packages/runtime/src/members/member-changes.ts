@@ -2,16 +2,14 @@
 import {
   QuorateError,
   checkId,
-  checkSignal,
-  checkTimeout,
   decodeUtf8,
   encodeUtf8,
   isMember,
   isQuorateError,
   membersOf,
-  rejectUnknownOptions,
 } from '@quorate/core'
 import type { CallOptions, GroupId, Membership, NodeId, Replica } from '@quorate/core'
+import { checkSignal, checkTimeout, rejectUnknownOptions } from '@quorate/core/internal'
 import { lacksService } from '../rpc/calls.ts'
 import { isTransient, retry } from '../time/retry.ts'
 import { ignore, timeoutOf, within } from '../time/waiting.ts'

@@ -1,7 +1,7 @@
 // Metrics kept in this process and written as Prometheus' text format (version 0.0.4), so that a
 // host can be scraped without any library.
-import { rejectMisspeltOptions } from '@quorate/core'
 import type { Counter, Gauge, Histogram, MetricLabels, Metrics } from '@quorate/core'
+import { rejectMisspeltOptions } from '@quorate/core/internal'
 
 /** Options of {@link prometheusMetrics}. */
 export interface PrometheusMetricsOptions {

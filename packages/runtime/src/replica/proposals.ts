@@ -1,7 +1,8 @@
 // The proposals of one replica that have no outcome yet: gathered for one turn into one input,
 // recognised when they are applied, and ended honestly when they cannot be.
 import type { CallId, Clock, Limits, ProposeOptions, Random, Timer } from '@quorate/core'
-import { abortError, BytePool, CallTable, QuorateError, offAbort, onAbort } from '@quorate/core'
+import { abortError, QuorateError, offAbort, onAbort } from '@quorate/core'
+import { BytePool, CallTable } from '@quorate/core/internal'
 import { SLOW_REQUEST_MS } from '../health/slow-requests.ts'
 import type { Origin } from '../lanes/envelope.ts'
 import { drawOrigin, wrapCommand } from '../lanes/envelope.ts'

@@ -31,8 +31,8 @@ import {
   membersOf,
   membershipOf,
   sameMembers,
-  sleep,
 } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { Barriers } from './barriers.ts'
 import type { Companion } from './companion.ts'
 import { CoreCalls } from './core-calls.ts'

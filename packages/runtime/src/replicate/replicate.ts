@@ -1,5 +1,5 @@
 // A typed replicated state machine in one call: a program on a replica, with a method for each command.
-import { QuorateError, activeCalls, checkTimeout, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type {
   AbortOptions,
   CallOptions,
@@ -11,6 +11,7 @@ import type {
   ReadMode,
   Replica,
 } from '@quorate/core'
+import { activeCalls, checkTimeout, rejectUnknownOptions } from '@quorate/core/internal'
 import type { Host, SnapshotPolicy } from '../api/host.ts'
 import { RemovalWatch } from './removal-watch.ts'
 import { ProgramMachine } from '../program/state/machine.ts'

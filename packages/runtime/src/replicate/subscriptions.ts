@@ -1,7 +1,8 @@
 // Subscriptions to the state and the leadership of a `replicate` group. A value is computed when the reader asks for
 // it, so a slow reader skips values and nothing is queued.
-import { checkSignal, offAbort, onAbort } from '@quorate/core'
+import { offAbort, onAbort } from '@quorate/core'
 import type { AbortOptions, Epoch, NodeId, QuorateError, Unsubscribe } from '@quorate/core'
+import { checkSignal } from '@quorate/core/internal'
 import type { RemovalWatch } from './removal-watch.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { ignore, withEarlyReturn } from '../time/waiting.ts'

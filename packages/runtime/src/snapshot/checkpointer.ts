@@ -7,7 +7,8 @@ import type {
   SnapshotMeta,
   SnapshotPosition,
 } from '@quorate/core'
-import { encodeUtf8, finishesWithin, isQuorateError, QuorateError } from '@quorate/core'
+import { encodeUtf8, isQuorateError, QuorateError } from '@quorate/core'
+import { finishesWithin } from '@quorate/core/internal'
 import { CHECKPOINT_TEXT, isCheckpoint } from './checkpoint.ts'
 import type { SnapshotPolicy } from '../api/host.ts'
 import type { ServedChunks } from './served-chunks.ts'

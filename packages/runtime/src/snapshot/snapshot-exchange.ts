@@ -16,14 +16,8 @@ import type {
   SnapshotWriter,
   Timer,
 } from '@quorate/core'
-import {
-  backoffMs,
-  ByteReader,
-  ByteWriter,
-  isQuorateError,
-  QuorateError,
-  sleep,
-} from '@quorate/core'
+import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import type { InWindow } from './chunk-windows.ts'
 import { isCheckpoint } from './checkpoint.ts'
 import type { LeaderlessContext } from './leaderless.ts'

@@ -1,6 +1,7 @@
 // Repeats a request to a group through elections and lost connections, until the caller's deadline.
-import { QuorateError, abortError, backoffMs, isQuorateError, sleep } from '@quorate/core'
+import { QuorateError, abortError, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import { replayNoticeIn } from './replay-notice.ts'
 import { timeoutOf } from './waiting.ts'
 

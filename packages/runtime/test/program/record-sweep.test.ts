@@ -1,5 +1,6 @@
 // The pace at which a host migrates records in the background.
-import { defaultLimits, encodeUtf8, sleep } from '@quorate/core'
+import { defaultLimits, encodeUtf8 } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { expect, test } from 'vitest'
 import { BackgroundJob } from '../../src/program/replica/background.ts'
 import type { ProgramContext } from '../../src/program/replica/context.ts'

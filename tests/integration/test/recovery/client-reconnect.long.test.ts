@@ -1,8 +1,8 @@
 // Every kind of remote client on a link that dies silently or is slow, in simulated time. Like a browser, the link shows
 // no progress within a frame.
 import { connectStore, createCluster, defineStore, hostStore, serveStores } from '@quorate/cluster'
-import { sleep } from '@quorate/core'
 import type { ClientDialer, Clock, ConnectionObserver, Random } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { connect, createKv, serveKv } from '@quorate/kv'
 import { serveLog } from '@quorate/log'
 import { raft } from '@quorate/raft'

@@ -1,6 +1,6 @@
 // The result of every task is applied exactly once through kills, a move, a migration and a restore.
 import { createCluster, hostStore } from '@quorate/cluster'
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { describe, expect, test } from 'vitest'

@@ -1,7 +1,8 @@
 // A cluster of the released version is upgraded host by host while clients of both versions write, read and
 // watch: no request fails, nothing acknowledged is lost, and every mix of versions works.
 import { describe, expect, it } from 'vitest'
-import { sleep, systemClock } from '@quorate/core'
+import { systemClock } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { KvClient } from '@quorate/kv'
 import {
   hasReleases,

@@ -1,6 +1,7 @@
 // Counts the requests in flight of one connection, and refuses requests above the limits before they use resources.
-import { LARGE_REQUEST_BYTES } from '@quorate/core'
-import type { PoolShare, RequestBudget, RequestTurn } from '@quorate/core'
+import type { PoolShare } from '@quorate/core'
+import { LARGE_REQUEST_BYTES } from '@quorate/core/internal'
+import type { RequestBudget, RequestTurn } from '@quorate/core/internal'
 import type { ServedCall, ServerLimits } from './session.ts'
 
 /** The requests in flight of one connection. */

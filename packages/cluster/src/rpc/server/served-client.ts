@@ -3,8 +3,9 @@
 // The responses to a slow reader wait in order. That alone would let a burst of small reads pin a large response each, so
 // behind a long backlog the response to a read is discarded, and the read runs again when the client has caught up. A write
 // cannot run twice, so its response always waits. If the response budget fills nevertheless, it evicts the slowest reader.
-import { QuorateError, requestBudget } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, FairPool, Logger, Timer } from '@quorate/core'
+import { requestBudget } from '@quorate/core/internal'
 import { Admission } from './admission.ts'
 import { ResponseQueue } from './response-queue.ts'
 import type { ServedCall, ServerLimits, Session } from './session.ts'

@@ -1,6 +1,6 @@
 // What an application decides about its end users: who they are, and how much each may use.
-import { checkInteger, rejectUnknownOptions } from '@quorate/core'
 import type { MaybePromise } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 
 /** The holder of a valid token. */
 export interface EndUser {

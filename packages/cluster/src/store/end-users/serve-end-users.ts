@@ -1,6 +1,8 @@
 // Serves custom stores to the users of an application, on a listener that may face the internet (ADR 102).
-import { QuorateError, checkOptionNames } from '@quorate/core'
-import type { ClientListener, Closeable, OptionNames } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import type { ClientListener, Closeable } from '@quorate/core'
+import { checkOptionNames } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import { contextOf, startServer } from '../remote/serve-stores.ts'
 import type { ServeStoresOptions } from '../remote/serve-stores.ts'
 import type { ServerContext } from '../remote/store-session.ts'

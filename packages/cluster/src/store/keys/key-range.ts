@@ -1,5 +1,6 @@
 // A request for one page of a store's keys, and its response, as clients and hosts exchange them.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { isCallKey } from '@quorate/runtime/internal'
 import type { CallOptions, KeyPart } from '@quorate/core'
 

@@ -1,6 +1,6 @@
 // Lists the keys of a whole store from any host, by merging one page of each shard.
-import { checkTimeout } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
+import { checkTimeout } from '@quorate/core/internal'
 import { fromJson, toJson } from '../../backup/section-protocol.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 import { callBudgetOf } from '../remote/call-budget.ts'

@@ -1,7 +1,8 @@
 // Sends the queries of remote callers and subscriptions to a shard, one page at a time. A page shares a read barrier, and
 // its size bounds the responses that are in flight.
-import { QuorateError, backoffMs, encodeUtf8 } from '@quorate/core'
+import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Clock, Timer } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import { linesOf } from '@quorate/runtime/internal'
 import { TAGS, tagged } from '../tags.ts'
 

@@ -1,6 +1,7 @@
 // Holds the requests of hosts with subscriptions until the state of this replica changes.
-import { decodeUtf8, encodeUtf8, sleep } from '@quorate/core'
+import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Replica } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import type { ProgramReplica } from '@quorate/runtime/internal'
 import { KeyChanges } from './key-changes.ts'

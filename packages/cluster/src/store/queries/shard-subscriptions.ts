@@ -1,8 +1,9 @@
 // This host's subscriptions to one shard (ADR 77). A replica reports each change, and the distinct queries then run again;
 // with `perKey`, only those of the changed keys. The runs of a query are linearizable and sequential, so its results
 // never go back in time.
-import { decodeUtf8, encodeUtf8, isQuorateError, sleep } from '@quorate/core'
+import { decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { POSTPONED, textBytes } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { TAGS, tagged } from '../tags.ts'

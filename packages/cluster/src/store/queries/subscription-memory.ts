@@ -1,6 +1,7 @@
 // The two limits on subscriptions: a fixed size for each store, and a part of the heap for all stores of a host together.
-import { QuorateError, fairPool, memoryLimits, spareBytes } from '@quorate/core'
+import { QuorateError, fairPool } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
+import { memoryLimits, spareBytes } from '@quorate/core/internal'
 
 const STORE_LENGTH_MAX = 67_108_864
 

@@ -1,6 +1,7 @@
 // Turns subscriptions to one or more shards into an async iterator. It keeps only the latest response of each shard.
-import { QuorateError, checkSignal, checkTimeout, offAbort, onAbort } from '@quorate/core'
+import { QuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, ShardId, Unsubscribe } from '@quorate/core'
+import { checkSignal, checkTimeout } from '@quorate/core/internal'
 import { isErrorResponse, parsedValueOf, withEarlyReturn } from '@quorate/runtime/internal'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 

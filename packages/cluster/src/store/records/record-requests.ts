@@ -1,5 +1,6 @@
 // Validates a remote operator's request about records, and describes it for the permission check and the audit log.
-import { QuorateError, decodeUtf8, isInteger } from '@quorate/core'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { isInteger } from '@quorate/core/internal'
 import { KEY_BYTES_MAX, checkedDocument, isCallKey } from '@quorate/runtime/internal'
 import { checkSize } from '../remote/protocol.ts'
 import { RECORD_REQUEST_BYTES_MAX, RECORD_WRITES_MAX } from './protocol.ts'

@@ -1,6 +1,7 @@
 // Passes an operator's checked request about records from any host to the shards. It leaves permissions to its callers.
-import { QuorateError, checkInteger } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { ProgramMachine, planWrites } from '@quorate/runtime/internal'
 import type { RecordDocument, WriteOutcome, WriteResult } from '@quorate/runtime/internal'
 import { fromJson, toJson } from '../../backup/section-protocol.ts'

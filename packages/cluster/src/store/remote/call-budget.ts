@@ -1,7 +1,8 @@
 // Bounds the heap that the remote calls of a host take while they run. Parsed JSON can be thirty times the size of its text,
 // so a limit on request bytes is not enough. A call that does not fit waits unparsed, outside the heap.
-import { QuorateError, fairPool, memoryLimits, offAbort, onAbort, spareBytes } from '@quorate/core'
+import { QuorateError, fairPool, offAbort, onAbort } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
+import { memoryLimits, spareBytes } from '@quorate/core/internal'
 
 /** The text is copied for the session, the batch and the leader's queue, with up to two bytes per character. */
 const TEXT_FACTOR = 6

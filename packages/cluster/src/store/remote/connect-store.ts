@@ -1,16 +1,12 @@
 // A custom store in a process that is not one of its hosts.
 import {
   QuorateError,
-  checkOptionNames,
-  checkSignal,
-  checkTimeout,
   createRandom,
   decodeUtf8,
   defined,
   encodeUtf8,
   randomSeed,
   readableErrors,
-  requirePart,
   silentLogger,
   systemClock,
 } from '@quorate/core'
@@ -22,11 +18,12 @@ import type {
   ConnectionObserver,
   Logger,
   MaybePromise,
-  OptionNames,
   Partitioner,
   Random,
   ShardId,
 } from '@quorate/core'
+import { checkOptionNames, checkSignal, checkTimeout, requirePart } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import { hashRing } from '@quorate/ring'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import type { StoreDefinition } from '../definition.ts'

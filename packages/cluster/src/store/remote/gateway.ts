@@ -1,6 +1,7 @@
 // Passes the calls of remote users from this host to the shards of one store, and holds the host's subscriptions.
-import { QuorateError, checkInteger, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, MaybePromise, ShardId, Unsubscribe } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import {
   AGAIN,
   invocationOf,

@@ -1,6 +1,7 @@
 // A remote client's subscriptions, on one stream. When the stream ends, they all start again on the best host.
-import { ByteReader, ByteWriter, backoffMs } from '@quorate/core'
+import { ByteReader, ByteWriter } from '@quorate/core'
 import type { ShardId, Timer, Unsubscribe } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import { errorOf } from '../../protocol/reply.ts'
 import type { ReplyError } from '../../protocol/reply.ts'
 import { StreamClient } from '../../streams/stream-client.ts'

@@ -1,5 +1,5 @@
 // Serves the custom stores of a host to remote clients, and tells them the addresses of the other hosts.
-import { QuorateError, checkOptionNames, decodeUtf8, encodeUtf8, requirePart } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type {
   AbortOptions,
   ClientListener,
@@ -7,8 +7,9 @@ import type {
   Connection,
   MaybePromise,
   NodeId,
-  OptionNames,
 } from '@quorate/core'
+import { checkOptionNames, requirePart } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
 import type { Cluster } from '../../api/cluster.ts'
 import { FrameBuilder } from '../../rpc/frames.ts'
 import { ConnectionServer } from '../../rpc/server/connection-server.ts'

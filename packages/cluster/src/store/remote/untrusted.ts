@@ -1,6 +1,7 @@
 // Validates the requests of remote callers and encodes them again with the caller's user. Replicas trust what they get,
 // so no byte of a remote request may reach them in another way.
-import { QuorateError, decodeUtf8, isId, isInteger } from '@quorate/core'
+import { QuorateError, decodeUtf8, isId } from '@quorate/core'
+import { isInteger } from '@quorate/core/internal'
 import { isCallKey } from '@quorate/runtime/internal'
 import { checkedIdempotencyKey } from '../command-options.ts'
 import { checkedRange } from '../keys/key-range.ts'

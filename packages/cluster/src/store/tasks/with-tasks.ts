@@ -1,5 +1,6 @@
 // Gives a host the implementations of a store's tasks, which stay out of the definition that clients import.
-import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import type { StoreDefinition } from '../definition.ts'
 import { SPEC, specOf } from '../spec.ts'
 import type { StoreSpec } from '../spec.ts'

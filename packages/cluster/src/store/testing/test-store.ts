@@ -1,5 +1,6 @@
 // The test helper for custom stores: checks its options, and adds the controls of a test to a client.
-import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import type { StoreDefinition } from '../definition.ts'
 import { withTasks } from '../tasks/with-tasks.ts'
 import type { TaskContext } from '../tasks/with-tasks.ts'

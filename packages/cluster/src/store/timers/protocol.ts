@@ -1,7 +1,8 @@
 // An operator's requests about the timers and tasks of a store, and their responses. They pass from a client to any host,
 // and from there to the leaders of the shards.
-import { QuorateError, checkInteger, decodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import type { TimerRef, TimerRow } from '@quorate/runtime/internal'
 
 export type { TimerRef, TimerRow }

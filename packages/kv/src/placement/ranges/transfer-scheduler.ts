@@ -1,7 +1,8 @@
 // Runs the range transfers of splits and merges in the background, a few at a time.
 import type { ShardMap, ShardPlacement } from '@quorate/cluster'
-import { finishesWithin, isQuorateError, sleep } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
 import type { Logger, ShardId } from '@quorate/core'
+import { finishesWithin, sleep } from '@quorate/core/internal'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import type { RangeTransferContext } from './range-transfer.ts'
 

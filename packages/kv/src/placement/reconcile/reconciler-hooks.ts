@@ -7,8 +7,9 @@ import type {
   ReconcilerHooks,
   ReconcilerTools,
 } from '@quorate/cluster/internal'
-import { QuorateError, finishesWithin } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
+import { finishesWithin } from '@quorate/core/internal'
 import { rangeFromJson } from '../../machine/key-range.ts'
 import { isStoreRequest } from '../../protocol/admin.ts'
 import type { AdminRequest } from '../../protocol/admin.ts'

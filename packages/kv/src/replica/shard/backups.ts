@@ -1,5 +1,5 @@
 // Pauses cross-shard transactions and then all writes at one replica, so that a backup captures all shards at one moment.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { closeCaptures } from '../../backup/captures.ts'
 import type { Respond } from '../../protocol/wire.ts'
 import { lockedError } from '../transaction-gate.ts'

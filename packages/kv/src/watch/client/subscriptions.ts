@@ -1,7 +1,7 @@
 // The subscriptions of one client or embedded store. Chooses a replica for each shard, and moves the shard's
 // subscriptions to the next replica after a failure.
-import { backoffMs } from '@quorate/core'
 import type { Clock, NodeId, QuorateError, ShardId, Timer } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import { PollingFallback } from '../../compat/polling-fallback.ts'
 import { errorOf } from '../../protocol/wire.ts'
 import type { Forward, ReplyError } from '../../protocol/wire.ts'

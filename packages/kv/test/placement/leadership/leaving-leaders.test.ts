@@ -1,6 +1,6 @@
 // A leader that is moved away first offers its leadership to the hosts that stay. The move ends whatever comes of that.
-import { sleep } from '@quorate/core'
 import type { Replica } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'

@@ -1,5 +1,5 @@
 // The log of a new replica is complete as soon as it has stored a snapshot, which its database may need long to restore.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'

@@ -1,7 +1,7 @@
 // Range transfers, users and the map over a line of 2 Mbit/s, on which the longest value takes four seconds.
 import { encodeChange } from '@quorate/cluster/internal'
-import { sleep } from '@quorate/core'
 import type { Replica } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'

@@ -1,5 +1,5 @@
 // How long a host without the map waits for the routes of another.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { expect, test } from 'vitest'
 import { FallbackRoutes } from '../../../src/placement/reconcile/fallback-routes.ts'
 import { storeOf } from '../../../src/create-kv.ts'

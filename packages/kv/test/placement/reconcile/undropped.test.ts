@@ -1,6 +1,7 @@
 // A replica that has moved away from a host whose disk refuses at that moment to drop it, or is slow.
-import { QuorateError, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Replica } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'

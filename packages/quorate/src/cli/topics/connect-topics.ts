@@ -1,6 +1,7 @@
 // The command's client of topics, with errors in the command's words.
 import type { ClientDialer } from '@quorate/core'
-import { isQuorateError, nearestName, QuorateError } from '@quorate/core'
+import { isQuorateError, QuorateError } from '@quorate/core'
+import { nearestName } from '@quorate/core/internal'
 import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
 import { withProxyPath } from '../../client/proxy-path.ts'

@@ -1,6 +1,7 @@
 // Runs the transaction workloads, and kills or freezes their callers at each step of the commit protocol.
 import type { Clock, ErrorCode, Random } from '@quorate/core'
-import { isQuorateError, sleep } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { AtomicallyOptions, KvBackups, KvView } from '@quorate/kv'
 import { backupValues } from './backup-values.ts'
 import { Bank, auditProblem } from './bank.ts'

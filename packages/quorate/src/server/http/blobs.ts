@@ -1,7 +1,8 @@
 // The blob routes: streaming uploads and downloads, with the version of a blob as its ETag.
 import { pipeline } from 'node:stream/promises'
 import type { BlobInfo } from '@quorate/blobs'
-import { QuorateError, chargeResponse, isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
+import { chargeResponse } from '@quorate/core/internal'
 import { textOf } from '../../json/bytes-json.ts'
 import { HEADERS, sendJson } from './answer.ts'
 import { blobNeed, blobPrefixNeed, permit } from './blob-access.ts'

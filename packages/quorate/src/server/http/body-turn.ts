@@ -1,7 +1,7 @@
 // The turn of one large HTTP body in the host's request budget, from its first byte to its response.
 import type { ServerResponse } from 'node:http'
 import { QuorateError } from '@quorate/core'
-import type { RequestBudget, RequestTurn } from '@quorate/core'
+import type { RequestBudget, RequestTurn } from '@quorate/core/internal'
 
 /** Without a budget, nothing waits. */
 export class BodyTurn {

@@ -1,8 +1,10 @@
 // Bodies of requests, in bounded memory: one that is too long is refused as soon as that is known, and
 // what still arrives of it is dropped. Large bodies are read in turns.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { PoolShare, RequestBudget } from '@quorate/core'
-import { LARGE_REQUEST_BYTES, QuorateError, fairPool } from '@quorate/core'
+import type { PoolShare } from '@quorate/core'
+import type { RequestBudget } from '@quorate/core/internal'
+import { QuorateError, fairPool } from '@quorate/core'
+import { LARGE_REQUEST_BYTES } from '@quorate/core/internal'
 import { textOf } from '../../json/bytes-json.ts'
 import { checkBodyHeaders, isGzip } from './body-headers.ts'
 import { BodyTurn, disconnected } from './body-turn.ts'

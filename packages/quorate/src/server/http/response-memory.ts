@@ -2,8 +2,8 @@
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { responseBudgetError } from '@quorate/core'
 import type { FairPool, PoolShare } from '@quorate/core'
+import { responseBudgetError } from '@quorate/core/internal'
 
 /** A download waits up to ten seconds for memory, in which other downloads end or count as stalled. */
 const RESERVE_ATTEMPTS = 40

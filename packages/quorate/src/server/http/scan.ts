@@ -1,6 +1,7 @@
 // Keys in order over HTTP, a page at a time: pages have a limit in bytes too, and name where the next one
 // begins.
-import { QuorateError, chargeResponse } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { chargeResponse } from '@quorate/core/internal'
 import type { KeyBounds, ScanOptions } from '@quorate/kv'
 import { entryAsJson, scanned } from '../../json/scanned.ts'
 import { bytesAsJson } from '../../json/bytes-json.ts'

@@ -1,7 +1,8 @@
 // Custom stores over HTTP: commands, queries, and subscriptions as server-sent events.
 import type { ApplicationError, StoreAction } from '@quorate/cluster'
 import { PAGE_KEYS_MAX, gatewayOf, unknownStore } from '@quorate/cluster/internal'
-import { QuorateError, chargeResponse, isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
+import { chargeResponse } from '@quorate/core/internal'
 import { callNamed, checkCall, selectKey, selectShard } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { textOf } from '../../json/bytes-json.ts'

@@ -1,6 +1,7 @@
 // Changes as server-sent events: each has its position as id, from which a client that lost the connection
 // goes on by itself.
-import { QuorateError, chargeResponse } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { chargeResponse } from '@quorate/core/internal'
 import type { KvEvent } from '@quorate/kv'
 import { bytesAsJson } from '../../json/bytes-json.ts'
 import { describe } from './answer.ts'

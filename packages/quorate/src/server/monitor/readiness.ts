@@ -2,16 +2,14 @@
 import type { Readiness, ReadinessRule } from '@quorate/cluster/internal'
 import { isStrictlyReady, readinessRuleOf } from '@quorate/cluster/internal'
 import type { CallOptions, Clock } from '@quorate/core'
+import { QuorateError, abortError, defined } from '@quorate/core'
 import {
-  QuorateError,
-  abortError,
   activeCalls,
   checkSignal,
   checkTimeout,
-  defined,
   rejectUnknownOptions,
   sleep,
-} from '@quorate/core'
+} from '@quorate/core/internal'
 import type { EmbeddedKv } from '@quorate/kv'
 
 const POLL_MS = 50

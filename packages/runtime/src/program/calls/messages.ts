@@ -1,5 +1,6 @@
 // What a command client and a group exchange, as JSON. Release 0.2.0 stored the requests in the log.
-import { BytePool, QuorateError, decodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+import { BytePool } from '@quorate/core/internal'
 import { copyOf, isContainer } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
 import { ignore, isPromise } from '../../time/waiting.ts'

@@ -1,6 +1,7 @@
 // The time limits of the application's functions (ADR 100), and the errors of a function that has not finished.
-import { QuorateError, checkInteger, crc32c, isQuorateError } from '@quorate/core'
+import { QuorateError, crc32c, isQuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
 import { bytesOf } from '../calls/messages.ts'
 
 const LIMIT_MS_MIN = 250

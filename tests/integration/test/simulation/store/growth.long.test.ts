@@ -1,6 +1,6 @@
 // A store of automatic ranges grows, and goes from 3 to 5 hosts and back, under constant writes. Only the split size differs
 // from the defaults. SOAK_SEED chooses another schedule.
-import { sleep } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { connect, createKv, serveKv } from '@quorate/kv'
 import type { KvClient, ShardMap } from '@quorate/kv'
 import { raft } from '@quorate/raft'

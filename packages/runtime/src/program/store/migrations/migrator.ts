@@ -2,8 +2,9 @@
 //
 // The host claims the state, which pauses commands; runs the migrations on a copy; and proposes the difference as one
 // batch. The claim is not needed for safety. Without it, a busy group would change before any large migration is uploaded.
-import { QuorateError, backoffMs, isMember } from '@quorate/core'
+import { QuorateError, isMember } from '@quorate/core'
 import type { LogIndex, NodeId } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import { Exclusive } from '../../../time/exclusive.ts'
 import { retry } from '../../../time/retry.ts'
 import { claimOf, holderOf } from '../../limits/claims.ts'

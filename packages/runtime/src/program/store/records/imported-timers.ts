@@ -1,6 +1,6 @@
 // Validates the timers, tasks and failures of a record that comes from a file. Every replica indexes them while it
 // applies the record, so a malformed member would stop the whole shard.
-import { isInteger } from '@quorate/core'
+import { isInteger } from '@quorate/core/internal'
 import { isContainer } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
 import { FAILURES_ID } from '../timers/stored-timers.ts'

@@ -1,5 +1,6 @@
 // A record as operators read and write it, in files, the CLI and the console (ADR 107).
-import { QuorateError, encodeUtf8, isInteger } from '@quorate/core'
+import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { isInteger } from '@quorate/core/internal'
 import { STATE_DEPTH_MAX, TOO_DEEP, isContainer } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
 import { KEY_BYTES_MAX, isCallKey } from '../../state/placement.ts'

@@ -1,5 +1,6 @@
 // Tries a release's migrations on copies of the records of one shard, in slices that do not block the host.
-import { QuorateError, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import type { ProgramContext } from '../../replica/context.ts'
 import { errorText } from '../timers/failed-timers.ts'
 import { errorResponse } from '../../calls/messages.ts'

@@ -1,5 +1,6 @@
 // A task in the replicated state, and how `this.task` creates one.
-import { QuorateError, checkInteger, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { copyOf } from '../../../json/values.ts'
 import type { Invocation } from '../../calls/messages.ts'
 

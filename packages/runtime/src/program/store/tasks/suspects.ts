@@ -2,8 +2,8 @@
 //
 // A crash interrupts all running tasks alike. After two interruptions a task is a suspect, and the suspects of a host take
 // turns. Each further crash then counts against only one of them, and the others finish.
-import { backoffMs } from '@quorate/core'
 import type { Clock } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import { ignore, within } from '../../../time/waiting.ts'
 import type { TaskState } from './stored-task.ts'
 import { BACKOFF_MS, EXPIRIES_MAX } from './task-steps.ts'

@@ -1,8 +1,9 @@
 // One attempt of a task: takes the lease, runs the function, and delivers its outcome.
 //
 // Requests go to whichever host leads the shard, so an attempt continues through elections and moves.
-import { QuorateError, sleep } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { TASK_LEASE_MS } from './task-steps.ts'
 import { outcomeOfError, outcomeOfResult } from './task-outcome.ts'
 import { within } from '../../../time/waiting.ts'

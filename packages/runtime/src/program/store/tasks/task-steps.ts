@@ -2,8 +2,8 @@
 //
 // Every step is safe to repeat, so the requests need no session. The last step replaces the task with a timer for its `done`
 // or `failed` command. Only one outcome can find the task, and a timer fires once, so exactly one command runs.
-import { backoffMs } from '@quorate/core'
 import type { Random } from '@quorate/core'
+import { backoffMs } from '@quorate/core/internal'
 import { errorText } from '../timers/failed-timers.ts'
 import type { StoredTimer } from '../timers/stored-timers.ts'
 import type { StoredTask, TaskState } from './stored-task.ts'
