@@ -131,23 +131,26 @@ module.exports = {
       name: 'sim-knows-no-algorithm',
       comment: 'Algorithms are passed to the simulator; neither it nor its tests import one.',
       severity: 'error',
-      from: { path: '^packages/sim/' },
-      to: { path: '^packages/(raft|paxos)/' },
+      from: { path: '^(?:packages|tests/support/src)/sim/' },
+      to: { path: '^(?:packages|tests/support/src)/(raft|paxos)/' },
     },
     {
       name: 'cluster-knows-no-store',
       comment: 'Stores build on the cluster layer; neither it nor its tests import one.',
       severity: 'error',
-      from: { path: '^packages/cluster/' },
-      to: { path: '^packages/(kv|log|blobs)/' },
+      from: { path: '^(?:packages|tests/support/src)/cluster/' },
+      to: { path: '^(?:packages|tests/support/src)/(kv|log|blobs)/' },
     },
     {
       name: 'raft-and-paxos-apart',
       comment:
         'What the two algorithms share is in core; neither imports the other, in tests either.',
       severity: 'error',
-      from: { path: '^packages/(raft|paxos)/' },
-      to: { path: '^packages/(raft|paxos)/', pathNot: '^packages/$1/' },
+      from: { path: '^(?:packages|tests/support/src)/(raft|paxos)/' },
+      to: {
+        path: '^(?:packages|tests/support/src)/(raft|paxos)/',
+        pathNot: '^(?:packages|tests/support/src)/$1/',
+      },
     },
     {
       name: 'no-circular',
@@ -183,20 +186,9 @@ module.exports = {
       comment: 'One package reaches another through the entry points in its exports map.',
       severity: 'error',
       from: { path: '^packages/([^/]+)/' },
-      // Tests of what builds on the store share its cluster of several hosts, and the runtime's manual clock.
       to: {
         path: '^packages/',
-        pathNot: [
-          '^packages/$1/',
-          ...entryPoints,
-          '^packages/kv/test/support/cluster\\.ts$',
-          '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
-          // Stores test their hooks on the fixtures of the cluster layer.
-          '^packages/cluster/test/support/',
-          // Raft and Paxos share their simulation harnesses.
-          '^packages/sim/test/support/',
-          '^packages/runtime/test/support/manual-clock\\.ts$',
-        ],
+        pathNot: ['^packages/$1/', ...entryPoints],
       },
     },
     {
@@ -204,25 +196,15 @@ module.exports = {
       comment: 'Applications and integration tests use packages as anyone else would.',
       severity: 'error',
       from: {
-        path: '^(apps|tests)/',
+        path: '^(apps|tests)/(?!support/)',
         // One table holds the three client protocols to the same guards, and writes their frames by hand.
         pathNot: '/(?:support/served-protocols|capacity/connection-guards\\.long\\.test)\\.ts$',
       },
-      // The store's own suite is run again over every composition, and some tests move time and frames by hand or wait alike.
       to: {
         path: '^packages/',
         pathNot: [
           ...entryPoints,
-          '^packages/cluster/test/support/blocking\\.ts$',
           '^packages/log/src/client/connect-log\\.ts$',
-          '^packages/kv/test/contract/',
-          '^packages/kv-etcd/test/support/etcd\\.ts$',
-          '^packages/kv/test/support/(?:cluster|coordinator-steps|eventually|fleet|still-hosts|turns)\\.ts$',
-          '^packages/runtime/test/support/(?:manual-clock|wires|list-machine|scripted-storage|world)\\.ts$',
-          '^packages/(?:raft|paxos|runtime)/test/support/explorable\\.ts$',
-          '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
-          // All tests of a worker take their ports from one range, and mount small volumes alike.
-          '^packages/quorate/test/(?:free-port|volumes)\\.ts$',
           // The replay of the specifications compares stored votes and promises.
           '^packages/(?:raft|paxos)/src/state/hard-state\\.ts$',
           // The lab draws election timers, votes and the commands of log entries (ADR 37).
@@ -235,7 +217,7 @@ module.exports = {
           '^packages/quorate/web/design/',
           // The operator test runs the start path and topics on a simulated network and disk.
           '^packages/quorate/src/(?:host/plan|membership/(?:join|host-table|host-directory))\\.ts$',
-          '^packages/log/(?:src/host/create-log|test/support/(?:records|sim-files))\\.ts$',
+          '^packages/log/src/host/create-log\\.ts$',
           // Repairs of simulated files have no public entry.
           '^packages/storage-fs/src/repair/(?:cut|inspect|salvage)\\.ts$',
         ],
@@ -264,10 +246,17 @@ module.exports = {
       },
     },
     {
+      name: 'no-tests-of-other-packages',
+      comment: 'Move what the tests of several packages share to tests/support.',
+      severity: 'error',
+      from: { path: '^((?:packages|apps|tests)/[^/]+|examples|scripts)/' },
+      to: { path: '^(?:(?:packages|apps|tests)/[^/]+|examples|scripts)/test/', pathNot: '^$1/' },
+    },
+    {
       name: 'sources-import-no-tests',
       severity: 'error',
       from: { path: '^(packages|apps)/[^/]+/src/' },
-      to: { path: '/test/' },
+      to: { path: '/test/|^tests/support/' },
     },
     {
       name: 'resolvable',
@@ -279,7 +268,7 @@ module.exports = {
       name: 'packages-below-apps',
       severity: 'error',
       from: { path: '^packages/' },
-      to: { path: '^(apps|examples|tests|docs|scripts)/' },
+      to: { path: '^(apps|examples|tests|docs|scripts)/', pathNot: '^tests/support/' },
     },
   ],
   options: {

@@ -443,6 +443,9 @@ importers:
         specifier: 'catalog:'
         version: 12.11.1
     devDependencies:
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -677,6 +680,9 @@ importers:
       '@quorate/storage-memory':
         specifier: workspace:^
         version: link:../storage-memory
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../transport-memory
@@ -713,6 +719,9 @@ importers:
         specifier: workspace:^
         version: link:../kv
     devDependencies:
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -735,6 +744,9 @@ importers:
       '@keyv/test-suite':
         specifier: 'catalog:'
         version: 2.1.2(@types/node@20.19.43)(keyv@5.6.0)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -775,6 +787,9 @@ importers:
       '@quorate/storage-memory':
         specifier: workspace:^
         version: link:../storage-memory
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../transport-memory
@@ -818,6 +833,9 @@ importers:
       '@quorate/storage-memory':
         specifier: workspace:^
         version: link:../storage-memory
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../transport-memory
@@ -860,6 +878,9 @@ importers:
       '@quorate/storage-memory':
         specifier: workspace:^
         version: link:../storage-memory
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../transport-memory
@@ -885,6 +906,9 @@ importers:
       '@quorate/sim':
         specifier: workspace:^
         version: link:../sim
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
 
   packages/quorate:
     dependencies:
@@ -955,6 +979,9 @@ importers:
       '@quorate/storage-sqlite':
         specifier: workspace:^
         version: link:../storage-sqlite
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../transport-memory
@@ -1002,6 +1029,9 @@ importers:
       '@quorate/sim':
         specifier: workspace:^
         version: link:../sim
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
 
   packages/rate-limit:
     dependencies:
@@ -1012,6 +1042,9 @@ importers:
         specifier: workspace:^
         version: link:../kv
     devDependencies:
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/express':
         specifier: 'catalog:'
         version: 5.0.6
@@ -1120,6 +1153,9 @@ importers:
         specifier: workspace:^
         version: link:../core
     devDependencies:
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/lodash':
         specifier: 'catalog:'
         version: 4.17.28
@@ -1142,6 +1178,9 @@ importers:
       '@fastify/session':
         specifier: 'catalog:'
         version: 11.2.2
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/express':
         specifier: 'catalog:'
         version: 5.0.6
@@ -1188,6 +1227,9 @@ importers:
       '@quorate/storage-memory':
         specifier: workspace:^
         version: link:../storage-memory
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -1204,6 +1246,9 @@ importers:
       '@quorate/sim':
         specifier: workspace:^
         version: link:../sim
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -1217,6 +1262,9 @@ importers:
       '@quorate/conformance':
         specifier: workspace:^
         version: link:../conformance
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
 
   packages/storage-sqlite:
     dependencies:
@@ -1230,6 +1278,9 @@ importers:
       '@quorate/conformance':
         specifier: workspace:^
         version: link:../conformance
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/better-sqlite3':
         specifier: 'catalog:'
         version: 7.6.13
@@ -1265,6 +1316,9 @@ importers:
       '@quorate/conformance':
         specifier: workspace:^
         version: link:../conformance
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -1388,6 +1442,9 @@ importers:
       '@quorate/storage-sqlite':
         specifier: workspace:^
         version: link:../../packages/storage-sqlite
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../support
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../../packages/transport-memory
@@ -1445,6 +1502,12 @@ importers:
       '@quorate/sim':
         specifier: workspace:^
         version: link:../../packages/sim
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+
+  tests/support:
+    devDependencies:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

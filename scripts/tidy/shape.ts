@@ -80,7 +80,7 @@ function suiteOf(node: ts.Expression): string | undefined {
 /** A test that does not run says why in a comment, and none runs alone. */
 export const noSilentSkips: FileRule = syntaxRule(
   'no-silent-skips',
-  (path) => /\.(test|spec)\.[mc]?[jt]sx?$/.test(path) || /\/test\//.test(path),
+  (path) => /\.(test|spec)\.[mc]?[jt]sx?$/.test(path) || /\/test\/|^tests\/support\//.test(path),
   (node, file) => {
     if (!ts.isPropertyAccessExpression(node) || suiteOf(node.expression) === undefined) {
       return undefined

@@ -3,7 +3,7 @@
 import ts from 'typescript'
 import { isCode, isExplained, syntaxRule, type FileRule } from './rule.ts'
 
-const isTest = (path: string): boolean => isCode(path) && path.includes('/test/')
+const isTest = (path: string): boolean => isCode(path) && /\/test\/|^tests\/support\//.test(path)
 
 function isPlatformTimer(node: ts.Node): boolean {
   if (ts.isImportSpecifier(node)) return (node.propertyName ?? node.name).text === 'setTimeout'

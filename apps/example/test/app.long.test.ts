@@ -16,9 +16,9 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { chromium } from 'playwright-core'
+import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { CHROMIUM_TEST_FLAGS } from '../../../scripts/system/chromium-flags.mjs'
-import { hasSqlite } from '../../../packages/storage-sqlite/test/support/driver.ts'
 
 const PATIENT = { timeout: 60_000, interval: 100 }
 const BUILT = '../dist/main.js'

@@ -1,8 +1,8 @@
 // The list of jobs that a shard map and the reports of hosts give.
+import { mapOf, voters } from '@quorate/test-support/cluster/follower'
 import { expect, test } from 'vitest'
 import type { JobReport } from '../src/hosts/administration.ts'
 import { jobsOf } from '../src/sets/jobs.ts'
-import { mapOf, voters } from './support/follower.ts'
 
 const idle: JobReport = { applied: [], replicas: 4, rebuilding: 0, copied: [], stuck: [] }
 const move = { id: 7, to: ['a', 'b', 'd'], reason: 'why' }

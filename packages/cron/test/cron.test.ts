@@ -1,10 +1,10 @@
 // Several coordinators of one store, as many processes have them: asked directly, and by node-cron.
 import type { Kv } from '@quorate/kv'
 import { schedule } from 'node-cron'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { runCoordinator } from '../src/index.ts'
-import { testCluster } from '../../kv/test/support/cluster.ts'
-import type { TestCluster } from '../../kv/test/support/cluster.ts'
 
 /** So long that no test sees a lock end by itself. */
 const TTL_MS = 3_600_000

@@ -6,13 +6,13 @@ import { join } from 'node:path'
 import * as newest from 'node-cron'
 import type { ScheduledTask, TaskFn } from 'node-cron'
 import * as oldest from 'node-cron-oldest'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { Coordinator } from '../src/coordinator.ts'
 import { runCoordinator } from '../src/index.ts'
 import type { RunCoordinator } from '../src/index.ts'
 import { loadNodeCron } from '../src/library.ts'
-import { testCluster } from '../../kv/test/support/cluster.ts'
-import type { TestCluster } from '../../kv/test/support/cluster.ts'
 
 const HOUR = 3_600_000
 const logger = { info() {}, warn() {}, error() {}, debug() {} }

@@ -6,10 +6,10 @@ import { createCache } from 'cache-manager'
 import { Keyv } from 'keyv'
 import { Keyv as Keyv6 } from 'keyv-6'
 import { Keyv as OldestKeyv } from 'keyv-oldest'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { KeyvStore } from '../src/index.ts'
-import { testCluster } from '../../kv/test/support/cluster.ts'
-import type { TestCluster } from '../../kv/test/support/cluster.ts'
 
 let cluster: TestCluster
 let kv: Kv

@@ -3,9 +3,9 @@ import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite'
 import type { Kv } from '@quorate/kv'
 import { Keyv } from 'keyv'
 import * as vitest from 'vitest'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { KeyvStore } from '../src/index.ts'
-import { testCluster } from '../../kv/test/support/cluster.ts'
-import type { TestCluster } from '../../kv/test/support/cluster.ts'
 
 let cluster: TestCluster
 let kv: Kv

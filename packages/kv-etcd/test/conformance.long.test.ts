@@ -1,8 +1,8 @@
 // The published suite on a real etcd: the same checks as for the stores of hosts.
 import { kvConformance } from '@quorate/conformance/kv'
+import { hasEtcd, startEtcd } from '@quorate/test-support/system/etcd'
 import { describe, it } from 'vitest'
 import { connect } from '../src/index.ts'
-import { hasEtcd, startEtcd } from './support/etcd.ts'
 
 // Needs etcd.
 describe.skipIf(!hasEtcd())('on etcd', () => {

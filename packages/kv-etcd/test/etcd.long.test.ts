@@ -7,11 +7,11 @@ import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { hasEtcd, startEtcd } from '@quorate/test-support/system/etcd'
+import type { Etcd } from '@quorate/test-support/system/etcd'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { connect } from '../src/index.ts'
 import type { EtcdStore } from '../src/index.ts'
-import { hasEtcd, startEtcd } from './support/etcd.ts'
-import type { Etcd } from './support/etcd.ts'
 
 const HOUR = 3_600_000
 

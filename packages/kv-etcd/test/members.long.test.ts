@@ -3,10 +3,10 @@ import { generateKeyPairSync } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { hasEtcd, startEtcd } from '@quorate/test-support/system/etcd'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../src/index.ts'
 import { selfSigned } from './support/certificate.ts'
-import { hasEtcd, startEtcd } from './support/etcd.ts'
 
 // Needs etcd.
 test.skipIf(!hasEtcd())('calls and watches go on where members die', { tags: 'soak' }, async () => {

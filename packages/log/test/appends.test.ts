@@ -2,6 +2,7 @@
 import { getEventListeners } from 'node:events'
 import { setImmediate as turn } from 'node:timers/promises'
 import { createRandom, silentLogger, systemClock } from '@quorate/core'
+import { text } from '@quorate/test-support/log/records'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { LogCalls } from '../src/client/log-calls.ts'
 import { LogClient } from '../src/client/log-client.ts'
@@ -9,7 +10,6 @@ import type { AppendOptions } from '../src/index.ts'
 import { recordsOf } from '../src/wire/batch.ts'
 import { pack } from '../src/wire/message.ts'
 import { readRequest } from '../src/wire/requests.ts'
-import { text } from './support/records.ts'
 
 function setUp(partitions = 1) {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })

@@ -1,8 +1,8 @@
 // The topics section of a backup: what a restore keeps, and what clients see of an interrupted one.
+import { all, text } from '@quorate/test-support/log/records'
 import { expect, it } from 'vitest'
 import type { BackupSection, SectionSummary } from '@quorate/cluster'
 import type { Log } from '../src/index.ts'
-import { all, text } from './support/records.ts'
 import type { World } from './support/sim-log.ts'
 import { simulated } from './support/sim-log.ts'
 

@@ -1,10 +1,10 @@
 // Producers and consumers while hosts crash, lose power and are cut off. LOG_SEED and LOG_SEEDS choose other runs.
+import { all, text, values } from '@quorate/test-support/log/records'
 import { describe, expect, it } from 'vitest'
 import type { Random } from '@quorate/core'
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Fault } from '@quorate/sim'
 import type { Position, StoredRecord } from '../src/index.ts'
-import { all, text, values } from './support/records.ts'
 import type { World } from './support/sim-log.ts'
 import { simulated } from './support/sim-log.ts'
 

@@ -1,9 +1,9 @@
 // The failure of one host's disk ends no call and no consumer while a majority works.
+import { text, values } from '@quorate/test-support/log/records'
 import { describe, expect, it, vi } from 'vitest'
 import type { Replica } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
-import { text, values } from './support/records.ts'
 import type { World } from './support/sim-log.ts'
 import { simulated } from './support/sim-log.ts'
 

@@ -1,7 +1,7 @@
 // Consumer groups: sharing of partitions, members that stall or fail, and offsets.
+import { all, text } from '@quorate/test-support/log/records'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { BatchContext, BatchHandler, ResetGroupOptions } from '../src/index.ts'
-import { all, text } from './support/records.ts'
 import { simulated } from './support/sim-log.ts'
 
 const one = { hosts: ['a'] }

@@ -1,4 +1,6 @@
 // The state machine of a partition by itself: a crash at every step on the disk, its format, and its limits.
+import { all, text } from '@quorate/test-support/log/records'
+import { simFiles } from '@quorate/test-support/log/sim-files'
 import { describe, expect, it } from 'vitest'
 import type { Command } from '@quorate/core'
 import { ByteWriter, createRandom, encodeUtf8 } from '@quorate/core'
@@ -15,8 +17,6 @@ import { SegmentFiles } from '../src/disk/segments.ts'
 import { Roster } from '../src/replica/roster.ts'
 import { blocksOf, makeBatch, makeBlock, recordsOf, writeRecord } from '../src/wire/batch.ts'
 import { concat, pack, unpackReply } from '../src/wire/message.ts'
-import { all, text } from './support/records.ts'
-import { simFiles } from './support/sim-files.ts'
 
 const { signal } = new AbortController()
 const address = { topic: 1, partition: 0 }

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { values } from '@quorate/test-support/log/records'
 import { expect, it, onTestFinished } from 'vitest'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
@@ -10,7 +11,6 @@ import { memoryNetwork } from '@quorate/transport-memory'
 import { fail } from '../src/disk/node-files.ts'
 import type { LogOptions } from '../src/index.ts'
 import { createLog } from '../src/index.ts'
-import { values } from './support/records.ts'
 
 async function newHost(cluster = 'one') {
   const host = await createHost({

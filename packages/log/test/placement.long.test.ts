@@ -1,6 +1,6 @@
 // Topics in a cluster: they grow, move and heal with its hosts, and migrate into it from fixed hosts.
+import { values } from '@quorate/test-support/log/records'
 import { describe, expect, it } from 'vitest'
-import { values } from './support/records.ts'
 import type { World } from './support/sim-log.ts'
 import { simulated } from './support/sim-log.ts'
 

@@ -7,12 +7,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { text, values } from '@quorate/test-support/log/records'
 import { expect, it, onTestFinished } from 'vitest'
 import type { ClientDialer } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { connectLog } from '../src/index.ts'
-import { text, values } from './support/records.ts'
 
 const hosts = ['a', 'b', 'c']
 const patient = { timeoutMs: 120_000 }

@@ -1,6 +1,8 @@
 // The eviction of idle named producers: retries, limits, earlier releases and backups.
 import { Readable } from 'node:stream'
 import { crashFs } from '@quorate/sim'
+import { all } from '@quorate/test-support/log/records'
+import { simFiles } from '@quorate/test-support/log/sim-files'
 import { expect, it } from 'vitest'
 import { topicSettings } from '../src/checks.ts'
 import { loadDocument } from '../src/disk/files.ts'
@@ -10,8 +12,6 @@ import { PartitionState } from '../src/disk/partition-state.ts'
 import { contentOf } from '../src/wire/batch.ts'
 import { EMPTY, pack, unpack } from '../src/wire/message.ts'
 import { readRequest } from '../src/wire/requests.ts'
-import { all } from './support/records.ts'
-import { simFiles } from './support/sim-files.ts'
 import { simulated } from './support/sim-log.ts'
 
 const MAX = 4_096

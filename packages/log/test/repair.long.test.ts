@@ -1,6 +1,6 @@
 // A replica with damaged records steps down and is fetched again, while the other replicas serve.
+import { values } from '@quorate/test-support/log/records'
 import { describe, expect, it } from 'vitest'
-import { values } from './support/records.ts'
 import type { World } from './support/sim-log.ts'
 import { simulated } from './support/sim-log.ts'
 

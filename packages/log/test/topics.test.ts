@@ -1,10 +1,10 @@
 // Topics, appends, reads, retention and compaction, through a remote client of simulated hosts.
+import { all, text, values } from '@quorate/test-support/log/records'
 import { describe, expect, it, vi } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { Condition } from '../src/tasks.ts'
 import { numbered, pack, unpackReply } from '../src/wire/message.ts'
 import { POLL_MS } from '../src/wire/requests.ts'
-import { all, text, values } from './support/records.ts'
 import { simulated } from './support/sim-log.ts'
 
 const one = { hosts: ['a'] }

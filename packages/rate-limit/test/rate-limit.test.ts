@@ -8,10 +8,10 @@ import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import type { Options } from 'express-rate-limit'
 import { rateLimit as oldestRateLimit } from 'express-rate-limit-oldest'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { rateLimitStore } from '../src/index.ts'
-import { testCluster } from '../../kv/test/support/cluster.ts'
-import type { TestCluster } from '../../kv/test/support/cluster.ts'
 
 let cluster: TestCluster
 let kv: Kv

@@ -2,11 +2,11 @@
 import { sharedState } from '@quorate/core/internal'
 import { tracedStore } from '@quorate/kv'
 import type { Kv, KvStore } from '@quorate/kv'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { rateLimitStore } from '../src/index.ts'
 import type { RateLimitStore } from '../src/index.ts'
-import { testCluster } from '../../kv/test/support/cluster.ts'
-import type { TestCluster } from '../../kv/test/support/cluster.ts'
 
 const HOUR = 3_600_000
 const span = { setAttribute() {}, setStatus() {}, end() {} }

@@ -10,12 +10,12 @@ import type { Kv } from '@quorate/kv'
 import express from 'express'
 import session from 'express-session'
 import fastify from 'fastify'
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { describe, expect, it } from 'vitest'
 import { SessionStore as FastifyStore } from '../src/fastify.ts'
 import { SessionStore } from '../src/index.ts'
 import { Browser, gate } from './support/browser.ts'
 import type { Gate } from './support/browser.ts'
-import { testCluster } from '../../kv/test/support/cluster.ts'
 
 declare module 'express-session' {
   interface SessionData {

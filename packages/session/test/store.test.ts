@@ -5,11 +5,11 @@ import { kvLimits } from '@quorate/kv'
 import type { Kv } from '@quorate/kv'
 import { Cookie } from 'express-session'
 import type { SessionData } from 'express-session'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { SessionStore as FastifyStore } from '../src/fastify.ts'
 import { SessionStore } from '../src/index.ts'
-import { testCluster } from '../../kv/test/support/cluster.ts'
-import type { TestCluster } from '../../kv/test/support/cluster.ts'
 
 const HOUR = 3_600_000
 

@@ -2,11 +2,17 @@
 import { readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { QuorateError, crc32c, encodeUtf8 } from '@quorate/core'
+import {
+  RAFT,
+  entry,
+  opened,
+  snapshotLength,
+  writeSnapshot,
+} from '@quorate/test-support/storage/samples'
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { snapshotFiles } from '../src/files.ts'
 import { backendStorage } from '../src/index.ts'
 import { MemoryDatabase } from './support/memory-database.ts'
-import { RAFT, entry, opened, snapshotLength, writeSnapshot } from './support/samples.ts'
 
 let database: MemoryDatabase
 const files = (): string[] =>

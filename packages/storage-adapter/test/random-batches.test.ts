@@ -3,9 +3,9 @@ import { setImmediate } from 'node:timers/promises'
 import type { Entry, LogStorage, Random } from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
+import { RAFT, entry, opened, writeSnapshot } from '@quorate/test-support/storage/samples'
 import { expect, it, onTestFinished } from 'vitest'
 import { MemoryDatabase } from './support/memory-database.ts'
-import { RAFT, entry, opened, writeSnapshot } from './support/samples.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 

@@ -1,38 +1,24 @@
 // The options and the disk: how long a sync takes, when the disk is full, what each fault does, and what stays on it.
 import { getEventListeners } from 'node:events'
 import { createRandom, membershipOf, noMetrics, silentLogger } from '@quorate/core'
-import type { Clock, Entry, LogStorage, SnapshotMeta, WriteBatch } from '@quorate/core'
+import type { Entry, LogStorage, SnapshotMeta, WriteBatch } from '@quorate/core'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import type { MemoryDisk, MemoryStorageOptions } from '@quorate/storage-memory'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 
 const ALGORITHM = { name: 'raft', format: 1 }
 const POSITION = { index: 1, epoch: 1, membership: membershipOf({ voters: ['a'] }) }
 
-/** A clock whose timers run when the test says so. */
-class HandClock implements Clock {
-  readonly timers = new Map<() => void, number>()
-  now = (): number => 0
-  wallNow = (): number => 0
-  defer = (callback: () => void): void => queueMicrotask(callback)
-
-  setTimer(delayMs: number, callback: () => void): { cancel(): void } {
-    this.timers.set(callback, delayMs)
-    return { cancel: () => void this.timers.delete(callback) }
-  }
-
-  /** Runs the timers that are set; returns their delays. */
-  async fire(): Promise<number[]> {
-    const due = [...this.timers]
-    this.timers.clear()
-    for (const [callback] of due) callback()
-    await new Promise((resolve) => setImmediate(resolve))
-    return due.map(([, delayMs]) => delayMs)
-  }
+/** Fires the pending timers, lets promises settle, and returns the timers' delays. */
+async function fire(clock: ManualClock): Promise<number[]> {
+  const delays = clock.fire()
+  await new Promise((resolve) => setImmediate(resolve))
+  return delays
 }
 
 async function opened(options: MemoryStorageOptions = {}, host = 'a') {
-  const clock = new HandClock()
+  const clock = new ManualClock()
   const storage = memoryStorage(options)
   await storage.open({ cluster: 'c', host, clock, logger: silentLogger, metrics: noMetrics })
   return { storage, clock, disk: storage.disk, log: storage.group('g', ALGORITHM) }
@@ -78,20 +64,20 @@ describe('syncMs', () => {
     const done: number[] = []
     for (const index of [1, 2, 3]) void append(log, index).then(() => done.push(index))
     expect(disk.usedBytes).toBe(0)
-    expect([await clock.fire(), done]).toEqual([[7], [1]])
-    expect([await clock.fire(), done]).toEqual([[3], [1, 2, 3]])
-    expect(await clock.fire()).toEqual([])
+    expect([await fire(clock), done]).toEqual([[7], [1]])
+    expect([await fire(clock), done]).toEqual([[3], [1, 2, 3]])
+    expect(await fire(clock)).toEqual([])
   })
 
   it('delays a snapshot and a drop too, which a crash then undoes', async () => {
     const { storage, log, clock, disk } = await opened({ syncMs: () => 1 })
-    await Promise.all([append(log, 1), clock.fire()])
+    await Promise.all([append(log, 1), fire(clock)])
     await log.close()
     void storage.drop('g')
     void snapshotAt(storage.group('h', ALGORITHM), 1)
     await new Promise((resolve) => setImmediate(resolve))
     disk.crash()
-    expect([disk.usedBytes, clock.timers.size, await lastIndexOn(disk)]).toEqual([10, 0, 1])
+    expect([disk.usedBytes, clock.pending, await lastIndexOn(disk)]).toEqual([10, 0, 1])
   })
 })
 
@@ -112,10 +98,10 @@ describe('capacityBytes', () => {
     const other = storage.group('h', ALGORITHM)
     const writes = [append(log, 1, 95), append(other, 1, 6)].map(outcome)
     const wasLow = storage.spaceLow
-    await clock.fire()
+    await fire(clock)
     writes.push(outcome(append(log, 2, 5)))
-    await clock.fire()
-    await clock.fire()
+    await fire(clock)
+    await fire(clock)
     expect([wasLow, await Promise.all(writes)]).toEqual([true, ['ok', 'NO_SPACE', 'ok']])
   })
 
@@ -396,7 +382,7 @@ describe('a close', () => {
     if (when === 'before') controller.abort()
     void storage.close({ signal: controller.signal })
     controller.abort()
-    expect(await clock.fire()).toEqual([])
+    expect(await fire(clock)).toEqual([])
     expect(await Promise.all(written)).toEqual(['ABORTED', 'ABORTED'])
     expect([storage.status, await lastIndexOn(disk)]).toEqual(['closed', 0])
   })
@@ -408,7 +394,7 @@ describe('a close', () => {
     void storage.close({ signal })
     await new Promise((resolve) => setImmediate(resolve))
     expect([storage.status, disk.inUse]).toEqual(['closing', true])
-    await clock.fire()
+    await fire(clock)
     expect([storage.status, disk.inUse]).toEqual(['closed', false])
     expect(getEventListeners(signal, 'abort')).toEqual([])
   })

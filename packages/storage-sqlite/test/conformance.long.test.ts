@@ -8,11 +8,11 @@ import type { HostStorage } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 import { backendStorage } from '@quorate/storage-adapter'
 import { snapshotFiles } from '@quorate/storage-adapter/files'
+import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { describe, it } from 'vitest'
 import type { Database } from '../src/driver.ts'
 import { loadDriver } from '../src/driver.ts'
 import { SqliteBackend } from '../src/sqlite-backend.ts'
-import { hasSqlite } from './support/driver.ts'
 
 /** The statements that cause and heal each fault. */
 const FAULTS = {

@@ -11,11 +11,11 @@ import {
 import { isBuiltin } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { RAFT, entry, opened } from '@quorate/test-support/storage/samples'
+import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import { RAFT, entry, opened } from '../../storage-adapter/test/support/samples.ts'
 import { loadDriver } from '../src/driver.ts'
 import { sqliteDriver, sqliteStorage } from '../src/index.ts'
-import { hasSqlite } from './support/driver.ts'
 
 let directory: string
 let file: string

@@ -1,10 +1,11 @@
 // Callbacks of a program that throw, answer in another way than their type says, or close their owner.
 import type { PeerCertificate } from 'node:tls'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { webSocketDialer, webSocketListener, webSockets } from '../src/index.ts'
 import { authority } from './certificates.ts'
 import { upgraded } from './raw.ts'
-import { Caller, closeHosts, context, host, Log, ManualClock } from './rig.ts'
+import { Caller, closeHosts, context, host, Log } from './rig.ts'
 
 afterEach(closeHosts)
 
@@ -45,7 +46,7 @@ test.each<[string, () => unknown, string]>([
 })
 
 test('a listener that is closed when a check ends a connection leaves no timer', async () => {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const listener = webSocketListener()
   await listener.start(context('a', { clock }), () => ({
     onFrame() {},
@@ -55,11 +56,11 @@ test('a listener that is closed when a check ends a connection leaves no timer',
   while (listener.status === 'open') clock.advance(10_000)
   await listener.close()
   socket.destroy()
-  expect(clock.timers).toBe(0)
+  expect(clock.pending).toBe(0)
 })
 
 test('a transport that is closed when a check ends a connection leaves no timer', async () => {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const a = webSockets({ listen: 0, peers: { b: '' } })
   const states = new Log()
   await a.start(context('a', { clock }), {
@@ -73,5 +74,5 @@ test('a transport that is closed when a check ends a connection leaves no timer'
   await states.until('reachable')
   while (a.status === 'open') clock.advance(3_000)
   await a.close()
-  expect(clock.timers).toBe(0)
+  expect(clock.pending).toBe(0)
 })

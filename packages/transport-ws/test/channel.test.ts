@@ -1,6 +1,7 @@
 // A peer that has proven who it is and then misbehaves: with malformed messages, with silence,
 // with floods. Its connection ends, or its frames are bounded, and other peers go on.
 import { resolveLimits } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { Channel } from '../src/channel.ts'
 import { drawInstance, Handshake } from '../src/handshake.ts'
@@ -15,16 +16,7 @@ import {
   type Hello,
 } from '../src/wire.ts'
 import { frame, type RawSocket, upgraded } from './raw.ts'
-import {
-  bytes,
-  closeHosts,
-  cluster,
-  context,
-  host,
-  ManualClock,
-  text,
-  type TestHost,
-} from './rig.ts'
+import { bytes, closeHosts, cluster, context, host, text, type TestHost } from './rig.ts'
 
 afterEach(closeHosts)
 
@@ -95,7 +87,7 @@ describe('a message that no host writes ends the connection:', () => {
 })
 
 test('a peer that falls silent is given up after three checks, and not before', async () => {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const a = await host('a', { peers: { b: '' } }, { clock })
   const b = await peer(a, 'b')
   clock.advance(3_000)
@@ -117,7 +109,7 @@ const limits = resolveLimits({
 })
 
 test('a peer that does not read costs its own queue, is given up, and slows no other', async () => {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const a = await host('a', { peers: { b: '', c: '' } }, { clock, limits })
   const b = await peer(a, 'b')
   b.socket.pause()
@@ -238,7 +230,7 @@ test('a handler that closes the transport hears nothing more of the same message
 })
 
 test('a peer that dials again is refused while its connection stands, which is checked at once', async () => {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const b = await host('b', { peers: { a: '' } })
   const hellos = vi.spyOn(Handshake.prototype, 'receive')
   const a = await host('a', { peers: { b: b.url } }, { clock })

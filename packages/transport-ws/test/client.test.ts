@@ -1,10 +1,11 @@
 // Clients over WebSocket: both ends, in Node and through the platform's own WebSocket.
 import { isQuorateError, type ClientDialer, type Connection } from '@quorate/core'
 import { WebSocket } from 'ws'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { webSocketDialer as browserDialer } from '../src/browser.ts'
 import { webSocketDialer, webSocketListener, type WebSocketListener } from '../src/index.ts'
-import { bytes, Caller, context, ManualClock } from './rig.ts'
+import { bytes, Caller, context } from './rig.ts'
 
 const servers: Caller[] = []
 let listener: WebSocketListener
@@ -190,7 +191,7 @@ describe('a page that sends faster than its line takes it', () => {
   ): Promise<{ clock: ManualClock; connection: Connection }> => {
     const kept = platform.WebSocket
     platform.WebSocket = SlowSocket
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const connection = await browserDialer({ clock }).dial('ws://127.0.0.1', new Caller())
     platform.WebSocket = kept
     for (let count = 0; count < frames; count++) {
@@ -211,7 +212,7 @@ describe('a page that sends faster than its line takes it', () => {
       await Promise.resolve()
     }
     expect(socket.sentBytes).toBeGreaterThan(3_000_000)
-    expect(clock.timers).toBe(0)
+    expect(clock.pending).toBe(0)
   })
 
   test('sends a frame that comes while the socket is still full of an earlier one', async () => {
@@ -232,7 +233,7 @@ describe('a page that sends faster than its line takes it', () => {
     // A socket that was closed keeps what it had buffered.
     SlowSocket.last.onclose?.({ code: 1006, reason: '' })
     clock.advance(10)
-    expect(clock.timers).toBe(0)
+    expect(clock.pending).toBe(0)
   })
 })
 

@@ -1,10 +1,11 @@
 // Limits on connections count those that are open: each one that ends frees its place.
 import { once } from 'node:events'
 import { Socket } from 'node:net'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { webSocketListener } from '../src/index.ts'
 import { raw, upgradeRequest } from './raw.ts'
-import { Caller, context, ManualClock } from './rig.ts'
+import { Caller, context } from './rig.ts'
 
 /** A socket whose upgrade was answered; `undefined` if it was closed instead. */
 async function admitted(port: number): Promise<Socket | undefined> {
@@ -17,7 +18,7 @@ async function admitted(port: number): Promise<Socket | undefined> {
 test.each(['connectionsMax', 'connectionsPerAddressMax'])(
   '%s admits as many again as have left',
   async (limit) => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const callers: Caller[] = []
     const listener = webSocketListener({ port: 0, [limit]: 3 })
     await listener.start(context('a', { clock }), () => {
@@ -47,7 +48,7 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
 test.skipIf(process.platform !== 'linux')(
   'connections from one port to two addresses each have their own deadline',
   async () => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const listener = webSocketListener({ port: 0, host: '0.0.0.0' })
     await listener.start(context('a', { clock }), () => new Caller())
     const from = { port: listener.port!, localAddress: '127.0.0.1' }
@@ -79,7 +80,7 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
       authenticate: () => identities.shift(),
       userOf: (identity) => identity.slice(0, 3),
     })
-    await listener.start(context('a', { clock: new ManualClock() }), () => new Caller())
+    await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => new Caller())
     const clients: Awaited<ReturnType<typeof raw>>[] = []
     try {
       while (identities.length > 0) {
@@ -101,7 +102,7 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
 
 test('above the connection limit, the oldest silent socket gives way to a new one', async () => {
   const listener = webSocketListener({ port: 0, connectionsMax: 1, authenticate: () => undefined })
-  await listener.start(context('a', { clock: new ManualClock() }), () => new Caller())
+  await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => new Caller())
   try {
     const clients: Awaited<ReturnType<typeof raw>>[] = []
     while (clients.length < 66) clients.push(await raw(listener.port!))

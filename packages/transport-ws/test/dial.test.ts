@@ -2,10 +2,11 @@
 import dns from 'node:dns'
 import { once } from 'node:events'
 import net, { createServer, type AddressInfo } from 'node:net'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { dial } from '../src/dial.ts'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'
-import { Caller, closeHosts, context, host, ManualClock } from './rig.ts'
+import { Caller, closeHosts, context, host } from './rig.ts'
 
 const TIMEOUT_MS = 5_000
 
@@ -24,7 +25,7 @@ function holdLookups(): () => void {
 
 function dialing(url: string) {
   const answer = holdLookups()
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const outcomes: string[] = []
   const ws = dial({
     url,
@@ -45,7 +46,7 @@ test('a dial opens after a lookup that takes longer than its time limit', async 
   expect(outcomes).toEqual([])
   answer()
   await once(ws, 'open')
-  expect([outcomes, clock.timers]).toEqual([['open'], 0])
+  expect([outcomes, clock.pending]).toEqual([['open'], 0])
 })
 
 test.each(['127.0.0.1', 'peer.test'])('a dial of %s fails at a silent server', async (name) => {
@@ -67,12 +68,12 @@ test('a dial that is given up during its lookup leaves no timer', async () => {
   await new Promise((resolve) => ws.once('close', resolve))
   answer()
   await new Promise((resolve) => setImmediate(resolve))
-  expect([outcomes.length, clock.timers]).toEqual([1, 0])
+  expect([outcomes.length, clock.pending]).toEqual([1, 0])
 })
 
 /** Host `a`, whose dial of `b` waits for the lookup of its name. */
 async function lookingUp() {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const a = await host('a', {}, { clock })
   const b = await host('b', { peers: { a: '' } }, { clock })
   const answer = holdLookups()
@@ -111,7 +112,7 @@ function addressLimits(): () => (number | undefined)[] {
 }
 
 test('every second dial gives each address of a name a round trip of a second', async () => {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const a = await host('a', { backoff: { maxMs: 100 } }, { clock })
   // It does not know `a`, and so refuses every dial.
   const b = await host('b', {}, { clock })
@@ -130,7 +131,7 @@ test('every second dial of a client does so too, while they fail', async () => {
   const { transport } = await host('b')
   const answer = holdLookups()
   const limits = addressLimits()
-  const dialer = webSocketDialer({ clock: new ManualClock() })
+  const dialer = webSocketDialer({ clock: new ManualClock(setImmediate) })
   for (let dials = 0; dials < 4; dials++) {
     const dialed = dialer.dial(`ws://peer.test:${transport.port}/nothing`, new Caller())
     answer()
@@ -142,7 +143,7 @@ test('every second dial of a client does so too, while they fail', async () => {
 /** A client that dials; `outcome` is `'open'` or its error. */
 function calling(url: string, timeoutMs?: number) {
   const answer = holdLookups()
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const stop = new AbortController()
   const outcome = webSocketDialer({ clock, timeoutMs })
     .dial(url, new Caller(), { signal: stop.signal })
@@ -194,7 +195,7 @@ test('a client that is aborted during its lookup leaves no timer', async () => {
   expect(await outcome).toMatchObject({ code: 'ABORTED' })
   answer()
   await new Promise((resolve) => setImmediate(resolve))
-  expect(clock.timers).toBe(0)
+  expect(clock.pending).toBe(0)
 })
 
 test.each([undefined, 300])(
@@ -202,7 +203,7 @@ test.each([undefined, 300])(
   async (timeoutMs) => {
     const url = await namedListener()
     const answer = holdLookups()
-    const dialer = webSocketDialer({ clock: new ManualClock(), timeoutMs })
+    const dialer = webSocketDialer({ clock: new ManualClock(setImmediate), timeoutMs })
     const stop = new AbortController()
     const abandoned = dialer.dial(url, new Caller(), { signal: stop.signal })
     stop.abort()

@@ -1,14 +1,15 @@
 // What a listener counts as the memory of a client does not grow while the client holds nothing.
 import { fairPool } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { webSocketListener } from '../src/index.ts'
 import { frame, upgraded } from './raw.ts'
-import { Caller, context, ManualClock } from './rig.ts'
+import { Caller, context } from './rig.ts'
 
 test('pings after a message in parts count for nothing', async () => {
   const caller = new Caller()
   const listener = webSocketListener({ port: 0, waitingBytesMax: 10_000 })
-  await listener.start(context('a', { clock: new ManualClock() }), () => caller)
+  await listener.start(context('a', { clock: new ManualClock(setImmediate) }), () => caller)
   const { socket, closed } = await upgraded(listener.port!)
   try {
     socket.write(
@@ -27,7 +28,7 @@ test('pings after a message in parts count for nothing', async () => {
 })
 
 test("a client that does not read is dropped at the host's response budget", async () => {
-  const [caller, clock] = [new Caller(), new ManualClock()]
+  const [caller, clock] = [new Caller(), new ManualClock(setImmediate)]
   const responses = fairPool(1_000_000, clock)
   const listener = webSocketListener({ port: 0 })
   await listener.start({ ...context('a', { clock }), responses }, (connection) => {

@@ -3,11 +3,12 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import type { TransportContext } from '@quorate/core'
 import { WebSocket, WebSocketServer } from 'ws'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { drawInstance, Handshake } from '../src/handshake.ts'
 import { sharedKeys, TAG_BYTES } from '../src/secret.ts'
 import { kind, SEALED } from '../src/wire.ts'
-import { bytes, closeHosts, context, host, ManualClock, type TestHost } from './rig.ts'
+import { bytes, closeHosts, context, host, type TestHost } from './rig.ts'
 
 afterEach(closeHosts)
 
@@ -138,7 +139,7 @@ async function begin(
 
 /** No handshake and no connection of this host ends by time. */
 const patient = (): Promise<TestHost> =>
-  host('a', { peers: { b: '' } }, { clock: new ManualClock() })
+  host('a', { peers: { b: '' } }, { clock: new ManualClock(setImmediate) })
 
 /** Starts `b` on its second storage, and tells whether `a` accepts it. */
 async function acceptsSecond(a: TestHost): Promise<boolean> {
@@ -204,7 +205,7 @@ async function dialing(
   const server = new WebSocketServer({ port: 0, host: '127.0.0.1' })
   onTestFinished(() => server.close())
   await once(server, 'listening')
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}`
   const dialer = await host(id, { peers: { b: url } }, { clock })
   clock.advance(300)

@@ -1,11 +1,11 @@
 // Reconnecting without sockets: when a host dials, how long it waits, and which of two
 // connections stays.
 import { createRandom } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
 import { Backoff } from '../src/backoff.ts'
 import type { Channel } from '../src/channel.ts'
 import { Link } from '../src/link.ts'
-import { ManualClock } from './rig.ts'
 
 const instance = new Uint8Array(8)
 
@@ -21,7 +21,7 @@ function channel(dialedBy: 'us' | 'them', of = instance): Channel & { ends: stri
 }
 
 function rig(host: string, peer: string, seed = 1) {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const dials: number[] = []
   const news: string[] = []
   const link = new Link(peer, 'ws://peer', {
@@ -167,7 +167,7 @@ test('a peer without an address is never dialed, and a removed one no more', () 
   link.dialed()
   link.remove('gone')
   clock.advance(60_000)
-  expect([dials.length, clock.timers]).toEqual([1, 0])
+  expect([dials.length, clock.pending]).toEqual([1, 0])
 })
 
 test('a peer is dialed however often its address is set', () => {
@@ -191,7 +191,7 @@ test('a peer that loses its address before an attempt is not dialed', () => {
 describe('after attempts that failed', () => {
   /** A link whose next wait is at its bound of ten seconds. */
   function tired(host: string, peer: string) {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const dials: number[] = []
     const random = { ...createRandom(1), fraction: () => 1, fork: () => random }
     const dial = (): void => void dials.push(clock.now())
@@ -221,7 +221,7 @@ describe('after attempts that failed', () => {
     const each = channel('them')
     clock.advance(50)
     link.adopt(each)
-    expect(clock.timers).toBe(0)
+    expect(clock.pending).toBe(0)
     clock.advance(lastedMs)
     link.lost(each)
     expect(nextWait()).toBe(expected)

@@ -2,11 +2,12 @@
 // over which a single message takes longer than a silent peer is given.
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { defaultLimits } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'
 import { Liveness } from '../src/liveness.ts'
-import { Caller, closeHosts, context, host, ManualClock } from './rig.ts'
+import { Caller, closeHosts, context, host } from './rig.ts'
 
 function watched(frameBytesMax = defaultLimits.frameBytesMax) {
   const socket = { bytesRead: 0, bytesWritten: 0, writableLength: 0, writableNeedDrain: false }
@@ -147,7 +148,7 @@ describe('over a line of 1 Mbit/s a message of 8 MB', () => {
   }
 
   test('reaches a host, and its connection stays', async () => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const b = await host('b', { peers: { a: '' } })
     const line = await lineTo(b.transport.port!, 'there')
     const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { clock })
@@ -162,7 +163,7 @@ describe('over a line of 1 Mbit/s a message of 8 MB', () => {
   })
 
   test('reaches a client, and its connection stays', async () => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const server = new Caller()
     const listener = webSocketListener({
       port: 0,
@@ -191,9 +192,9 @@ describe('over a line of 230 kbit/s the connection to a host stays', () => {
 
   /** Sends the frames, lets the line carry half a minute's worth, and returns the sender's events. */
   const eventsOf = async (frames: Uint8Array[], receiverChecks: boolean): Promise<string[]> => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const limits = { ...defaultLimits, frameBytesMax: 33_554_432 }
-    const ofReceiver = { limits, clock: receiverChecks ? clock : new ManualClock() }
+    const ofReceiver = { limits, clock: receiverChecks ? clock : new ManualClock(setImmediate) }
     const b = await host('b', { peers: { a: '' } }, ofReceiver)
     const line = await lineTo(b.transport.port!, 'there')
     const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { limits, clock })
@@ -233,7 +234,7 @@ describe.each(['there', 'back'] as const)('while a large frame waits on the way 
   afterEach(closeHosts)
 
   test('a host receives any amount, and the frame arrives', async () => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const b = await host('b', { peers: { a: '' } }, { clock })
     const line = await lineTo(b.transport.port!, slow)
     const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { clock })
@@ -254,7 +255,7 @@ describe.each(['there', 'back'] as const)('while a large frame waits on the way 
   })
 
   test('an end of a client connection receives any amount, and the frame arrives', async () => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const [server, client] = [new Caller(), new Caller()]
     const queueBytesMax = 32_000_000
     const listener = webSocketListener({ port: 0, queueBytesMax })

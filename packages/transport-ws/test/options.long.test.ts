@@ -3,6 +3,7 @@ import { getEventListeners, once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { Server as TcpServer, Socket, type AddressInfo } from 'node:net'
 import { createRandom, noMetrics, resolveLimits, type Metrics } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { WebSocket, WebSocketServer } from 'ws'
 import { webSocketDialer as browserDialer } from '../src/browser.ts'
@@ -11,7 +12,6 @@ import type { WebSocketListenerOptions, WebSocketsOptions } from '../src/index.t
 import { authority } from './certificates.ts'
 import { raw, upgraded, upgradeRequest } from './raw.ts'
 import { bytes, Caller, closeHosts, context, host, Inbox, Log, loggerTo } from './rig.ts'
-import { ManualClock } from './rig.ts'
 
 const invalid = expect.objectContaining({ code: 'INVALID_OPTIONS' }) as Error
 const atOnce = { signal: AbortSignal.abort() }
@@ -37,7 +37,7 @@ async function serve(server: Server = createServer()): Promise<{ server: Server;
 }
 
 async function listen(options: WebSocketListenerOptions = {}, limits = resolveLimits()) {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const log = new Log()
   const caller = new Caller()
   const listener = webSocketListener(options)
@@ -157,7 +157,7 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
       const { listener, clock, log } = await listen({ ...where, ...more })
       return { part: listener, clock, log }
     }
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const { transport, log } = await host('a', { listen: where, ...more }, { clock })
     cleanups.push(() => transport.close(atOnce))
     return { part: transport, clock, log }
@@ -224,7 +224,7 @@ describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {
     const { closed } = await raw(part.port!)
     await clock.until(2)
     await Promise.all([part[Symbol.asyncDispose](), closed])
-    expect([part.status, part.port, clock.timers]).toEqual(['closed', undefined, 0])
+    expect([part.status, part.port, clock.pending]).toEqual(['closed', undefined, 0])
   })
 })
 
@@ -233,7 +233,7 @@ describe('a transport', () => {
     [undefined, 3_000],
     [500, 500],
   ])('with checkIntervalMs %s checks every %i ms', async (checkIntervalMs, ms) => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const b = await host('b', { peers: { a: '' } })
     const a = await host('a', { peers: { b: b.url }, checkIntervalMs }, { clock })
     clock.advance(0)
@@ -249,7 +249,7 @@ describe('a transport', () => {
     [undefined, [100, 200, 400, 800, 1_600, 3_200, 6_400, 10_000]],
     [{ baseMs: 30, maxMs: 100 }, [30, 60, 100, 100]],
   ])('with backoff %j waits at most %j ms', async (backoff, expected) => {
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const { url } = await serve(createServer((_, response) => void response.writeHead(500).end()))
     const random = { ...createRandom(1), fraction: () => 1, fork: () => random }
     const options = { peers: { b: url }, backoff, checkIntervalMs: 1e9, handshakeTimeoutMs: 77 }
@@ -264,7 +264,7 @@ describe('a transport', () => {
 
   test('takes peers before its start, ignores itself, and dials a changed address', async () => {
     const [b, c] = [await host('b', { peers: { a: '' } }), await host('c', { peers: { a: '' } })]
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const a = webSockets({ peers: { a: b.url, removed: b.url, c: '' } })
     cleanups.push(() => a.close(atOnce))
     a.setPeer('removed', undefined)
@@ -273,7 +273,7 @@ describe('a transport', () => {
     await a.start(context('a', { clock }), inbox)
     a.setPeer('a', b.url)
     // The checks, and the dial of b.
-    expect([clock.timers, a.port]).toEqual([2, undefined])
+    expect([clock.pending, a.port]).toEqual([2, undefined])
     clock.advance(0)
     await inbox.until('b reachable')
     a.setPeer('b', c.url)
@@ -425,7 +425,7 @@ describe('a listener', () => {
       if (ends === 'time') clock.advance(1)
       else stop.abort()
       await closing
-      expect(clock.timers).toBe(0)
+      expect(clock.pending).toBe(0)
     }
   })
 
@@ -464,11 +464,11 @@ describe.each([
     [300, 300],
   ])('with timeoutMs %s waits %i ms, and closes its socket', async (timeoutMs, ms) => {
     const { server, url } = await serve()
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const caller = new Caller()
     const failure = dial(url, { clock, timeoutMs }, caller).catch((error: unknown) => error)
     const [, socket] = (await once(server, 'upgrade')) as [unknown, Socket]
-    expect(around(clock, ms, () => clock.timers)).toEqual([1, 0])
+    expect(around(clock, ms, () => clock.pending)).toEqual([1, 0])
     await once(socket.resume(), 'end')
     expect([await failure, caller.lines]).toMatchObject([{ code: 'UNAVAILABLE' }, []])
   })
@@ -513,7 +513,7 @@ describe.each([
 
   test('leaves neither a listener nor a deadline once it is connected', async () => {
     const { url, caller } = await listen()
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const { signal } = new AbortController()
     vi.stubGlobal('WebSocket', WebSocket)
     const connection = await dialerOf({ clock }).dial(url, new Caller(), { signal })
@@ -525,12 +525,12 @@ describe.each([
 
   test('closes with a reason of any length and alphabet, and leaves no timer', async () => {
     const { url, caller } = await listen()
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const connection = await dial(url, { clock })
     connection.close(`why\n${'ä'.repeat(200)}`)
     await caller.until((lines) => lines.length > 0)
     expect(caller.lines[0]).toMatch(/^closed: why[\x20-\x7e]{120}$/)
-    await vi.waitUntil(() => clock.timers === 0, { interval: 1, timeout: 60_000 })
+    await vi.waitUntil(() => clock.pending === 0, { interval: 1, timeout: 60_000 })
   })
 })
 
@@ -540,7 +540,7 @@ describe('a dialer', () => {
     [500, 500],
   ])('with checkIntervalMs %s checks every %i ms', async (checkIntervalMs, ms) => {
     const { url } = await listen()
-    const clock = new ManualClock()
+    const clock = new ManualClock(setImmediate)
     const caller = new Caller()
     await webSocketDialer({ clock, checkIntervalMs }).dial(url, caller)
     expect(around(clock, 4 * ms, () => caller.lines.length)).toEqual([0, 1])

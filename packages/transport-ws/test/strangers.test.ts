@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Duplex } from 'node:stream'
 import { WebSocket } from 'ws'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import {
   webSocketDialer,
@@ -15,7 +16,7 @@ import {
   type WebSocketListenerOptions,
 } from '../src/index.ts'
 import { frame, raw, upgraded, upgradeRequest, type RawSocket } from './raw.ts'
-import { bytes, Caller, closeHosts, context, host, Log, loggerTo, ManualClock } from './rig.ts'
+import { bytes, Caller, closeHosts, context, host, Log, loggerTo } from './rig.ts'
 
 /** The length of a frame of 1,000,000 bytes, as a batch has it before the frame. */
 const BATCH_OF_ONE = Uint8Array.of(0xc0, 0x84, 0x3d)
@@ -40,7 +41,7 @@ async function listening(): Promise<Server> {
 }
 
 async function listen(options: WebSocketListenerOptions = {}): Promise<number> {
-  clock = new ManualClock()
+  clock = new ManualClock(setImmediate)
   log = new Log()
   callers = []
   listener = webSocketListener({ port: 0, ...options })
@@ -145,7 +146,7 @@ describe('too slow:', () => {
     ],
   ])('a socket that %s is closed after the deadline', async (_name, text) => {
     const port = await listen()
-    const { timers } = clock
+    const timers = clock.pending
     const slow = await raw(port)
     slow.socket.write(text)
     await clock.until(timers + 1)
@@ -158,7 +159,7 @@ describe('too slow:', () => {
   describe('a client that is back from the same port before the end of its last socket was reported', () => {
     const back = async (): Promise<RawSocket> => {
       const port = await listen()
-      const { timers } = clock
+      const timers = clock.pending
       const first = await raw(port, 0)
       await clock.until(timers + 1)
       const { localPort } = first.socket
@@ -167,7 +168,7 @@ describe('too slow:', () => {
       const second = await raw(port, localPort)
       await first.closed
       await stillServes(port)
-      expect(clock.timers).toBe(timers + 1)
+      expect(clock.pending).toBe(timers + 1)
       expect(second.socket.localPort).toBe(localPort)
       expect(second.socket.closed).toBe(false)
       return second
@@ -191,7 +192,7 @@ describe('too slow:', () => {
 
   test('headers one byte at a time do not extend the deadline', async () => {
     const port = await listen()
-    const { timers } = clock
+    const timers = clock.pending
     const slow = await raw(port)
     await clock.until(timers + 1)
     for (const character of 'GET / HTTP/1.1\r\n') {
@@ -204,7 +205,7 @@ describe('too slow:', () => {
   })
 
   test('a peer that upgrades and never greets is cut off, and the reason is logged', async () => {
-    const manual = new ManualClock()
+    const manual = new ManualClock(setImmediate)
     const a = await host('a', {}, { clock: manual })
     const { timers } = manual
     const silent = await upgraded(a.transport.port!)
@@ -353,7 +354,7 @@ describe('too much:', () => {
     }
 
     test('may not send more than a handshake has', async () => {
-      const peer = await refused(new ManualClock())
+      const peer = await refused(new ManualClock(setImmediate))
       // A message that never ends: what has come of it would be kept until it does.
       peer.socket.write(frame('', { length: 8_000_000 }))
       for (let sent = 0; sent < 70 && !peer.socket.destroyed; sent++) {
@@ -367,7 +368,7 @@ describe('too much:', () => {
     })
 
     test('may not stay longer than a handshake takes', async () => {
-      const manual = new ManualClock()
+      const manual = new ManualClock(setImmediate)
       const peer = await refused(manual)
       expect(peer.socket.destroyed).toBe(false)
       manual.advance(5_000)
@@ -524,7 +525,7 @@ describe('pages:', () => {
     const claimed = new Promise<Socket>((resolve) => {
       server.on('upgrade', ({ url }, socket) => void (url === '/its' && resolve(socket as Socket)))
     })
-    const { timers } = clock
+    const timers = clock.pending
     const other = await raw(port)
     other.socket.write(upgradeRequest({}, '/other'))
     const its = await raw(port)
@@ -537,7 +538,7 @@ describe('pages:', () => {
     expect(other.received()).toMatch(/^HTTP\/1\.1 404 /)
     expect(its.received()).not.toContain('404')
     expect(its.socket.closed).toBe(false)
-    expect(clock.timers).toBe(timers)
+    expect(clock.pending).toBe(timers)
     own.destroy()
   })
 

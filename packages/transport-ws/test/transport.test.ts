@@ -2,21 +2,12 @@
 // coming back.
 import { createServer, Server, type AddressInfo, type Socket } from 'node:net'
 import { isQuorateError } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterEach, expect, test, vi } from 'vitest'
 import { WebSocketServer } from 'ws'
 import { webSockets } from '../src/index.ts'
 import { sparseWarnings } from '../src/sparse-log.ts'
-import {
-  bytes,
-  closeHosts,
-  cluster,
-  context,
-  host,
-  Inbox,
-  Log,
-  loggerTo,
-  ManualClock,
-} from './rig.ts'
+import { bytes, closeHosts, cluster, context, host, Inbox, Log, loggerTo } from './rig.ts'
 import type { TestHost } from './rig.ts'
 
 afterEach(closeHosts)
@@ -196,7 +187,7 @@ test('a peer that accepts and never answers is given up, and tried again', async
   const sockets: Socket[] = []
   silent.on('connection', (socket) => void sockets.push(socket))
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const url = `ws://127.0.0.1:${(silent.address() as AddressInfo).port}`
   const a = await host('a', { peers: { b: url } }, { clock })
   clock.advance(0)
@@ -212,7 +203,7 @@ test('a peer that accepts and never answers is given up, and tried again', async
 })
 
 test('strangers cannot fill the log', async () => {
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const log = new Log()
   const warn = sparseWarnings(clock, loggerTo(log))
   for (let line = 0; line < 1_000; line++) warn({ line }, 'a stranger')
@@ -230,7 +221,7 @@ test('strangers cannot fill the log', async () => {
 test('a peer that upgrades and never greets is given up, with the reason', async () => {
   const silent = new WebSocketServer({ port: 0, host: '127.0.0.1' })
   await new Promise<void>((resolve) => silent.once('listening', () => resolve()))
-  const clock = new ManualClock()
+  const clock = new ManualClock(setImmediate)
   const url = `ws://127.0.0.1:${(silent.address() as AddressInfo).port}`
   const a = await host('a', { peers: { b: url } }, { clock })
   const greeted = new Promise<void>((resolve) => {

@@ -2,12 +2,12 @@
 import { QuorateError, encodeUtf8, silentLogger } from '@quorate/core'
 import { prometheusMetrics } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { FeatureLevel } from '../../src/hosts/feature-level.ts'
 import { HostFeatures } from '../../src/hosts/features.ts'
 import { errorReply, okReply } from '../../src/protocol/reply.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { pass } from '../support/outcome.ts'
 
 const NEW = ['x', 'version=2.0.0']
 const OLD: string[] = []

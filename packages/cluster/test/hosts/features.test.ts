@@ -1,14 +1,14 @@
 // Feature negotiation: a new command is allowed only while all hosts support it.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { pass, settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
 import { HostFeatures, notSupported } from '../../src/hosts/features.ts'
 import type { FeatureLook, HostFeaturesContext } from '../../src/hosts/features.ts'
 import { Suspicion } from '../../src/hosts/suspicion.ts'
 import { errorReply, okReply } from '../../src/protocol/reply.ts'
 import type { Reply } from '../../src/protocol/reply.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { pass, settled } from '../support/outcome.ts'
 import { Peers } from '../support/peers.ts'
 
 const HOSTS = ['b', 'c']

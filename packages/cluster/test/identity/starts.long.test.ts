@@ -1,8 +1,8 @@
 // Hosts that start late, or after losing their disk.
 import { raft } from '@quorate/raft'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { MAP, lastValue } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 import { SetOnDisks } from '../support/set-on-disks.ts'
 
 const voters = ['a', 'b', 'c']

@@ -1,8 +1,8 @@
 // The shard map records the initial voters of each shard. Bootstrapping with other voters would create a second group.
+import { mapWith } from '@quorate/test-support/cluster/maps'
 import { expect, test } from 'vitest'
 import { firstVoters, inNextEpoch } from '../../src/map/first-voters.ts'
 import type { ShardMap, ShardPlacement } from '../../src/protocol/shard-map.ts'
-import { mapWith } from '../support/maps.ts'
 
 const members = ['a', 'b', 'c']
 const mapOf = (replicas: number): ShardMap => ({

@@ -1,10 +1,10 @@
 // The state machine of the shard map: versions, idempotency keys and snapshots.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { mapWith } from '@quorate/test-support/cluster/maps'
 import { expect, test } from 'vitest'
 import { MapMachine, decodeShardMap, encodeChange } from '../../src/map/map-machine.ts'
 import { decodeChangeResult } from '../../src/protocol/map-changes.ts'
 import type { PlacementChange, ShardMapResult } from '../../src/protocol/map-changes.ts'
-import { mapWith } from '../support/maps.ts'
 
 let index = 0
 

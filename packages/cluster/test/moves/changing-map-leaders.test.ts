@@ -2,12 +2,12 @@
 // it, since each has its own record of which hosts have failed.
 import { decodeUtf8 } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { Gate } from '@quorate/test-support/time/gate'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, onTestFinished, test } from 'vitest'
 import { BareStore } from '../../src/compose/bare-store.ts'
 import { encodeChange } from '../../src/map/map-machine.ts'
-import { Gate } from '../support/gate.ts'
 import { MAP, ManualSet, SHARD } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 
 const ids = ['a', 'b', 'c', 'd', 'e']
 const options = { via: 'a', mapHosts: ['a', 'd'], intervalMs: 100, replaceAfterMs: 500 }

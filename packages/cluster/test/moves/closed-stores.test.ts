@@ -1,7 +1,7 @@
 // A host stays open when its cluster is closed: others reach it, but none of its replicas.
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { ManualSet } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 
 test('the replicas of a closed store are replaced, and not by another closed one', async () => {
   const voters = ['a', 'b', 'c']

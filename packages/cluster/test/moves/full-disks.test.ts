@@ -1,8 +1,8 @@
 // A host with a full disk responds, but its new replicas never catch up. Their moves must not block repairs.
 import { raft } from '@quorate/raft'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { ManualSet } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 import { SetOnDisks } from '../support/set-on-disks.ts'
 
 const first = ['a', 'b', 'c']

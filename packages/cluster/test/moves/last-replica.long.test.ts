@@ -1,7 +1,7 @@
 // Repair of a shard after recovery from quorum loss, while the shard map still lists the lost hosts as voters.
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { ManualSet, SHARD } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 
 const ids = ['a', 'b', 'c', 'd', 'e', 'f']
 const first = ['a', 'b', 'c']

@@ -1,9 +1,9 @@
 // On a full disk, the shard map serves reads but commits nothing. A pending cancellation of a shard's move applies
 // later, and the destination then deletes its replica.
 import type { Replica } from '@quorate/core'
+import { pass } from '@quorate/test-support/time/outcome'
 import { beforeEach, expect, test } from 'vitest'
 import { MAP, ManualSet, SHARD } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 
 const options = { mapHosts: ['a'], intervalMs: 500, replaceAfterMs: 500 }
 let cluster: ManualSet

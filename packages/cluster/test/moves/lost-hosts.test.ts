@@ -1,9 +1,9 @@
 // Repairs after the loss of hosts that take part in a running move, or of a zone that commits need.
 import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { MAP, ManualSet, SHARD } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 
 test('a shard of five is repaired after losing the new voter and another host of its move', async () => {
   const cluster = await new ManualSet('a', 'b', 'c', 'd', 'e', 'f', 'g').start({

@@ -1,8 +1,8 @@
 // Leadership returns to a host of higher priority, whatever the balance.
 import { raft } from '@quorate/raft'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { ManualSet } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 
 const timing = { electionTimeoutMs: 300, heartbeatIntervalMs: 100 }
 const optionsOf = (id: string) => ({ consensus: raft({ ...timing, priority: id === 'a' ? 2 : 1 }) })

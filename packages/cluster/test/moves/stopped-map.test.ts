@@ -1,7 +1,7 @@
 // A replica of the map that has stopped for good on a host that goes on: nothing else would notice it
 // before too few of them are left.
+import { defective } from '@quorate/test-support/cluster/defective'
 import { expect, test } from 'vitest'
-import { defective } from '../support/defective.ts'
 import { MAP } from '../support/manual-set.ts'
 import { SetOnDisks } from '../support/set-on-disks.ts'
 

@@ -2,9 +2,9 @@
 // change the group of a later move, and make a voter of a host that drops its replica.
 import { encodeUtf8 } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { ManualSet, SHARD } from '../support/manual-set.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 
 const ids = ['a', 'b', 'c']
 const options = { via: 'a', mapHosts: ['a'], intervalMs: 200 }

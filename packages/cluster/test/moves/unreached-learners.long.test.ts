@@ -1,7 +1,7 @@
 // Moves of shards whose destination is reachable from the shard map leader, but not from the shard leader.
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { ManualSet, SHARD } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 
 const voters = ['a', 'b', 'c']
 

@@ -1,7 +1,7 @@
 // Hosts record their zones in the shard map, and replicas move until no zone has a majority.
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { ManualSet } from '../support/manual-set.ts'
-import { pass } from '../support/outcome.ts'
 
 const voters = ['a', 'b', 'c']
 

@@ -1,11 +1,11 @@
 // The planners converge, make no unnecessary moves, and never remove a voter before its replacement exists.
 import fc from 'fast-check'
+import { mapWith } from '@quorate/test-support/cluster/maps'
 import { describe, expect, test } from 'vitest'
 import { hostTable, placementChanged } from '../../src/map/map-machine.ts'
 import { planMap } from '../../src/plan/map-planner.ts'
 import { planLeaders, planMoves } from '../../src/plan/planner.ts'
 import type { HostState, ShardMap } from '../../src/protocol/shard-map.ts'
-import { mapWith } from '../support/maps.ts'
 
 const options = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }
 

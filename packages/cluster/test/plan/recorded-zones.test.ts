@@ -1,6 +1,7 @@
 // Zones in the shard map: how they are recorded and reported, and how the map and new sets follow them.
 import { crc32c, decodeUtf8 } from '@quorate/core'
 import fc from 'fast-check'
+import { mapWith } from '@quorate/test-support/cluster/maps'
 import { expect, test } from 'vitest'
 import { MapMachine, hostTable, placementChanged } from '../../src/map/map-machine.ts'
 import { planMap, planMapShrink } from '../../src/plan/map-planner.ts'
@@ -8,7 +9,6 @@ import { placeSet } from '../../src/plan/set-planner.ts'
 import { zoneStatus } from '../../src/plan/zone-status.ts'
 import type { PlacementChange } from '../../src/protocol/map-changes.ts'
 import type { ShardMap } from '../../src/protocol/shard-map.ts'
-import { mapWith } from '../support/maps.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const zones = { a: 'x', b: 'x', c: 'x', d: 'y', e: 'z' }

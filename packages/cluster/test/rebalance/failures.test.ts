@@ -1,11 +1,11 @@
 // How the shard map leader tracks failed replicas from the reports of their hosts.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { THE_MAP, encodeAnswerJson } from '../../src/protocol/admin.ts'
 import { errorReply, okReply } from '../../src/protocol/reply.ts'
 import type { Reply } from '../../src/protocol/reply.ts'
 import { Failures } from '../../src/rebalance/failures.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 test('a failure is timed from its first report until a report omits it', async () => {
   const clock = new ManualClock()

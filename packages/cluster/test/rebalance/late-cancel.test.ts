@@ -1,10 +1,10 @@
 // On a full disk, the shard map serves reads but commits nothing. A pending cancellation of its own move applies later.
 import type { Replica } from '@quorate/core'
+import { pass } from '@quorate/test-support/time/outcome'
 import { beforeEach, expect, test } from 'vitest'
 import type { ClusterAdmin } from '../../src/api/admin.ts'
 import { encodeChange } from '../../src/map/map-machine.ts'
 import { ManualCluster } from '../support/manual-cluster.ts'
-import { pass } from '../support/outcome.ts'
 
 let cluster: ManualCluster
 let admin: ClusterAdmin

@@ -1,9 +1,9 @@
 // The limit on the average copy rate of moves and range transfers.
 import { createRandom } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
 import { rateLimiter } from '../../src/rebalance/rate-limiter.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { settled } from '../support/outcome.ts'
 
 describe('a rate limiter', () => {
   test('holds the average rate for any chunk sizes', async () => {

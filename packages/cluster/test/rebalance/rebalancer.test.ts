@@ -1,5 +1,7 @@
 // The rebalancer against fake groups and hosts: the steps of a move, its cancellation, and the effect of each option.
 import { QuorateError, noMetrics, silentLogger } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { pass, settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { MapMachine, encodeChange, hostTable } from '../../src/map/map-machine.ts'
 import { THE_MAP, decodeRequest, encodeAnswerJson } from '../../src/protocol/admin.ts'
@@ -13,8 +15,6 @@ import type {
   RebalancerContext,
   RebalancerHooks,
 } from '../../src/rebalance/context.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { pass, settled } from '../support/outcome.ts'
 
 /** Hosts are letters. */
 const ids = (letters: string): string[] => letters.split('')

@@ -1,9 +1,9 @@
 // Repair of the shard map group after recovery from quorum loss, while the map still lists the lost hosts as voters.
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { encodeChange } from '../../src/map/map-machine.ts'
 import { targetOf } from '../../src/rebalance/move-target.ts'
 import { ManualCluster } from '../support/manual-cluster.ts'
-import { pass } from '../support/outcome.ts'
 
 const ids = ['a', 'b', 'c', 'd', 'e', 'f']
 const first = ['a', 'b', 'c']

@@ -1,10 +1,10 @@
 // Moves whose destination is unreachable from the shard leader.
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { planMoves } from '../../src/plan/planner.ts'
 import type { GroupView } from '../../src/protocol/admin.ts'
 import type { ShardMap } from '../../src/protocol/shard-map.ts'
 import { UnreachedHosts } from '../../src/rebalance/failures.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 const voters = ['a', 'b', 'c']
 const hosts = { a: 'active', b: 'active', c: 'active', d: 'active' } as const

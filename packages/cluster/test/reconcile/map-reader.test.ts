@@ -1,9 +1,9 @@
 // A host reads only the sets that it lacks, and always gets the leader's map.
+import { mapOf, voters } from '@quorate/test-support/cluster/follower'
 import { expect, test } from 'vitest'
 import { MapMachine } from '../../src/map/map-machine.ts'
 import type { PlacedSet } from '../../src/protocol/shard-map.ts'
 import { MapReader, briefAnswer } from '../../src/reconcile/map-reader.ts'
-import { mapOf, voters } from '../support/follower.ts'
 
 const setOf = (id: number): PlacedSet => ({
   id,

@@ -1,6 +1,8 @@
 // When a host starts and drops replicas to follow the shard map, and how it responds to the map leader.
 import { QuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
+import { Follower, MOVED, mapOf } from '@quorate/test-support/cluster/follower'
+import { outcomeOf, settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { MapMachine, encodeChange } from '../../src/map/map-machine.ts'
 import { encodeRequest } from '../../src/protocol/admin.ts'
@@ -8,8 +10,6 @@ import type { PlacementRequest } from '../../src/protocol/admin.ts'
 import { AdminHandler } from '../../src/reconcile/admin-handler.ts'
 import type { AdminParts } from '../../src/reconcile/admin-handler.ts'
 import type { ReconcilerContext } from '../../src/reconcile/context.ts'
-import { Follower, MOVED, mapOf } from '../support/follower.ts'
-import { outcomeOf, settled } from '../support/outcome.ts'
 
 describe('the reconciler', () => {
   test('drops a replica only after a quorum confirms the move and the local map has caught up', async () => {

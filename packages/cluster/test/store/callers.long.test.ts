@@ -3,6 +3,7 @@ import assert from 'node:assert'
 import { readFileSync } from 'node:fs'
 import { QuorateError } from '@quorate/core'
 import type { ClientListener } from '@quorate/core'
+import { Blocking } from '@quorate/test-support/cluster/blocking'
 import { expect, test } from 'vitest'
 import {
   ApplicationError,
@@ -17,7 +18,6 @@ import type { Cluster, EndUserLimits, RemoteStoreOptions } from '../../src/index
 import type { LocalSets } from '../../src/sets/local-sets.ts'
 import { testStore } from '../../src/testing.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
-import { Blocking } from '../support/blocking.ts'
 import { listenerOf, machineOf, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 
@@ -101,7 +101,7 @@ test('an idempotency key returns the first response for a day, to its user and f
     expect(() => store.key('k', once(key))).toThrow('1 to 1024 characters')
 })
 
-test('a repeat gets a refusal again, but runs again after a bug', async () => {
+test('a retry gets the same refusal, but runs again after a bug', async () => {
   const store = testStore(notes)
   const take = (isBug: boolean) => store.key('k', once(`${isBug}`)).take(isBug)
   for (const isBug of [false, true]) await expect(take(isBug)).rejects.toThrow('empty')

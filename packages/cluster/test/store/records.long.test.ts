@@ -1,8 +1,8 @@
 // Stores with `perKey` on simulated hosts: the background migration, its status, slow functions and a change of the form.
+import { Blocking } from '@quorate/test-support/cluster/blocking'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
 import type { CommandContext, StoreDefinition } from '../../src/index.ts'
-import { Blocking } from '../support/blocking.ts'
 import { machineOf, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 

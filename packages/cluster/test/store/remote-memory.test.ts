@@ -1,11 +1,11 @@
 // The memory of remote calls and subscribers: calls wait for the budget, and readers report outdated results.
 import { encodeUtf8, systemClock } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { outcomeOf, pass, settled } from '@quorate/test-support/time/outcome'
 import { expect, test, vi } from 'vitest'
 import { watchResults } from '../../src/store/queries/watch-results.ts'
 import type { Subscriber } from '../../src/store/queries/watch-results.ts'
 import { CallBudget } from '../../src/store/remote/call-budget.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { outcomeOf, pass, settled } from '../support/outcome.ts'
 
 /** A budget of 1,000 bytes, whose calls run until the test ends them. A call takes six times its length. */
 function budgeted() {

@@ -1,8 +1,8 @@
 // Slow and endless commands, timers, queries and migrations on simulated hosts.
+import { Blocking } from '@quorate/test-support/cluster/blocking'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'
-import { Blocking } from '../support/blocking.ts'
 import { machineOf, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 

@@ -1,11 +1,11 @@
 // A cluster without stores on a manual clock, for tests of the shard map group.
 import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { ManualHosts } from '@quorate/test-support/cluster/manual-hosts'
 import type { ClusterAdmin } from '../../src/api/admin.ts'
 import type { Cluster } from '../../src/api/cluster.ts'
 import { createCluster } from '../../src/compose/create-cluster.ts'
 import type { PlacementOptions } from '../../src/compose/managed.ts'
-import { ManualHosts } from './manual-hosts.ts'
 
 /** Manual hosts that are all initial members of one cluster. */
 export class ManualCluster extends ManualHosts {

@@ -2,6 +2,8 @@
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Replica, StateMachine } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { ManualHosts } from '@quorate/test-support/cluster/manual-hosts'
+import { pass } from '@quorate/test-support/time/outcome'
 import type { ClusterAdmin } from '../../src/api/admin.ts'
 import type { KindHandle, OpenShard, OpeningShard } from '../../src/api/sets.ts'
 import { createCluster } from '../../src/compose/create-cluster.ts'
@@ -11,8 +13,6 @@ import { shardNumber } from '../../src/map/shards.ts'
 import { decodeChangeResult } from '../../src/protocol/map-changes.ts'
 import type { PlacementChange } from '../../src/protocol/map-changes.ts'
 import type { ShardMap } from '../../src/protocol/shard-map.ts'
-import { ManualHosts } from './manual-hosts.ts'
-import { pass } from './outcome.ts'
 
 /** The groups of the shard map and of the set's first shard. */
 export const MAP = 'cluster-map'

@@ -2,7 +2,7 @@
 import type { NodeId } from '@quorate/core'
 import { prometheusMetrics } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
-import { ManualClock } from './manual-clock.ts'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 
 /** A fake host a, whose peers a test connects and disconnects. */
 export class Peers {

@@ -3,10 +3,10 @@ import { ByteReader, QuorateError, createRandom, noMetrics, silentLogger } from 
 import type { Clock, NodeId, Random } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import fc from 'fast-check'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
 import { ClusterTime } from '../../src/time/cluster-time.ts'
 import { medianBounds } from '../../src/time/median.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const EPOCH = 1_700_000_000_000

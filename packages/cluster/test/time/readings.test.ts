@@ -1,10 +1,10 @@
 // How a host samples the clocks of its peers, and reports its own offset.
 import type { NodeId } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { outcomeOf, pass, settled } from '@quorate/test-support/time/outcome'
+import { EPOCH, hostWithPeers } from '@quorate/test-support/cluster/peer-clocks'
 import { expect, test } from 'vitest'
-import { ManualClock } from '../support/manual-clock.ts'
-import { outcomeOf, pass, settled } from '../support/outcome.ts'
-import { EPOCH, hostWithPeers } from '../support/peer-clocks.ts'
 
 test.each([
   [1_000, []],

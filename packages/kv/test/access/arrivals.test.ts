@@ -3,11 +3,11 @@
 import type { HostState } from '@quorate/cluster'
 import { encodeChange } from '@quorate/cluster/internal'
 import { QuorateError, silentLogger } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { shardMapMachine } from '../../src/placement/map/shard-map-machine.ts'
 import { UserKeeper } from '../../src/placement/reconcile/user-keeper.ts'
 import type { UserKeeperContext } from '../../src/placement/reconcile/user-keeper.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 import { ROOT } from '../support/users.ts'
 
 /** The leader of a map with the host `a`. The host `old` runs a release without users. */

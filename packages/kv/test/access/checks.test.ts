@@ -1,6 +1,8 @@
 // The checks of one host by a manual clock: credentials and their ends, what each request needs, the lines of the audit
 // log, and what is asked of other hosts.
 import { QuorateError, encodeUtf8, silentLogger } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { thrownBy, tracked, turn } from '@quorate/test-support/time/turns'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { Access } from '../../src/access/access.ts'
 import { storeFor } from '../../src/embedded/caller-store.ts'
@@ -19,8 +21,6 @@ import type { AdminRequest } from '../../src/protocol/admin.ts'
 import { errorReply, okReply } from '../../src/protocol/wire.ts'
 import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { EVERYTHING, add, bytes, put, read, remove, rewrite, touch } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { thrownBy, tracked, turn } from '../support/turns.ts'
 
 const START_MS = 1_000_000
 const token = { id: 't', hash: 'h', createdMs: 0, expiresMs: START_MS + 20_000 }

@@ -1,9 +1,9 @@
 // Rights and tokens on a host whose wall clock is set, or whose machine is suspended.
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, expect, test } from 'vitest'
 import type { KvCaller } from '../../src/index.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { ROOT, clusterForUsers } from '../support/users.ts'
 
 const HOUR_MS = 3_600_000

@@ -1,11 +1,11 @@
 // Users of a cluster from the first one to the last: they are the same on every host, a change is respected on open
 // connections, and no host lets clients around it, whatever happens to hosts meanwhile.
+import type { ClusterOptions, TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 import type { KvCaller, KvClient, KvRight, KvUserChange } from '../../src/index.ts'
 import { hexOf } from '../../src/machine/key-range.ts'
-import type { ClusterOptions, TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { ROOT, clusterForUsers, root } from '../support/users.ts'
 
 let cluster: TestCluster

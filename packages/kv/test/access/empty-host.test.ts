@@ -1,9 +1,9 @@
 // A host on an empty disk does not know yet that the store has users: what it accepts until then must not get
 // through once the others trust it.
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { MANAGED, ROOT, clusterForUsers } from '../support/users.ts'
 
 let cluster: TestCluster

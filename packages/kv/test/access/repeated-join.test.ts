@@ -1,7 +1,7 @@
 // In a store with users, a host that joins is asked to check its clients. A repeated command has its answer already.
 import { rangeTable } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
-import { StillHosts } from '../support/still-hosts.ts'
 import { ROOT } from '../support/users.ts'
 
 test('a join that is repeated with its key resolves although the host is down', async () => {

@@ -1,5 +1,7 @@
 // Every call of a store and what each user may do with it, over a connection and on a host on behalf of the user. The
 // lists of calls are held against the stores themselves, and those of requests against the table of rules.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ADMINISTRATION, COMMANDS, QUESTIONS, demandOf } from '../../src/access/demands.ts'
 import { keyNeed, missingOf, prefixNeed, rangeNeed } from '../../src/users/rights.ts'
@@ -11,8 +13,6 @@ import { encodeAdmin } from '../../src/protocol/admin.ts'
 import type { AdminRequest } from '../../src/protocol/admin.ts'
 import { adminCalls, calls, methodsOf } from '../support/calls.ts'
 import type { Needed } from '../support/calls.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { bytes } from '../support/machine.ts'
 
 const RIGHTS: Readonly<Record<string, readonly KvRight[]>> = {

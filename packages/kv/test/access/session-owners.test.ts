@@ -2,6 +2,8 @@
 import { QuorateError, createRandom } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import { rangeTable } from '@quorate/ring'
+import { outcomeOf, pass, settled } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { SessionOwners } from '../../src/access/session-owners.ts'
 import { connect, serveKv } from '../../src/index.ts'
@@ -10,8 +12,6 @@ import { errorReply, okReply } from '../../src/protocol/wire.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
 import { decodeAdmin } from '../../src/protocol/admin.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { outcomeOf, pass, settled } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 import { ROOT, root } from '../support/users.ts'
 
 test('a session that is in use keeps its owner, however many others are opened', () => {

@@ -1,10 +1,10 @@
 // The end of a sign-in on a connection: after its time, and with the password or user that it was made with.
 import type { ClientDialer } from '@quorate/core'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 import type { KvCaller, KvClient, KvServer } from '../../src/index.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { ROOT, clusterForUsers, root } from '../support/users.ts'
 
 let cluster: TestCluster

@@ -2,6 +2,8 @@
 // of them.
 import { createEmitter, encodeUtf8, silentLogger, systemClock } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Access } from '../../src/access/access.ts'
 import { HostGuard } from '../../src/access/host-guard.ts'
@@ -13,8 +15,6 @@ import { okReply } from '../../src/protocol/wire.ts'
 import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import type { Store } from '../../src/replica/store.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { MANAGED, ROOT, clusterForUsers } from '../support/users.ts'
 
 const admin = (request: AdminRequest): KvRequest => ({

@@ -1,9 +1,9 @@
 // Changes of users as a function: which can be read, what they make of the records, and their limits.
+import { thrownBy } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
 import { changeUsers, checkUserName, isUserChange } from '../../src/users/users.ts'
 import type { KvToken, KvUserChange, UserRecord, UserTable } from '../../src/users/users.ts'
 import type { KvGrant } from '../../src/index.ts'
-import { thrownBy } from '../support/turns.ts'
 
 const password = { id: 'p', hash: 'x' }
 const token = (id: string, expiresMs = 9_000): KvToken => ({

@@ -1,12 +1,12 @@
 // What programs that outlive a cluster see after a restore: versions, fencing tokens, watches, routes and sessions.
 import { hashRing, rangeTable } from '@quorate/ring'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { revisionFloor } from '../../src/machine/revision-floor.ts'
 import { encodeAdmin } from '../../src/protocol/admin.ts'
 import type { KvRequest } from '../../src/protocol/wire.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 import { ROOT } from '../support/users.ts'
 import { Clusters } from './clusters.ts'
 

@@ -3,15 +3,15 @@
 import { gzipSync } from 'node:zlib'
 import { defined } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, it } from 'vitest'
 import { holdState } from '../../src/backup/captures.ts'
 import type { Kv } from '../../src/index.ts'
 import { kvLimits } from '../../src/index.ts'
 import { encodeAdmin } from '../../src/protocol/admin.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 /** Machines that run many tests at once elect for long. */
 const SLOW = { timeoutMs: 50_000 }

@@ -1,9 +1,9 @@
 // A backup asks for its pages by the number of a held state, also after a restart of the host that held it.
 import { createRandom } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test, vi } from 'vitest'
 import { closeCaptures, heldPage, holdState } from '../../src/backup/captures.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 test('a host that restarts with the same seed gives no backup the state of another', () => {
   const clock = new ManualClock()

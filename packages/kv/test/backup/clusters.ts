@@ -2,6 +2,7 @@
 import { createRandom } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
 import { hashRing } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { connect, serveKv } from '../../src/index.ts'
 import type {
   BackupOptions,
@@ -13,7 +14,6 @@ import type {
   KvOptions,
   KvServer,
 } from '../../src/index.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 /** Clusters whose hosts are named by letters. */
 export class Clusters extends StillHosts {

@@ -1,7 +1,7 @@
 // The metric of the last complete backup: which backups count, and how hosts learn of them.
 import { registerBackupSection } from '@quorate/cluster'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
-import { pass } from '../support/outcome.ts'
 import { Clusters } from './clusters.ts'
 
 function timeOn(all: Clusters, id: string): number {

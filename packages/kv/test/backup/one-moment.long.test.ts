@@ -1,6 +1,8 @@
 // A backup has all keys as of one moment, and pauses writers only for a bounded time.
 import { QuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { BackupOptions, HostedKv } from '../../src/index.ts'
@@ -9,8 +11,6 @@ import { WRITE_PAUSE_MS_MAX } from '../../src/protocol/capture.ts'
 import { WritePause } from '../../src/replica/write-pause.ts'
 import { balances, collect, openBank } from '../support/bank.ts'
 import { Log, bytes, put } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { outcomeOf } from '../support/outcome.ts'
 
 type Step = 'drain' | 'capture' | 'read'
 

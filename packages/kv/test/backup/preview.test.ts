@@ -2,12 +2,12 @@
 import { buffer } from 'node:stream/consumers'
 import { BackupWriter } from '@quorate/cluster/internal'
 import { ByteWriter } from '@quorate/core'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { writeEntry } from '../../src/backup/captures.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { inspectBackup } from '../../src/index.ts'
 import type { BackupSource, HostedKv } from '../../src/index.ts'
-import { pass } from '../support/outcome.ts'
 import { ROOT } from '../support/users.ts'
 import { Clusters } from './clusters.ts'
 

@@ -2,10 +2,10 @@
 import { sleep } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect, kvLimits, serveKv } from '../../src/index.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 /** The type of the block that ends the state of a shard. */
 const END = 3

@@ -3,8 +3,10 @@
 import { BackupWriter } from '@quorate/cluster/internal'
 import { ByteWriter, QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
+import { blocksOf } from '@quorate/test-support/cluster/backup-blocks'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { thrownBy, turn } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
-import { blocksOf } from '../../../cluster/test/support/backup-blocks.ts'
 import { backUp } from '../../src/backup/backup.ts'
 import type { BackupProgress, BackupSource, RestoreOptions } from '../../src/backup/backup.ts'
 import { afterKey, heldPage, holdState, readEntries } from '../../src/backup/captures.ts'
@@ -14,8 +16,6 @@ import { decodeAdmin, encodeAnswerJson } from '../../src/protocol/admin.ts'
 import type { Router } from '../../src/routing/router.ts'
 import type { Route } from '../../src/routing/routes.ts'
 import { Log, bytes, put, remove } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { thrownBy, turn } from '../support/turns.ts'
 
 const ORIGIN = { cluster: 'c', store: 's', sections: [] }
 const INVENTORY = encodeAnswerJson({ sections: [], kinds: [], outdated: [], unreachable: [] })

@@ -1,12 +1,12 @@
 // Addresses that go from one host to another while a client is connected, as where each start draws a new one.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { serveKv } from '../../src/index.ts'
 import type { KvServer } from '../../src/index.ts'
 import { decodeMap } from '../../src/routing/routes.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 let cluster: TestCluster
 let servers: KvServer[] = []

@@ -15,6 +15,9 @@ import {
 import { hashRing } from '@quorate/ring'
 import { memoryNetwork } from '@quorate/transport-memory'
 import type { MemoryNetwork } from '@quorate/transport-memory'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster, TestHost } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import {
   CLUSTER_RECORD,
@@ -29,9 +32,6 @@ import { encodeQuery } from '../../src/machine/query.ts'
 import { beginResult } from '../../src/machine/result.ts'
 import { errorReply } from '../../src/protocol/wire.ts'
 import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster, TestHost } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 /** A connection whose every frame is the test's own. */
 class RawClient {

@@ -2,10 +2,10 @@
 // connection beside it, so the client has to decide when to close it.
 import { createRandom } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 /** A client of one host. Its first connection holds back what is sent while `line.isDown`. */
 async function connected() {

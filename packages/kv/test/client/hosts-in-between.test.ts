@@ -1,8 +1,8 @@
 // A client that reaches only two hosts without replicas, which pass its requests on, while one of them fails.
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
 import { encodeMap } from '../../src/routing/routes.ts'
 import { ok, refusal } from '../support/asked-router.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 import { Hosts, mapOf } from '../support/played-hosts.ts'
 import type { Request } from '../support/played-hosts.ts'
 

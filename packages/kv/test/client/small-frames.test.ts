@@ -1,9 +1,9 @@
 // A client of hosts whose frames are smaller than the usual pages and batches of answers.
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
 import { connect } from '../../src/index.ts'
 import type { KvClient } from '../../src/index.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { testCluster } from '../support/cluster.ts'
 
 const limits = { commandBytesMax: 16_384, messageBytesMax: 16_384, frameBytesMax: 32_768 }
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`)

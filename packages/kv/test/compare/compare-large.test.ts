@@ -1,10 +1,10 @@
 // A comparison on request of a shard whose digests take longer than an attempt of other calls.
 import { raft } from '@quorate/raft'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { ShardReplica } from '../../src/replica/shard-replica.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 const DIGEST_MS = 20_000
 

@@ -2,6 +2,8 @@
 // what is reported, and when a shard is compared again.
 import { QuorateError, noMetrics, silentLogger } from '@quorate/core'
 import type { ErrorCode, Logger } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { pass, tracked } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
 import { compareReplicas } from '../../src/compare/comparison.ts'
 import { answerDigest } from '../../src/compare/digest.ts'
@@ -12,8 +14,6 @@ import type { KvReply } from '../../src/protocol/wire.ts'
 import type { ShardReplica } from '../../src/replica/shard-replica.ts'
 import type { Store } from '../../src/replica/store.ts'
 import { Log, bytes, put } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { pass, tracked } from '../support/turns.ts'
 
 /** A shard that host a leads. Hosts are letters; a digest of `-` is a host that does not answer. */
 class Group {

@@ -1,10 +1,10 @@
 // Replicas of a shard whose states differ: found by comparison, restored from the others, and named.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { ClusterOptions, TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterEach, describe, expect, it } from 'vitest'
 import { prometheusMetrics } from '@quorate/runtime'
 import { encodeCommand } from '../../src/machine/command.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { ClusterOptions, TestCluster } from '../support/cluster.ts'
 import { put } from '../support/machine.ts'
 
 let cluster: TestCluster

@@ -1,6 +1,6 @@
 // The table that a program's changes gave up to release 0.3.0.
 import { silentLogger } from '@quorate/core'
-import { manualClock } from '../../../runtime/test/support/manual-clock.ts'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { raft } from '@quorate/raft'
 import { rangeTable, redisSlots, shardTable } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
@@ -43,7 +43,7 @@ test('a change that its caller modifies afterwards is repeated as it was', () =>
 })
 
 test('a rejoining host that waits to learn the table does not help to create a new cluster', async () => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const network = memoryNetwork({ clock })
   const partitioner = shardTable({ members: ['a', 'b', 'c'], shards: 16 }).with({ add: ['d'] })
   const starts = ['a', 'b', 'c'].map(async (id) => {

@@ -1,9 +1,9 @@
 // The published suite on the stores of this package, embedded and through a client; and each of its broken
 // stores fails the check that names its fault.
 import { brokenStores, kvChecks, kvConformance } from '@quorate/conformance/kv'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 
 const supports = {
   shards: true,

@@ -1,7 +1,7 @@
 // The contract of a store, run on raft over memory: embedded in a host, and through a client.
 import { rangeTable } from '@quorate/ring'
-import { kvContract } from './contract.ts'
-import { testCluster } from '../support/cluster.ts'
+import { kvContract } from '@quorate/test-support/kv/contract/contract'
+import { testCluster } from '@quorate/test-support/kv/cluster'
 
 kvContract('embedded, raft over memory', async () => {
   const cluster = await testCluster({ shards: 4 })

@@ -1,7 +1,7 @@
 // The suite of sorted ranges, run on raft over memory; and what a store of hash slots says to a split.
+import { rangeSuite } from '@quorate/test-support/kv/contract/ranges'
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
-import { rangeSuite } from './ranges.ts'
-import { testCluster } from '../support/cluster.ts'
 
 const rounds = Number(process.env['KV_RANGE_ROUNDS'] ?? 12)
 

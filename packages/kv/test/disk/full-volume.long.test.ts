@@ -1,7 +1,7 @@
 // Replicas that a full volume has stopped start again once the database can be reopened.
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
-import { testCluster } from '../support/cluster.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
 
 const patient = { timeoutMs: 60_000 }

@@ -1,10 +1,10 @@
 // A host moves its keys from a database back into memory, without a peer to copy them from.
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { KvOptions } from '../../src/index.ts'
 import { Machine } from '../../src/machine/shard-machine.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
 
 const patient = { timeoutMs: 120_000 }

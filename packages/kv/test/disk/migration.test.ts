@@ -1,12 +1,12 @@
 // A shard that release 0.1.0 has written as B+tree pages is migrated at its first start.
 import fs, { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { CheckedDatabase } from '../../src/disk/checked-database.ts'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
 import { EntryCache } from '../../src/disk/entry-cache.ts'
 import { Records } from '../../src/disk/records.ts'
-import { testCluster } from '../support/cluster.ts'
 import { Twins } from '../support/disk-shard.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
 

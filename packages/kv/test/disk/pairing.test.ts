@@ -1,8 +1,8 @@
 // A log is used only with its own database, also where hosts have the same names.
 import { crc32c, encodeUtf8 } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { expect, onTestFinished, test } from 'vitest'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
 
 const patient = { timeoutMs: 120_000 }

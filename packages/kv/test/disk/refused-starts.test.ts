@@ -1,7 +1,7 @@
 // A start that is refused leaves the database as it is: it may be the only copy of the keys.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
 
 const patient = { timeoutMs: 120_000 }

@@ -1,11 +1,11 @@
 // A replica whose database has failed stops, also where no client writes to its shard.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeQuery } from '../../src/machine/query.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { Twins } from '../support/disk-shard.ts'
-import { eventually } from '../support/eventually.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
 import { bytes, put, remove } from '../support/machine.ts'
 

@@ -9,13 +9,13 @@ import { createHost } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { defective } from '@quorate/test-support/cluster/defective'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { connect, createKv, serveKv } from '../../src/index.ts'
 import type { KvOptions } from '../../src/index.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { countingClock } from '../support/counting-clock.ts'
 import type { CountingClock } from '../support/counting-clock.ts'
-import { defective } from '../../../cluster/test/support/defective.ts'
 
 const network = memoryNetwork()
 const partitioner = hashRing({ members: ['a'], shards: 2, replicas: 1 })

@@ -1,11 +1,11 @@
 // A cluster under faults: leaders are killed and cut off while clients write, and in the end every
 // acknowledged write is there, exactly once.
 import { createRandom, isQuorateError } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { KvOperations } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 const seed = Number(process.env['KV_SEED'] ?? 1)
 const rounds = Number(process.env['KV_FAULT_ROUNDS'] ?? 4)

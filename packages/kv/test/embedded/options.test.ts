@@ -5,11 +5,11 @@ import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster, TestHost } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { connect, createKv, serveKv } from '../../src/index.ts'
 import type { ConnectOptions, KvOptions, ServeKvOptions } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster, TestHost } from '../support/cluster.ts'
 
 describe('options', () => {
   let cluster: TestCluster

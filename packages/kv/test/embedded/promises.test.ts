@@ -1,14 +1,14 @@
 // Promises of a store that show only where callers race, or after many refusals.
 import { QuorateError } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { serveKv } from '../../src/index.ts'
 import type { Kv } from '../../src/index.ts'
 import { contend } from '../../src/locks/contender.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { encodeToken } from '../../src/operations/watch-token.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 let cluster: TestCluster
 let kv: Kv

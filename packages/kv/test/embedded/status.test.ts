@@ -2,6 +2,8 @@
 import { ByteWriter } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { hashRing } from '@quorate/ring'
+import { outcomeOf, pass, settled } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { describe, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { Kv, KvOptions } from '../../src/index.ts'
@@ -9,8 +11,6 @@ import { writeReply } from '../../src/protocol/wire.ts'
 import { statusOf } from '../../src/replica/report.ts'
 import type { HostReport, ReplicaReport } from '../../src/replica/report.ts'
 import { refusal } from '../support/asked-router.ts'
-import { outcomeOf, pass, settled } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 describe('statusOf', () => {
   const report = (host: string, n: number, own: Partial<ReplicaReport> = {}): HostReport => {

@@ -1,12 +1,12 @@
 // A store of three hosts in one process, used through each of them and through clients.
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster, TestHost } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createKv } from '../../src/index.ts'
 import type { KvClient } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster, TestHost } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 describe('a store of three hosts', () => {
   let cluster: TestCluster

@@ -5,10 +5,10 @@ import { memoryStorage } from '@quorate/storage-memory'
 import { hashRing } from '@quorate/ring'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
+import { collect } from '@quorate/test-support/kv/contract/context'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { createKv, tracedStore } from '../../src/index.ts'
 import type { Kv, KvTracer } from '../../src/index.ts'
-import { collect } from '../contract/context.ts'
 
 const spans: { name: string; [field: string]: unknown }[] = []
 const tracer: KvTracer = {

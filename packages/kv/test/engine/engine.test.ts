@@ -1,6 +1,8 @@
 // A store on another database: what its engine is asked, for how long streams of changes stay open, and what a
 // transaction comes to where the engine can only compare and write.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { pass, thrownBy, tracked, turn } from '@quorate/test-support/time/turns'
+import type { Tracked } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
 import { Feeds } from '../../src/engine/feeds.ts'
 import { applyTransaction, foundKey } from '../../src/engine/index.ts'
@@ -9,8 +11,6 @@ import type { KvEvent, KvWatchOptions } from '../../src/index.ts'
 import { decodeWatchPage } from '../../src/protocol/watch-page.ts'
 import { add, bytes, put, read, remove, rewrite, touch } from '../support/machine.ts'
 import { MachineEngine } from '../support/machine-engine.ts'
-import { pass, thrownBy, tracked, turn } from '../support/turns.ts'
-import type { Tracked } from '../support/turns.ts'
 
 function open(): { engine: MachineEngine; store: EngineStore } {
   const engine = new MachineEngine()

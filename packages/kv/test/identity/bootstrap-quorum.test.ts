@@ -1,6 +1,6 @@
 // The first start with and without `bootstrapQuorum: 'all'`.
+import { Fleet } from '@quorate/test-support/kv/fleet'
 import { expect, test } from 'vitest'
-import { Fleet } from '../support/fleet.ts'
 
 test("with 'all', a majority without its disks creates no second cluster", async () => {
   const fleet = new Fleet({ bootstrapQuorum: 'all' })

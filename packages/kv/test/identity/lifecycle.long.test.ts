@@ -6,9 +6,9 @@ import { raft } from '@quorate/raft'
 import { hashRing, redisSlotHash } from '@quorate/ring'
 import { memoryStorage } from '@quorate/storage-memory'
 import type { MemoryDisk } from '@quorate/storage-memory'
+import { Fleet, placed } from '@quorate/test-support/kv/fleet'
 import { describe, expect, test } from 'vitest'
 import type { KvOptions } from '../../src/index.ts'
-import { Fleet, placed } from '../support/fleet.ts'
 
 async function running(ids: string, options: Partial<KvOptions>, legacy = ''): Promise<Fleet> {
   const fleet = new Fleet(options)

@@ -1,6 +1,7 @@
 // The write that acquires a lock got no answer, and arrives after its caller has left. An older call of the same
 // client is without an answer, or the write is not of the current session, so the shard does not refuse it.
 import { QuorateError, silentLogger } from '@quorate/core'
+import { pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { Access } from '../../src/access/access.ts'
 import { storeFor } from '../../src/embedded/caller-store.ts'
@@ -11,7 +12,6 @@ import type { LockingContext } from '../../src/locks/locks.ts'
 import type { KvRequest } from '../../src/protocol/wire.ts'
 import { refusal } from '../support/asked-router.ts'
 import { MachineEngine } from '../support/machine-engine.ts'
-import { pass } from '../support/outcome.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 const OLDER_MS = 30_000

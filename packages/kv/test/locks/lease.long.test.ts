@@ -2,6 +2,8 @@
 // answer; and the same calls on a cluster.
 import { QuorateError, createRandom, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import type { StepTransaction } from '../../src/kv-store.ts'
 import { kvLimits } from '../../src/limits.ts'
@@ -16,9 +18,7 @@ import type { KvRequest } from '../../src/protocol/wire.ts'
 import { Operations } from '../../src/operations/operations.ts'
 import type { OperationsContext } from '../../src/operations/operations.ts'
 import { plainValues } from '../../src/operations/entry.ts'
-import { testCluster } from '../support/cluster.ts'
 import { Log } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 const TTL_MS = 10_000

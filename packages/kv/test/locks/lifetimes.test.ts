@@ -3,12 +3,12 @@
 import { getEventListeners } from 'node:events'
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
+import { pass, tracked, turn } from '@quorate/test-support/time/turns'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { EngineStore } from '../../src/engine/index.ts'
 import type { ElectedLeader, Leadership, Lock } from '../../src/index.ts'
 import { MachineEngine } from '../support/machine-engine.ts'
 import type { Called } from '../support/machine-engine.ts'
-import { pass, tracked, turn } from '../support/turns.ts'
 
 let engine: MachineEngine
 let kv: EngineStore

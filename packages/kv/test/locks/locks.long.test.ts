@@ -2,11 +2,11 @@
 // ranges. There is no sleep: a test goes on when the store lets it.
 import { isQuorateError } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
 import type { ElectedLeader, Kv, KvClient, Lock } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { countingClock } from '../support/counting-clock.ts'
 
 const members = ['a', 'b', 'c']

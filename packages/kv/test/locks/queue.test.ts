@@ -1,5 +1,9 @@
 // The queue of a lock at its limits: when it is full, longer than a page, or has lost the key of a waiting caller.
 import { decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { connect } from '../../src/index.ts'
 import type { Kv } from '../../src/index.ts'
@@ -7,11 +11,7 @@ import { contend } from '../../src/locks/contender.ts'
 import type { ContenderContext } from '../../src/locks/contender.ts'
 import type { RangeQuery } from '../../src/machine/query.ts'
 import { encodeWatchPage } from '../../src/protocol/watch-page.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { countingClock } from '../support/counting-clock.ts'
-import { eventually } from '../support/eventually.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 let cluster: TestCluster
 let kv: Kv

@@ -1,10 +1,10 @@
 // Lease renewals that extend the TTL without a new version or a watch event.
 import { rangeTable } from '@quorate/ring'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { renewalStep } from '../../src/operations/steps.ts'
 import { meteredClient } from '../support/metered-client.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 
 test('renewals keep the version and cause no event, but the expiry does', async () => {
   const { hosts, kv, client } = await meteredClient()

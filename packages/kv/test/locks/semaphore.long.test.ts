@@ -2,11 +2,11 @@
 // over hash slots and sorted ranges.
 import { QuorateError, createRandom, systemClock } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
 import type { Kv, KvClient, Lock, PeriodOptions } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 
 const members = ['a', 'b', 'c']
 const seed = Number(process.env['KV_SEED'] ?? 1)

@@ -1,8 +1,8 @@
 // Waiters of a lock in a long queue, beside older clients, and during an outage.
 import { rangeTable } from '@quorate/ring'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { meteredClient } from '../support/metered-client.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 
 const ttlMs = 3_600_000
 

@@ -1,4 +1,5 @@
 // The limits of a shard, on both sides of each: all replicas of all releases have to draw them at the same place.
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
 import { kvLimits, shardMachine } from '../../src/index.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
@@ -21,7 +22,6 @@ import {
   snapshotBytes,
   touch,
 } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 /** A log with one session, whose commands number themselves. */
 class Shard extends Log {

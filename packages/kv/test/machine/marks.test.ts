@@ -1,8 +1,8 @@
 // The state that a replica keeps for a comparison is that at its tick, whatever is applied before it is read.
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import { systemClock } from '@quorate/core'
 import { Log, put } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 function markedState(laterValue?: string): Uint8Array[] {
   const log = new Log()

@@ -3,6 +3,7 @@
 import type { ShardPlacement } from '@quorate/cluster'
 import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
 import { rawKey } from '../../src/key.ts'
 import { decodeCommand, encodeCommand, stampCommand } from '../../src/machine/command.ts'
@@ -25,7 +26,6 @@ import {
 import type { RangeTransferContext } from '../../src/placement/ranges/range-transfer.ts'
 import { decodeFeedPage } from '../../src/protocol/range-feed.ts'
 import { RangeFeed } from '../../src/replica/shard/range-feed.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { EVERYTHING, Log, bytes, inChunks, put, remove, snapshotBytes } from '../support/machine.ts'
 

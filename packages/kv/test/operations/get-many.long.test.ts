@@ -2,13 +2,13 @@
 // where the keys themselves are more than a request takes.
 import { KeysMovedError } from '@quorate/cluster/internal'
 import { systemClock } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { Kv, KvOperations } from '../../src/index.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { plainValues } from '../../src/operations/entry.ts'
 import { Operations } from '../../src/operations/operations.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { refusal } from '../support/asked-router.ts'
 import { TwoShards } from '../support/served-shards.ts'
 

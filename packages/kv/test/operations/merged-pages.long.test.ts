@@ -1,6 +1,9 @@
 // Scans of hash shards: one request per host, one shard for a tag, and the same results as separate reads of each shard.
 import { QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
 import { hashRing, murmur3, redisSlotHash } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { Fleet, placed } from '@quorate/test-support/kv/fleet'
+import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { connect, jsonCodec, serveKv } from '../../src/index.ts'
@@ -17,11 +20,8 @@ import { Expiry } from '../../src/replica/shard/expiry.ts'
 import { routeTable } from '../../src/routing/routes.ts'
 import { AskedRouter, refusal } from '../support/asked-router.ts'
 import { collect, stopBefore, transfer } from '../support/bank.ts'
-import { testCluster } from '../support/cluster.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
-import { Fleet, placed } from '../support/fleet.ts'
 import { EVERYTHING } from '../support/machine.ts'
-import { outcomeOf } from '../support/outcome.ts'
 import { ROOT } from '../support/users.ts'
 
 const SHARDS = 6

@@ -2,6 +2,8 @@
 import { getEventListeners } from 'node:events'
 import { encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
+import { collect, keysOf } from '@quorate/test-support/kv/contract/context'
+import { outcomeOf, pass, settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
 import { jsonCodec, prefixEnd, textCodec } from '../../src/index.ts'
 import type { KvView, ReadOptions, ScanOptions } from '../../src/index.ts'
@@ -10,9 +12,7 @@ import { decodeQuery } from '../../src/machine/query.ts'
 import { isMerged } from '../../src/protocol/merged-page.ts'
 import type { KvRequest } from '../../src/protocol/wire.ts'
 import { shownShard } from '../../src/operations/operations.ts'
-import { collect, keysOf } from '../contract/context.ts'
 import { ok, refusal } from '../support/asked-router.ts'
-import { outcomeOf, pass, settled } from '../support/outcome.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 type Call<Options = CallOptions> = (kv: KvView, options: Options) => Promise<unknown>

@@ -1,13 +1,13 @@
 // Whose bytes are whose: a caller may reuse its buffers as soon as a call has returned, and may change
 // whatever it was given.
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { Kv, KvOperations } from '../../src/index.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import type { ShardReplica } from '../../src/replica/shard-replica.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 

@@ -2,9 +2,9 @@
 // and what it makes with them is as good as any other.
 import { runInNewContext } from 'node:vm'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
 import { jsonCodec } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
 
 test('a store takes the bytes of another realm wherever it takes bytes', async () => {
   const bytes = (text: string): Uint8Array =>

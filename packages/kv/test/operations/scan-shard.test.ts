@@ -1,11 +1,11 @@
 // Scans of a single shard, for work that runs next to its data.
 import { rangeTable } from '@quorate/ring'
+import { collect } from '@quorate/test-support/kv/contract/context'
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
 import { mergedScan } from '../../src/operations/scan.ts'
-import { collect } from '../contract/context.ts'
 import { EVERYTHING } from '../support/machine.ts'
 import type { KvOperations, ScanOptions } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
 
 async function keysOf(kv: KvOperations, options: ScanOptions): Promise<string[]> {
   const keys: string[] = []

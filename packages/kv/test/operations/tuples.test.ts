@@ -1,5 +1,6 @@
 // Tuple keys: their order, their stored format, and their use in every call.
 import fc from 'fast-check'
+import { collect } from '@quorate/test-support/kv/contract/context'
 import { describe, expect, test } from 'vitest'
 import { compareBytes, encodeUtf8, flatKey } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
@@ -12,7 +13,6 @@ import {
   rangeNeed,
 } from '../../src/index.ts'
 import type { KeyPart, KvEntry } from '../../src/index.ts'
-import { collect } from '../contract/context.ts'
 import { openBank } from '../support/bank.ts'
 import { TwoShards } from '../support/served-shards.ts'
 

@@ -1,10 +1,10 @@
 // Typed views, paging and counts: prefixes in every call, the intersection of bounds, and values that codecs refuse.
 import { jsonCodec as runtimeJsonCodec } from '@quorate/runtime'
+import { collect, keysOf } from '@quorate/test-support/kv/contract/context'
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import { jsonCodec, textCodec } from '../../src/index.ts'
 import type { Kv, Lock } from '../../src/index.ts'
 import { decodeQuery } from '../../src/machine/query.ts'
-import { collect, keysOf } from '../contract/context.ts'
 import { ok, refusal } from '../support/asked-router.ts'
 import { TwoShards } from '../support/served-shards.ts'
 

@@ -1,8 +1,8 @@
 // Running splits, merges and moves appear in the status, with their progress.
 import { hashRing, rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 const managed = { intervalMs: 10, ranges: false, moveBytesPerSecond: 1 } as const
 

@@ -2,12 +2,12 @@
 // fail, and clients notice nothing but time.
 import type { Metrics } from '@quorate/core'
 import { isQuorateError, noMetrics } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { defective } from '@quorate/test-support/cluster/defective'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv, KvOperations, ManagedOptions, ShardMap, ShardStatus } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { defective } from '../../../cluster/test/support/defective.ts'
-import { eventually } from '../support/eventually.ts'
 
 const SPARE = ['d', 'e']
 

@@ -1,7 +1,7 @@
 // A transaction that reads what it has written can have a long answer. A session keeps that, and so do snapshots.
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
-import { testCluster } from '../support/cluster.ts'
 import { Log, read, rewrite } from '../support/machine.ts'
 
 const value = 'v'.repeat(500_000)

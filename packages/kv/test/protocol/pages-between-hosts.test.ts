@@ -1,10 +1,10 @@
 // Hosts whose frames are smaller than a page of a scan, of a range transfer or of a backup.
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`)
 let cluster: TestCluster

@@ -1,8 +1,8 @@
 // Hosts that take small commands only: what a store sends by itself keeps to that, as callers have to.
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 const limits = { commandBytesMax: 16_384 }
 const keys = Array.from({ length: 40 }, (_, n) => `k/${String(n).padStart(2, '0')}`)

@@ -1,15 +1,15 @@
 // Commands that hosts of the first release do not know, while a cluster is upgraded host by host: none is
 // proposed before the last host is upgraded, whichever host leads.
 import { hashRing } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import type { ReplicaMachine } from '../../src/machine/shard-machine.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { Log, put, touch } from '../support/machine.ts'
-import { eventually } from '../support/eventually.ts'
 
 const HOUR = 3_600_000
 const machineOf = (kv: Kv): ReplicaMachine | undefined => storeOf(kv).replica(0)?.machine

@@ -1,6 +1,7 @@
 // What a follower of a shard answers to reads and watches, over a log and a clock that the test moves.
 import type { ClusterTime } from '@quorate/cluster/internal'
 import type { Replica } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { decodeAnswer, encodeQuery } from '../../src/machine/query.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
@@ -8,7 +9,6 @@ import { ShardReplica } from '../../src/replica/shard-replica.ts'
 import { decodeWatchPage } from '../../src/protocol/watch-page.ts'
 import { ok } from '../support/asked-router.ts'
 import { Log, bytes, put } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

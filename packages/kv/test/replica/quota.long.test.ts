@@ -1,9 +1,9 @@
 // A store at its quota: which writes it refuses, which host's quota counts, and how the refusal ends.
 import { isQuorateError, silentLogger } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test, vi } from 'vitest'
 import type { KvStore } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 const MIB = 1_048_576
 const VALUE = new Uint8Array(16_384)

@@ -1,4 +1,5 @@
 // The feed of changed keys of a range that is being copied, and its back pressure.
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test } from 'vitest'
 import { encodeCommand } from '../../src/machine/command.ts'
 import type { Op } from '../../src/machine/command.ts'
@@ -6,12 +7,11 @@ import { hexOf } from '../../src/machine/key-range.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
 import { decodeFeedPage } from '../../src/protocol/range-feed.ts'
 import { RangeFeed } from '../../src/replica/shard/range-feed.ts'
-import { manualClock } from '../../../runtime/test/support/manual-clock.ts'
 import { bytes, inChunks, put, snapshotBytes } from '../support/machine.ts'
 
 /** A feed of the keys from `m`. */
 function opened() {
-  const [machine, clock] = [shardMachine({ shard: 0 }), manualClock()]
+  const [machine, clock] = [shardMachine({ shard: 0 }), settlingClock()]
   const feed = new RangeFeed(machine, clock, 'a')
   const header = { shard: 0, epoch: 1, timeMs: 1 }
   let index = 1

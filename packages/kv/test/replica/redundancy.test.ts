@@ -1,10 +1,10 @@
 // A shard with fewer replicas than it should have is never so in silence: status and metrics say it.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster, TestHost } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
 import { prometheusMetrics } from '@quorate/runtime'
 import type { PrometheusMetrics } from '@quorate/runtime'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster, TestHost } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 describe('a shard with too few replicas', () => {
   let cluster: TestCluster

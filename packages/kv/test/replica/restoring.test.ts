@@ -1,9 +1,9 @@
 // A shard builds a restored state beside the old one, which can take minutes: reads that need no newer state go on.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, expect, test, vi } from 'vitest'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
 import { Machine } from '../../src/machine/shard-machine.ts'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
 
 afterEach(() => void vi.restoreAllMocks())

@@ -1,5 +1,6 @@
 // What a replica asks of its core for each request, what it waits for, and the bounds of its answers.
 import { QuorateError } from '@quorate/core'
+import { pass, settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, test, vi } from 'vitest'
 import { encodeCommand } from '../../src/machine/command.ts'
 import { ALL_KEYS } from '../../src/machine/key-range.ts'
@@ -8,7 +9,6 @@ import type { KvReply, KvRequest, ReadLevel } from '../../src/protocol/wire.ts'
 import { decodeWatchPage, sendable } from '../../src/protocol/watch-page.ts'
 import { ok, refusal } from '../support/asked-router.ts'
 import { bytes, put, remove, touch } from '../support/machine.ts'
-import { pass, settled } from '../support/outcome.ts'
 import { ServedShard } from '../support/served-shards.ts'
 
 const target = { shard: 0, epoch: 1, timeoutMs: 700 }

@@ -1,9 +1,9 @@
 // Gets on a single host complete without a turn of the event loop, and keep the guarantees of all other reads.
 import { QuorateError } from '@quorate/core'
+import { Fleet, placed } from '@quorate/test-support/kv/fleet'
 import { expect, test, vi } from 'vitest'
 import type { HostedKv } from '../../src/index.ts'
 import { openBank, stopBefore, transfer } from '../support/bank.ts'
-import { Fleet, placed } from '../support/fleet.ts'
 
 /** Reads a key repeatedly, so that the next get can reuse the read barrier. */
 async function readTwice(kv: HostedKv, key: string): Promise<(string | undefined)[]> {

@@ -1,5 +1,8 @@
 // Calls of one turn share a request and a log entry, and each keeps its own outcome.
 import { createRandom } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { connect, serveKv } from '../../src/index.ts'
@@ -8,10 +11,7 @@ import { encodeBatch, isBatch } from '../../src/machine/command-batch.ts'
 import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { refusal } from '../support/asked-router.ts'
 import { openBank, stopBefore, transfer } from '../support/bank.ts'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { meteredClient } from '../support/metered-client.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 
 /** One host and a client with a session. The keys from `q` on share a shard. */
 async function open(options: Partial<KvOptions> = {}) {

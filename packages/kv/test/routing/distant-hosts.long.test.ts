@@ -2,6 +2,9 @@
 import { defaultLimits } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import type { Kv, KvOptions } from '../../src/index.ts'
 import { hasYielded } from '../../src/placement/ranges/range-transfer.ts'
@@ -9,9 +12,6 @@ import type { RangeTransferContext } from '../../src/placement/ranges/range-tran
 import { storeOf } from '../../src/create-kv.ts'
 import { withLateReads } from '../../src/replica/late-reads.ts'
 import { refusal } from '../support/asked-router.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 import { ROOT } from '../support/users.ts'
 
 const FIRST = ['a', 'b', 'c']

@@ -2,6 +2,7 @@
 // two at most, for what has moved alone, and one question for all who wait for its answer.
 import { createRandom } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { beforeEach, describe, expect, test } from 'vitest'
 import { rawKey } from '../../src/key.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
@@ -15,7 +16,6 @@ import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { plainValues } from '../../src/operations/entry.ts'
 import { encodeWatchPage } from '../../src/protocol/watch-page.ts'
 import { Operations } from '../../src/operations/operations.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 import { bytes } from '../support/machine.ts'
 
 const whole = { epoch: 1, leader: 'a', members: ['a', 'b'], range: { start: '', end: undefined } }

@@ -1,5 +1,7 @@
 // A call whose keys are between two ranges, while the host that is asked for the map does not respond.
 import { KeysInTransitError } from '@quorate/cluster/internal'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { outcomeOf, settled } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { retryIfKeysMoved } from '../../src/routing/moved-keys.ts'
 import type { Router } from '../../src/routing/router.ts'
@@ -7,8 +9,6 @@ import { routeTable } from '../../src/routing/routes.ts'
 import { plainValues } from '../../src/operations/entry.ts'
 import { Operations } from '../../src/operations/operations.ts'
 import { AskedRouter, refusal } from '../support/asked-router.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { outcomeOf, settled } from '../support/outcome.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 test.each([

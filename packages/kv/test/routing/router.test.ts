@@ -3,6 +3,8 @@
 import { KeysMovedError } from '@quorate/cluster/internal'
 import { ByteWriter, createRandom, encodeUtf8 } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
+import type { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { settled } from '@quorate/test-support/time/outcome'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { Op } from '../../src/machine/command.ts'
 import { errorResult } from '../../src/machine/result.ts'
@@ -15,8 +17,6 @@ import { errorReply } from '../../src/protocol/wire.ts'
 import type { Sent } from '../support/asked-router.ts'
 import { AskedRouter, command, ok, refusal, result } from '../support/asked-router.ts'
 import { put } from '../support/machine.ts'
-import type { ManualClock } from '../support/manual-clock.ts'
-import { settled } from '../support/outcome.ts'
 
 describe('the router', () => {
   let asked: AskedRouter

@@ -2,6 +2,7 @@
 import { KeysMovedError, fingerprint } from '@quorate/cluster/internal'
 import { ByteWriter, QuorateError } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
+import { outcomeOf, settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
 import { beginAnswer } from '../../src/machine/query.ts'
 import { errorResult } from '../../src/machine/result.ts'
@@ -11,7 +12,6 @@ import { floorOf, shardSession } from '../../src/routing/session.ts'
 import type { SessionPlace } from '../../src/routing/session.ts'
 import { AskedRouter, command, ok, refusal, result } from '../support/asked-router.ts'
 import { EVERYTHING, bytes, put, touch } from '../support/machine.ts'
-import { outcomeOf, settled } from '../support/outcome.ts'
 
 import * as wire from '../../src/protocol/wire.ts'
 

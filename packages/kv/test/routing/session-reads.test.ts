@@ -1,6 +1,7 @@
 // Whom a session asks for keys of a range that it has seen nothing of: any replica will do, unless the
 // keys may have been in another range when they were seen.
 import { createRandom, encodeUtf8 } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { beginResult } from '../../src/machine/result.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
@@ -11,7 +12,6 @@ import { okReply } from '../../src/protocol/wire.ts'
 import type { KvRequest } from '../../src/protocol/wire.ts'
 import { refusal } from '../support/asked-router.ts'
 import { Log, put } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 test.each([

@@ -1,13 +1,13 @@
 // Writes that wait for a place in a session: more of them than its window has, or until it is opened.
 import { KeysMovedError } from '@quorate/cluster/internal'
+import { outcomeOf, pass, settled } from '@quorate/test-support/time/outcome'
+import type { Outcome } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { errorResult } from '../../src/machine/result.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { routeTable } from '../../src/routing/routes.ts'
 import { AskedRouter, command, ok, refusal, result } from '../support/asked-router.ts'
 import { put } from '../support/machine.ts'
-import { outcomeOf, pass, settled } from '../support/outcome.ts'
-import type { Outcome } from '../support/outcome.ts'
 
 const WRITES = 20_000
 const BODY = { comparisons: [], success: [put('k', 'v')], failure: [] }

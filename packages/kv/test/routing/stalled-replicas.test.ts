@@ -2,11 +2,11 @@
 import { createRandom } from '@quorate/core'
 import type { ConsensusFactory, Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 import type { Kv } from '../../src/index.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 const IDS = ['a', 'b', 'c'] as const
 

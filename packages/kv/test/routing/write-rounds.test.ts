@@ -1,5 +1,6 @@
 // A busy client keeps its writes to several shards together, but never delays a lone write or waits long.
 import { createRandom } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { encodeCommand } from '../../src/machine/command.ts'
 import { okReply } from '../../src/protocol/wire.ts'
@@ -7,7 +8,6 @@ import type { KvReply } from '../../src/protocol/wire.ts'
 import { RequestBatcher } from '../../src/routing/request-batcher.ts'
 import { createRouter } from '../../src/routing/router.ts'
 import { routeTable } from '../../src/routing/routes.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 const EMPTY = {
   timeMs: 0,

@@ -1,6 +1,8 @@
 // The server of a store against connections that the test plays: its limits at their boundaries, and when it ends one.
 import type { ClientListener, Connection, ConnectionHandlers, SendOutcome } from '@quorate/core'
 import { responseBudget } from '@quorate/core/internal'
+import { pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { describe, expect, test, vi } from 'vitest'
 import {
   CLUSTER_RECORD,
@@ -17,8 +19,6 @@ import { decodeResult } from '../../src/machine/result.ts'
 import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { Log, bytes } from '../support/machine.ts'
-import { pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 import { ROOT } from '../support/users.ts'
 
 /** The client's end of a connection. */

@@ -1,6 +1,7 @@
 // A router whose requests a test answers by hand: what it sends is kept, and time stands still.
 import { createRandom } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { decodeCommand } from '../../src/machine/command.ts'
 import type { KvCommand } from '../../src/machine/command.ts'
 import { beginResult } from '../../src/machine/result.ts'
@@ -10,7 +11,6 @@ import { routeTable } from '../../src/routing/routes.ts'
 import type { RouteTable } from '../../src/routing/routes.ts'
 import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { put } from './machine.ts'
-import { ManualClock } from './manual-clock.ts'
 
 /** A request that waits for its answer. */
 export interface Sent {

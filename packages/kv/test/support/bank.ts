@@ -1,8 +1,8 @@
 // Accounts in several shards of a store on simulated time, and callers that stop in the middle of a transaction.
 import { rangeTable } from '@quorate/ring'
+import { Fleet } from '@quorate/test-support/kv/fleet'
 import { jsonCodec } from '../../src/index.ts'
 import type { AtomicallyOptions, HostedKv, KvOptions, KvView } from '../../src/index.ts'
-import { Fleet } from './fleet.ts'
 
 export type Accounts = KvView<number, number>
 

@@ -1,6 +1,7 @@
 // An engine on the state machine of one shard, by a manual clock: it records its calls, and a test can fail them.
 import { abortError, createRandom, decodeUtf8, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { engineStore } from '../../src/engine/index.ts'
 import type {
   EngineCall,
@@ -19,7 +20,6 @@ import type {
 } from '../../src/engine/index.ts'
 import type { KvStatus } from '../../src/index.ts'
 import { Log } from './machine.ts'
-import { ManualClock } from './manual-clock.ts'
 
 /** One call of an engine. */
 export interface Called extends Partial<EngineRead> {

@@ -2,9 +2,9 @@
 import { createRandom } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { connect, serveKv } from '../../src/index.ts'
 import type { HostedKv, KvClient, KvOptions } from '../../src/index.ts'
-import { StillHosts } from './still-hosts.ts'
 
 interface Metered {
   readonly hosts: StillHosts

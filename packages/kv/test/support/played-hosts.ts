@@ -2,6 +2,8 @@
 import { fingerprint } from '@quorate/cluster/internal'
 import { createRandom } from '@quorate/core'
 import type { ClientDialer, SendOutcome } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { pass } from '@quorate/test-support/time/outcome'
 import { FrameWriter, eachRecord, readRequestRecord } from '../../src/client/frames.ts'
 import type { RequestRecord, Welcome } from '../../src/client/frames.ts'
 import { connect } from '../../src/index.ts'
@@ -9,8 +11,6 @@ import type { ConnectOptions, KvClient } from '../../src/index.ts'
 import type { ClusterMap } from '../../src/routing/routes.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
 import { refusal } from './asked-router.ts'
-import { ManualClock } from './manual-clock.ts'
-import { pass } from './outcome.ts'
 
 /** One shard on a and b; the address of a host is its name. */
 export const mapOf = (leader: string, known = ['a', 'b'], version = 1): ClusterMap => ({

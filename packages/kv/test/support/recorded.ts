@@ -1,7 +1,7 @@
 // The record that a host keeps about its own data.
 import type { HostIdentity } from '@quorate/cluster/internal'
-import type { TestCluster } from './cluster.ts'
-import { eventually } from './eventually.ts'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 
 /** Waits until a host has durably recorded that it has all of its shards: `whole`, or `w2` after a split into two. */
 export async function recorded(

@@ -2,6 +2,8 @@
 import type { ClusterTime } from '@quorate/cluster/internal'
 import { createRandom } from '@quorate/core'
 import type { CallOptions, QuorateError, ReadMode, Replica } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { pass } from '@quorate/test-support/time/outcome'
 import { decodeCommand, peekHeader } from '../../src/machine/command.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
 import type { ShardMachineOptions } from '../../src/machine/shard-machine.ts'
@@ -20,8 +22,6 @@ import type { KvView } from '../../src/index.ts'
 import { refusal } from './asked-router.ts'
 import type { Sent } from './asked-router.ts'
 import { Log } from './machine.ts'
-import { ManualClock } from './manual-clock.ts'
-import { pass } from './outcome.ts'
 
 /** A replica that answers requests, on a core that is the leader until the test says otherwise. */
 export class ServedShard {

@@ -1,8 +1,8 @@
 // A cluster whose first user tests add, and that user.
 import type { ConsensusStatus } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { ClusterOptions, TestCluster } from '@quorate/test-support/kv/cluster'
 import type { KvCaller, KvUserChange } from '../../src/index.ts'
-import { testCluster } from './cluster.ts'
-import type { ClusterOptions, TestCluster } from './cluster.ts'
 
 /** What adds the first user. */
 export const ROOT: KvUserChange = {

@@ -1,9 +1,9 @@
 // Helpers for tests of pushed watches.
 import { QuorateError } from '@quorate/core'
+import { outcomeOf } from '@quorate/test-support/time/outcome'
+import type { Outcome } from '@quorate/test-support/time/outcome'
 import { storeOf } from '../../src/create-kv.ts'
 import type { KvWatch } from '../../src/index.ts'
-import { outcomeOf } from './outcome.ts'
-import type { Outcome } from './outcome.ts'
 
 /** Makes a host refuse streams as older releases do. Returns a function that upgrades it. */
 export function withoutStreams(kv: object): () => void {

@@ -1,9 +1,9 @@
 // Log time that is ahead of the clocks, while hosts restart and leaders change. A lock counts on it
 // gaining no more than a second on the true time after a renewal.
 import { createRandom } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { APART_MS, shardTime } from '../../src/time/shard-time.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 const EPOCH = 1_700_000_000_000
 const HOUR = 3_600_000

@@ -1,10 +1,10 @@
 // Hosts whose clocks are wrong: keys live as long as they were given, whichever host leads, and an expired one
 // is never read.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, expect, test } from 'vitest'
 import type { Kv, KvClient } from '../../src/index.ts'
-import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 const HOUR = 3_600_000
 const KEYS = Array.from({ length: 20 }, (_, n) => `session/${n}`)

@@ -2,10 +2,10 @@
 // but only until the host has the time of the majority again.
 import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { encodeCommand } from '../../src/machine/command.ts'
-import { pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 /** A store of three hosts that `a` leads. It gets a key, which may have a lifetime, and then a log time that is ahead. */
 async function storeAhead(aheadMs: number, ttlMs?: number) {

@@ -2,6 +2,7 @@
 import type { ClusterTime } from '@quorate/cluster/internal'
 import { QuorateError, createRandom, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Replica } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
 import type { ReplicaMachine } from '../../src/machine/shard-machine.ts'
 import { decodeCommand, encodeCommand } from '../../src/machine/command.ts'
@@ -18,7 +19,6 @@ import type { KvReply } from '../../src/protocol/wire.ts'
 import { appliedWaits } from '../../src/replica/applied-waits.ts'
 import { ShardReplica } from '../../src/replica/shard-replica.ts'
 import { EVERYTHING, Log, add, put, read, touch } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 const START = 1_000_000
 const settled = async (): Promise<void> => {

@@ -1,8 +1,8 @@
 // A shard that is ahead and without writes: a comparison of its replicas must not set its time back.
 import { raft } from '@quorate/raft'
+import { pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
-import { pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 const HOUR = 3_600_000
 

@@ -1,10 +1,10 @@
 // A target that is ahead and without writes: a replica that has restarted gives it another time than the others do.
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
+import { pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
-import { pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 test('a merged key does not end early at the next leader of the target', async () => {
   const still = new StillHosts('a', 'b')

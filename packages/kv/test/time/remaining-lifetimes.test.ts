@@ -1,6 +1,6 @@
 // What reads return as the remaining lifetime of a key, in a shard whose log time is ahead since a clock once was.
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
-import { testCluster } from '../support/cluster.ts'
 
 const MINUTE_MS = 60_000
 

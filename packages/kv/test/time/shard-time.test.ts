@@ -1,10 +1,10 @@
 // Shard time follows cluster time, but never falls behind the time in the log.
 import type { NodeId } from '@quorate/core'
+import { EPOCH, hostWithPeers } from '@quorate/test-support/cluster/peer-clocks'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { pass } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
-import { EPOCH, hostWithPeers } from '../../../cluster/test/support/peer-clocks.ts'
 import { shardTime } from '../../src/time/shard-time.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { pass } from '../support/outcome.ts'
 
 const YEAR = 365 * 24 * 3_600_000
 

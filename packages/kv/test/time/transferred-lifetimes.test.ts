@@ -2,6 +2,9 @@
 import { isBusy } from '@quorate/cluster/internal'
 import type { CallOptions } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { encodeCommand, stampCommand } from '../../src/machine/command.ts'
 import type { KvCommand } from '../../src/machine/command.ts'
@@ -14,10 +17,7 @@ import { StalledSplits, transferRange } from '../../src/placement/ranges/range-t
 import type { RangeTransferContext } from '../../src/placement/ranges/range-transfer.ts'
 import { timeShiftMs } from '../../src/placement/ranges/time-shift.ts'
 import type { Router } from '../../src/routing/router.ts'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { put } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

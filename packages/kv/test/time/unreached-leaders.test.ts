@@ -2,12 +2,12 @@
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { readRequest } from '../../src/protocol/wire.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 const HOUR_MS = 3_600_000
 const consensus = raft({ electionTimeoutMs: 3_000, heartbeatIntervalMs: 500 })

@@ -1,9 +1,9 @@
 // What the function of a transaction sees, when it runs again, and that it finishes under contention.
+import { placed } from '@quorate/test-support/kv/fleet'
 import { describe, expect, test } from 'vitest'
 import { connect, jsonCodec, serveKv, textCodec } from '../../src/index.ts'
 import type { TransactionScanOptions } from '../../src/index.ts'
 import { balances, collect, openBank, transfer } from '../support/bank.ts'
-import { placed } from '../support/fleet.ts'
 
 describe.each([
   ['sorted ranges', {}],

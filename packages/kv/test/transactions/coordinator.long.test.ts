@@ -1,6 +1,8 @@
 // Commits that a host coordinates for a remote client: their requests, their permissions, and failures at each step.
 import { RoutedCalls } from '@quorate/cluster/internal'
 import { createRandom, isQuorateError } from '@quorate/core'
+import { COORDINATOR_STEPS, stopCoordinator } from '@quorate/test-support/kv/coordinator-steps'
+import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { describe, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { connect, jsonCodec, kvLimits, serveKv } from '../../src/index.ts'
@@ -13,8 +15,6 @@ import { encodeCommitRequest } from '../../src/protocol/commit-request.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
 import { coordinateFor } from '../../src/server/guarded.ts'
 import { balances, openBank, stopBefore, transfer } from '../support/bank.ts'
-import { COORDINATOR_STEPS, stopCoordinator } from '../support/coordinator-steps.ts'
-import { outcomeOf } from '../support/outcome.ts'
 import { ROOT } from '../support/users.ts'
 
 const KEYS = ['a', 'm', 'z']

@@ -1,7 +1,7 @@
 // The order in which one replica grants reservations of the same key.
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { LockQueue } from '../../src/replica/lock-queue.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 
 test('a reservation that has waited for another shard goes first, but displaces no holder', () => {
   const clock = new ManualClock()

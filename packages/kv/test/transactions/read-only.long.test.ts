@@ -1,6 +1,8 @@
 // Read-only transactions append no log entries, and still see one moment.
 import { QuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
+import { placed } from '@quorate/test-support/kv/fleet'
+import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { describe, expect, test, vi } from 'vitest'
 import { demandOfQuery } from '../../src/access/demands.ts'
 import { storeOf } from '../../src/create-kv.ts'
@@ -11,9 +13,7 @@ import type { KvQuery } from '../../src/machine/query.ts'
 import { keyNeed, rangeNeed } from '../../src/users/rights.ts'
 import { collect, openBank, stopBefore, transfer } from '../support/bank.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
-import { placed } from '../support/fleet.ts'
 import { Log, bytes, put } from '../support/machine.ts'
-import { outcomeOf } from '../support/outcome.ts'
 
 type Bank = Awaited<ReturnType<typeof openBank>>
 type Tx = KvTransaction<number, number>

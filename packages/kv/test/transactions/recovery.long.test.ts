@@ -1,14 +1,14 @@
 // Transactions whose caller stops between two phases, while the store restarts, moves keys, fills up or is backed up.
+import type { Fleet } from '@quorate/test-support/kv/fleet'
+import { outcomeOf } from '@quorate/test-support/time/outcome'
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { describe, expect, test } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { jsonCodec } from '../../src/index.ts'
 import type { HostedKv } from '../../src/index.ts'
 import { balances, collect, openBank, stopBefore, transfer } from '../support/bank.ts'
-import type { Fleet } from '../support/fleet.ts'
-import { outcomeOf } from '../support/outcome.ts'
 import { encodeCommand, phaseBody } from '../../src/machine/command.ts'
 import { put } from '../support/machine.ts'
-import { testCluster } from '../support/cluster.ts'
 import { rangeTable } from '@quorate/ring'
 
 const UNCOMPRESSED = { compress: false }

@@ -1,11 +1,11 @@
 // The renewal of a transaction's reservations.
 import { QuorateError } from '@quorate/core'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test } from 'vitest'
-import { manualClock } from '../../../runtime/test/support/manual-clock.ts'
 import { Reservations } from '../../src/transactions/reservations.ts'
 
 test('renewals end when the store closes, even if the attempt never does', async () => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const router = {
     clock,
     routes: { all: [{ shard: 0 }] },

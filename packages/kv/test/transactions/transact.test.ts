@@ -1,9 +1,9 @@
 // Conditions, branches and results of `transact` across shards, and what refuses it.
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
 import { hexOf } from '../../src/machine/key-range.ts'
 import { jsonCodec } from '../../src/index.ts'
 import { balances, collect, openBank, transfer } from '../support/bank.ts'
-import { testCluster } from '../support/cluster.ts'
 import { ROOT } from '../support/users.ts'
 
 const add = (key: string, by = 1) => ({ type: 'increment', key, by }) as const

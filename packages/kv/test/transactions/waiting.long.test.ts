@@ -1,10 +1,10 @@
 // Plain reads and writes finish although transactions keep their keys locked or reserved.
 import { sleep } from '@quorate/core/internal'
+import type { Fleet } from '@quorate/test-support/kv/fleet'
+import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { connect, jsonCodec, kvLimits, serveKv } from '../../src/index.ts'
 import { collect, openBank, stopBefore, transfer } from '../support/bank.ts'
-import type { Fleet } from '../support/fleet.ts'
-import { outcomeOf } from '../support/outcome.ts'
 
 /** Makes a call while each of `loads` is repeated. */
 async function underLoad<T>(

@@ -1,9 +1,9 @@
 // What a replica remembers for watches: bounded, in whole commands, and honest about its beginning.
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, test } from 'vitest'
 import { changeHistory } from '../../src/machine/history.ts'
 import type { Change } from '../../src/machine/change.ts'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 
 const group = (revision: number, count = 1): Change[] =>
   Array.from({ length: count }, (_, at) => ({ revision, key: `k${at}`, value: new Uint8Array(10) }))

@@ -1,10 +1,10 @@
 // Watches without events: their cost, what wakes them, and the positions from which they resume.
 import { hashRing } from '@quorate/ring'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { KvWatch } from '../../src/index.ts'
 import { meteredClient } from '../support/metered-client.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 import { withoutStreams } from '../support/watch-streams.ts'
 
 const next = (watch: KvWatch) => outcomeOf(watch[Symbol.asyncIterator]().next())

@@ -1,6 +1,6 @@
 // A watch gets the changes of one command together. Where no frame can hold them, it ends instead of asking for ever.
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
-import { testCluster } from '../support/cluster.ts'
 
 test.each(['a client', 'a host without a replica'])(
   'the watch of %s ends with COMPACTED at changes that exceed a frame',

@@ -1,14 +1,14 @@
 // A watch that was away for hours goes on where it was, as long as the history fits its bytes: also after all
 // hosts were restarted.
 import { createRandom, decodeUtf8 } from '@quorate/core'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, test } from 'vitest'
 import type { Change } from '../../src/machine/change.ts'
 import { changeHistory } from '../../src/machine/history.ts'
 import type { History } from '../../src/machine/history.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { Log, add, inChunks, put, remove, snapshotBytes } from '../support/machine.ts'
 
 const MIB = 1_048_576

@@ -1,11 +1,11 @@
 // Pushed watches: their cost in requests and work, flow control, failover, and hosts without streams.
 import { createRandom } from '@quorate/core'
 import { hashRing } from '@quorate/ring'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { afterEach, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { ReplicaSubscriptions } from '../../src/watch/host/replica-subscriptions.ts'
 import { meteredClient } from '../support/metered-client.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 import { follow, withoutStreams } from '../support/watch-streams.ts'
 
 const IDS = ['a', 'b', 'c']

@@ -1,12 +1,12 @@
 // Polls whose pages take longer than their timeouts.
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import { WatchPolls } from '../../src/operations/watch-polls.ts'
 import { encodeWatchPage } from '../../src/protocol/watch-page.ts'
 import type { Forward } from '../../src/protocol/wire.ts'
 import { withLatePolls, withLateReads } from '../../src/replica/late-reads.ts'
 import { AskedRouter, ok, refusal } from '../support/asked-router.ts'
-import { ManualClock } from '../support/manual-clock.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 
 const prefix = new Uint8Array(0)
 const page = ok(encodeWatchPage(4, []))

@@ -3,6 +3,8 @@ import { ByteWriter, createRandom, encodeUtf8 } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
 import { StreamClient } from '@quorate/cluster/internal'
 import { hashRing } from '@quorate/ring'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { describe, expect, test } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import { connect, serveKv } from '../../src/index.ts'
@@ -13,8 +15,6 @@ import { FrameWriter, eachRecord, readRequestRecord } from '../../src/client/fra
 import { CallerSubscriptions } from '../../src/embedded/caller-subscriptions.ts'
 import { hostRecords, writeClientRecord } from '../../src/watch/records.ts'
 import { CLIENT_BYTES_MAX, subscriptionBytes } from '../../src/watch/subscription.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 import { follow } from '../support/watch-streams.ts'
 
 /** Resuming skips the request that starts a watch, and its permission check. */

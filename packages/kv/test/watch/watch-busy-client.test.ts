@@ -1,10 +1,10 @@
 // A watch of a client whose other calls use up `callsMax`.
 import { createRandom } from '@quorate/core'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 import { withoutStreams } from '../support/watch-streams.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 
 /** A client with room for one call, and its watch between two polls. */
 async function betweenPolls(hasStreams = false) {

@@ -1,14 +1,14 @@
 // A watch of a client whose nearest replica still answers it, but is cut off from the others.
 import { createRandom } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 import type { Kv } from '../../src/index.ts'
 import { encodeWatchPage } from '../../src/protocol/watch-page.ts'
 import { AskedRouter, ok, refusal } from '../support/asked-router.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 import { Hosts } from '../support/played-hosts.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 import { withoutStreams } from '../support/watch-streams.ts'
 
 const IDS = ['a', 'b', 'c'] as const

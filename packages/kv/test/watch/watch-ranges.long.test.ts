@@ -3,15 +3,15 @@
 import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
 import { expect, test } from 'vitest'
 import type { Kv, KvEvent } from '../../src/index.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
 import { encodeMap } from '../../src/routing/routes.ts'
 import { ok } from '../support/asked-router.ts'
-import { testCluster } from '../support/cluster.ts'
-import { eventually } from '../support/eventually.ts'
 import { bytes } from '../support/machine.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 /** Waits until the store has so many ranges and none is on its way. */

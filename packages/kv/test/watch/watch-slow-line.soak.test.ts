@@ -3,11 +3,11 @@ import { createRandom } from '@quorate/core'
 import type { ClientListener, Clock, Connection } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
+import { outcomeOf, pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { describe, expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 import type { Kv } from '../../src/index.ts'
-import { outcomeOf, pass } from '../support/outcome.ts'
-import { StillHosts } from '../support/still-hosts.ts'
 import { withoutStreams } from '../support/watch-streams.ts'
 
 /** As for WebSockets. */

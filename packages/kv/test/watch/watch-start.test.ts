@@ -1,9 +1,9 @@
 // The start of a watch: writes between its creation and its iteration, and initial values under concurrent writes.
+import { outcomeOf, settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
 import { textCodec } from '../../src/index.ts'
 import type { KvEvent } from '../../src/index.ts'
 import { refusal } from '../support/asked-router.ts'
-import { outcomeOf, settled } from '../support/outcome.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 /** Appends the events to `log` as they arrive. */

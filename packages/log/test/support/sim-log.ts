@@ -5,11 +5,11 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import type { CrashFs, SimClient, SimCluster } from '@quorate/sim'
 import { simCluster } from '@quorate/sim'
+import { simFiles } from '@quorate/test-support/log/sim-files'
 import { connectLogOn } from '../../src/client/connect-log.ts'
 import { createLogOn } from '../../src/host/create-log.ts'
 import type { Log } from '../../src/index.ts'
 import { serveLog } from '../../src/index.ts'
-import { simFiles } from './sim-files.ts'
 
 type Member = Awaited<ReturnType<typeof createCluster>>
 

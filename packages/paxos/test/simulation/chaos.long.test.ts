@@ -1,7 +1,7 @@
 // Many seeds of chaos, in groups of different shapes. A failure prints its seed; running with
 // PAXOS_SEED repeats one, PAXOS_SEEDS makes more of them.
+import { firstFailure } from '@quorate/test-support/sim/chaos'
 import { describe, expect, test } from 'vitest'
-import { firstFailure } from '../../../sim/test/support/chaos.ts'
 import type { ChaosOptions } from './chaos.ts'
 import { chaos, chaosGroups } from './chaos.ts'
 

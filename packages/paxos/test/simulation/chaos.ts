@@ -1,8 +1,8 @@
 // The simulator's random faults for Paxos, with idle periods and replaced disks.
 import type { ConsensusFactory, MembershipTarget, NodeId, ReadMode } from '@quorate/core'
 import type { CoreCluster } from '@quorate/sim'
-import type { ChaosSettings } from '../../../sim/test/support/chaos.ts'
-import { Chaos, tight, withoutOne } from '../../../sim/test/support/chaos.ts'
+import type { ChaosSettings } from '@quorate/test-support/sim/chaos'
+import { Chaos, tight, withoutOne } from '@quorate/test-support/sim/chaos'
 import type { PaxosMessage, PaxosOptions } from '../../src/index.ts'
 import { paxos } from '../../src/index.ts'
 import type { PaxosState } from '../../src/state/state.ts'

@@ -1,10 +1,10 @@
 // What is explored in full: every order of deliveries, losses, writes, crashes and timeouts within
 // bounds, from several starting points. A message that is never delivered is one that was lost.
 import type { CoreCluster } from '@quorate/sim'
-import type { Exploration } from '../../../sim/test/support/exploration.ts'
-import { compactWithoutC, quietGroup } from '../../../sim/test/support/exploration.ts'
+import type { Exploration } from '@quorate/test-support/sim/exploration'
+import { compactWithoutC, quietGroup } from '@quorate/test-support/sim/exploration'
+import { explorablePaxos } from '@quorate/test-support/paxos/explorable'
 import { ballotOf } from '../../src/wire/ballot.ts'
-import { explorablePaxos } from '../support/explorable.ts'
 import type { PaxosMessage } from '../../src/index.ts'
 import { damage, withDamage } from '../support/damaged.ts'
 import { beginWithoutC, lateNews, loseDisk } from '../support/lost-disk.ts'

@@ -1,7 +1,7 @@
 // Every order of events around changes of leader and of members: no promise breaks in any of them.
 // PAXOS_STATES explores further.
+import { exploreSafely } from '@quorate/test-support/sim/exploration'
 import { expect, test } from 'vitest'
-import { exploreSafely } from '../../../sim/test/support/exploration.ts'
 import { changes } from './explorations.ts'
 
 test.each(changes)('$name', { timeout: 300_000 }, ({ options }) => {

@@ -1,7 +1,7 @@
 // The commands that Paxos's transcripts add to those of the simulator, and the options in their heads.
 import type { ConsensusFactory } from '@quorate/core'
 import type { TranscriptCommand } from '@quorate/sim'
-import { explorablePaxos } from './explorable.ts'
+import { explorablePaxos } from '@quorate/test-support/paxos/explorable'
 import type { PaxosMessage, PaxosOptions } from '../../src/index.ts'
 
 /** `stall a 5000`: the replica's process stands still for so many milliseconds. */

@@ -2,8 +2,8 @@
 // can still be read is given to a copy of its receiver, which must not throw.
 import type { NodeId, Random } from '@quorate/core'
 import { createRandom, decode, encode, isQuorateError } from '@quorate/core'
+import { explorablePaxos } from '@quorate/test-support/paxos/explorable'
 import type { PaxosCore } from '../../src/core.ts'
-import { explorablePaxos } from './explorable.ts'
 import { paxosCodec } from '../../src/index.ts'
 import type { PaxosMessage } from '../../src/index.ts'
 import type { ChaosOptions } from '../simulation/chaos.ts'

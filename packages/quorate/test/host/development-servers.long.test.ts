@@ -2,9 +2,9 @@
 import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { openStore } from '../../src/index.ts'
-import { freePorts } from '../free-port.ts'
 
 let data: string
 beforeEach(() => {

@@ -5,8 +5,8 @@ import type { MemoryDisk } from '@quorate/storage-memory'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import type { HostStorage } from '@quorate/core'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { onTestFinished, vi } from 'vitest'
-import { manualClock } from '../../../runtime/test/support/manual-clock.ts'
 import type { RunningStore, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
 
@@ -26,7 +26,7 @@ export function gated(
 }
 
 export function manualStores(members: readonly string[]) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const network = memoryNetwork({ clock })
   const disks = new Map<string, MemoryDisk>()
   const gates = new Map<string, Promise<void>>()

@@ -6,11 +6,11 @@ import type { AddressInfo } from 'node:net'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { memoryStorage } from '@quorate/storage-memory'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
-import { freePorts } from '../free-port.ts'
 
 const secret = 'sixteen bytes or more'
 const open = new Set<Store>()

@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { ErrorCode } from '@quorate/core'
 import { connect, createKv } from '@quorate/kv'
@@ -19,7 +20,6 @@ import { webSocketDialer, webSocketListener } from '@quorate/transport-ws'
 import type { HostFile } from '../../src/membership/host-table.ts'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
-import { freePorts } from '../free-port.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
 

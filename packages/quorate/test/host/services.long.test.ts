@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { Server, connect as connectTcp } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
+import { freePort, freePorts } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { silentLogger } from '@quorate/core'
 import { memoryStorage } from '@quorate/storage-memory'
@@ -13,7 +14,6 @@ import { askHost } from '../../src/membership/ask-host.ts'
 import { exitOf } from '../../src/process/exit-codes.ts'
 import type { Certificates } from '../../src/tls/credentials.ts'
 import { createCa, issue } from '../../src/tls/issue.ts'
-import { freePort, freePorts } from '../free-port.ts'
 
 const ca = await createCa(365)
 const portOf = (address = ''): number => Number(new URL(address).port)

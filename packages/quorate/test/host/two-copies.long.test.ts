@@ -4,6 +4,7 @@ import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { createBlobs } from '@quorate/blobs'
 import { QuorateError } from '@quorate/core'
@@ -16,7 +17,6 @@ import type { guardLeave } from '@quorate/runtime'
 import type { memoryStorage } from '@quorate/storage-memory'
 import { webSocketDialer, webSocketListener } from '@quorate/transport-ws'
 import { openStore } from '../../src/index.ts'
-import { freePorts } from '../free-port.ts'
 
 const PACKAGES = ['blobs', 'kv', 'log', 'paxos', 'ring', 'runtime', 'storage-memory']
 let directory: string

@@ -2,12 +2,12 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished } from 'vitest'
 import { defined, silentLogger } from '@quorate/core'
 import { statusLines } from '../../src/cli/cluster/status.ts'
 import { openStore } from '../../src/index.ts'
 import { runInProcess } from '../cli/in-process.ts'
-import { freePorts } from '../free-port.ts'
 
 type Store = Awaited<ReturnType<typeof openStore>>
 

@@ -1,9 +1,9 @@
 // A compaction of LevelDB that fills the volume keeps its partial output, and the database takes no more deletes.
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
+import { mountVolume, usedMebibytes } from '@quorate/test-support/system/volumes'
 import { type TestContext, expect, test } from 'vitest'
 import { StateDatabase } from '../../src/state/state-database.ts'
-import { mountVolume, usedMebibytes } from '../volumes.ts'
 
 const DATA_MIB = 200
 /** The low-water mark, less one log segment. */

@@ -12,10 +12,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { memoryStorage } from '@quorate/storage-memory'
 import { ClassicLevel } from 'classic-level'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
-import { freePorts } from '../free-port.ts'
 
 const patient = { timeoutMs: 120_000 }
 const polling = { timeout: 60_000, interval: 50 }

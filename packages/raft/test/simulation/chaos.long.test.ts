@@ -1,7 +1,7 @@
 // Many seeds of chaos, in groups of different shapes. A failure prints its seed; running with
 // RAFT_SEED repeats one, RAFT_SEEDS makes more of them.
+import { firstFailure, tight, withoutOne } from '@quorate/test-support/sim/chaos'
 import { describe, expect, test } from 'vitest'
-import { firstFailure, tight, withoutOne } from '../../../sim/test/support/chaos.ts'
 import type { ChaosOptions } from './chaos.ts'
 import { chaos } from './chaos.ts'
 

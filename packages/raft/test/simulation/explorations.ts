@@ -1,15 +1,11 @@
 // What is explored in full: every order of deliveries, losses, writes, crashes and timeouts within
 // bounds, from several starting points. A message that is never delivered is one that was lost.
 import { explore, type CoreCluster } from '@quorate/sim'
+import type { Exploration } from '@quorate/test-support/sim/exploration'
+import { compactWithoutC, exploreSafely, quietGroup } from '@quorate/test-support/sim/exploration'
+import { explorableRaft } from '@quorate/test-support/raft/explorable'
 import { expect } from 'vitest'
-import type { Exploration } from '../../../sim/test/support/exploration.ts'
-import {
-  compactWithoutC,
-  exploreSafely,
-  quietGroup,
-} from '../../../sim/test/support/exploration.ts'
 import type { RaftMessage } from '../../src/index.ts'
-import { explorableRaft } from '../support/explorable.ts'
 import { forget } from '../scenarios/scenarios.ts'
 
 /** Expects that no state breaks a guarantee, and that two runs visit the same states. */

@@ -1,7 +1,7 @@
 // Handlers and callers in JavaScript that break their types: other calls in the same frame go on.
 import { encodeUtf8 } from '@quorate/core'
+import { watch, world } from '@quorate/test-support/runtime/world'
 import { expect, test } from 'vitest'
-import { watch, world } from '../support/world.ts'
 
 test.each([undefined, 'text'])('a handler that returns %s fails only its call', async (result) => {
   const { clock, start } = world()

@@ -1,22 +1,22 @@
 // Leaving: leadership is transferred, what is pending ends, and everything is closed in bounded
 // time, whatever disk, state machine and peers do.
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import type { ScriptedCore } from '@quorate/test-support/runtime/scripted-core'
+import { entry, scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
+import { watch } from '@quorate/test-support/runtime/world'
 import { describe, expect, it } from 'vitest'
 import type { HostStorage, LogStorage } from '@quorate/core'
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import type { ScriptedCore } from '../support/scripted-core.ts'
-import { entry, scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
-import { watch } from '../support/world.ts'
 
 /** Hosts a and b with a group that a leads; b would lead where asked. */
 async function pair(wrap: (storage: HostStorage) => HostStorage = (storage) => storage) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const consensus = scriptedConsensus()
   const open = async (id: string) => {

@@ -1,16 +1,16 @@
 // What a host is made of: what it tells its transport of its storage, and options that there are not.
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, it } from 'vitest'
 import type { StorageIdentity, TransportContext } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 /** What the transport of a host is told, where its storage says this of itself once it is open. */
 async function told(identity: StorageIdentity | undefined, rejoin?: boolean) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const transport = createWires(clock).transport('a')
   const storage = scriptedStorage()
   let open = false
@@ -50,7 +50,7 @@ describe('a host tells its transport', () => {
 
 describe('options that there are not', () => {
   const parts = () => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const transport = createWires(clock).transport('a')
     return { id: 'a', clock, transport, storage: scriptedStorage() }
   }

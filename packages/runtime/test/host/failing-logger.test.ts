@@ -1,7 +1,7 @@
 // A logger that throws, as one does that writes synchronously to a full disk.
 import { QuorateError } from '@quorate/core'
+import { world } from '@quorate/test-support/runtime/world'
 import { expect, test } from 'vitest'
-import { world } from '../support/world.ts'
 
 test('a replica outlasts a full disk that its logger writes to', async () => {
   const full = (): never => {

@@ -1,14 +1,14 @@
 // How a host tracks the groups that have no guard.
 import { createHost } from '@quorate/runtime'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 it('a replica that failed to open does not prevent an automatic rejoin', async () => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const transport = createWires(clock).transport('a')
   const start = vi.spyOn(transport, 'start')
   const storage = scriptedStorage()

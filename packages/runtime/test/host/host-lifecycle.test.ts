@@ -4,15 +4,15 @@ import type { Replica, Tracer, TransportContext } from '@quorate/core'
 import { ByteWriter, encodeUtf8, membershipOf, noTracer, QuorateError } from '@quorate/core'
 import type { HostOptions } from '@quorate/runtime'
 import { jsonCodec, prometheusMetrics, typedStateMachine } from '@quorate/runtime'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { never, watch, world, type Member } from '@quorate/test-support/runtime/world'
 import { describe, expect, it, vi } from 'vitest'
 import { FRAME_VERSION, writeCall, writeMessage } from '../../src/rpc/frame.ts'
 import { createMeters } from '../../src/metrics/metrics.ts'
 import { watchSuspensions } from '../../src/time/suspensions.ts'
 import { createTicker } from '../../src/time/ticker.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { never, watch, world, type Member } from '../support/world.ts'
 
 const x = encodeUtf8('x')
 
@@ -482,7 +482,7 @@ describe('time', () => {
   })
 
   it('wakes many sleepers in their order, and records a late timer in seconds', async () => {
-    const clock = manualClock(0)
+    const clock = settlingClock(0)
     let lateMs = 0
     const stalls: number[] = []
     const record = (value: number): void => void stalls.push(value)
@@ -507,7 +507,11 @@ describe('time', () => {
 
   it('of suspensions adds up in whole seconds, without drift and a clock that is set back', () => {
     let [now, wall] = [0, 0]
-    const { totalMs } = watchSuspensions({ ...manualClock(), now: () => now, wallNow: () => wall })
+    const { totalMs } = watchSuspensions({
+      ...settlingClock(),
+      now: () => now,
+      wallNow: () => wall,
+    })
     const after = (monotonicMs: number, wallMs: number): number => {
       now += monotonicMs
       wall += wallMs

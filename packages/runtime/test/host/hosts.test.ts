@@ -1,4 +1,10 @@
 // Calls between hosts, snapshots that travel between them, and the one timer that wakes them all.
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import type { ScriptedCore } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, it } from 'vitest'
 import type { SnapshotMeta } from '@quorate/core'
 import {
@@ -14,16 +20,10 @@ import { createHost } from '@quorate/runtime'
 import { readRecord, writeResult } from '../../src/rpc/frame.ts'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
 import { createTicker } from '../../src/time/ticker.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
-import type { ScriptedCore } from '../support/scripted-core.ts'
-import { scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 async function cluster(ids: readonly string[]) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const consensus = scriptedConsensus()
   const hosts = await Promise.all(
@@ -287,7 +287,7 @@ describe('snapshots', () => {
 
 describe('the ticker', () => {
   it('wakes each sleeper at or after its time, those of one slot in one turn, with one timer', async () => {
-    const clock = manualClock(0)
+    const clock = settlingClock(0)
     const ticker = createTicker(clock, 10)
     const woken: string[] = []
     const sleeper = (name: string, at: number) => {
@@ -316,7 +316,7 @@ describe('the ticker', () => {
   })
 
   it('takes an earlier wish at once, and forgets who is removed', async () => {
-    const clock = manualClock(0)
+    const clock = settlingClock(0)
     const ticker = createTicker(clock, 10)
     const woken: number[] = []
     const sleeper = {

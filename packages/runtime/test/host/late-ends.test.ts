@@ -1,16 +1,16 @@
 // What ends late or twice leaves nothing behind, and takes nothing of its successor.
 import type { LogStorage } from '@quorate/core'
 import { ByteWriter, defaultLimits, encodeUtf8, QuorateError } from '@quorate/core'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { recordedMetrics } from '@quorate/test-support/runtime/meters'
+import { entry } from '@quorate/test-support/runtime/scripted-core'
+import { watch, world } from '@quorate/test-support/runtime/world'
 import { expect, test } from 'vitest'
 import { wrapCommand } from '../../src/lanes/envelope.ts'
 import { createSnapshotServer } from '../../src/snapshot/snapshot-exchange.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { recordedMetrics } from '../support/meters.ts'
-import { entry } from '../support/scripted-core.ts'
-import { watch, world } from '../support/world.ts'
 
 test('a chunk that is read while its host closes leaves no timer and no reader', async () => {
-  const clock = manualClock()
+  const clock = settlingClock()
   let readers = 0
   async function* readSnapshot(): AsyncGenerator<Uint8Array> {
     readers++

@@ -1,21 +1,21 @@
 // What an operator sees: the series that a host records, the text that a scraper reads, the answer
 // to a probe, and that nothing of what users store is ever written to a log.
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { recordedMetrics } from '@quorate/test-support/runtime/meters'
+import type { ScriptedCore } from '@quorate/test-support/runtime/scripted-core'
+import { entry, scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, it } from 'vitest'
 import type { Logger } from '@quorate/core'
 import { encodeUtf8, QuorateError } from '@quorate/core'
 import { createHost, prometheusMetrics } from '@quorate/runtime'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { recordedMetrics } from '../support/meters.ts'
-import type { ScriptedCore } from '../support/scripted-core.ts'
-import { entry, scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 async function setUp() {
-  const clock = manualClock()
+  const clock = settlingClock()
   const metrics = recordedMetrics()
   const lines: { readonly fields: object; readonly message: string }[] = []
   const line = (fields: object, message: string): void => void lines.push({ fields, message })

@@ -1,16 +1,16 @@
 // The answer to a call of a host's earlier start never answers a call of its next start.
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { expect, test } from 'vitest'
 import { ByteWriter, createRandom, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
 import { writeCall } from '../../src/rpc/frame.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 /** Host b, which echoes or fails each request when the test says so. */
 async function slowEcho() {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const start = async (id: string): Promise<Host> => {
     const parts = { storage: scriptedStorage(), transport: wires.transport(id) }

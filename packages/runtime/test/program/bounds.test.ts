@@ -1,5 +1,6 @@
 // The bounds on a program's background jobs, calls, stacks and error data.
 import { QuorateError, createRandom } from '@quorate/core'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test, vi } from 'vitest'
 import { Tree } from '../../src/json/tree.ts'
 import { ApplicationError } from '../../src/program/calls/application-error.ts'
@@ -12,13 +13,12 @@ import { programOf } from '../../src/program/program.ts'
 import { SessionClient } from '../../src/program/calls/session-client.ts'
 import { logFailure, stackOf, withStack } from '../../src/program/calls/stacks.ts'
 import { retry } from '../../src/time/retry.ts'
-import { manualClock } from '../support/manual-clock.ts'
 
 const program = programOf({ initial: {}, commands: {} })
 const REFUSAL = errorResponse(new Error('taken'))
 
 function jobDueIn(dueInMs: number) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const runs: ((pauseMs: number) => void)[] = []
   const work = { dueInMs: () => dueInMs, run: () => new Promise<number>((end) => runs.push(end)) }
   const job = new BackgroundJob(clock, work)
@@ -60,7 +60,7 @@ test('a client refuses a call beyond 65,536 in flight', async () => {
   let response = Promise.resolve('{"value":"1-1"}')
   const send = (): Promise<string> => response
   const client = new SessionClient({
-    clock: manualClock(),
+    clock: settlingClock(),
     random: createRandom(1),
     initial: {},
     send,
@@ -76,7 +76,7 @@ test('a client refuses a call beyond 65,536 in flight', async () => {
 })
 
 test('a block of the host during an attempt only doubles the timeout of the next', async () => {
-  const clock = manualClock()
+  const clock = settlingClock()
   let blockedMs = 0
   const blocking = { ...clock, now: () => clock.now() + blockedMs }
   const next = retry(blocking, 'a call', { timeoutMs: 600_000 }, async ({ timeoutMs }) => {
@@ -90,7 +90,7 @@ test('a block of the host during an attempt only doubles the timeout of the next
 })
 
 test('a leader refuses an oversized command before running it', async () => {
-  const [clock, limits] = [manualClock(), { commandBytesMax: 8 }]
+  const [clock, limits] = [settlingClock(), { commandBytesMax: 8 }]
   const host = { id: 'a', clock, limits, random: createRandom(1), serve() {} }
   const replica = { on() {}, consensus: () => ({ leader: 'a' }) }
   const leader = new ProgramReplica(
@@ -121,7 +121,7 @@ test('a stack is a bounded string, and a refusal has none', () => {
 
 test('the log gets one line for all unknown names, and a refusal is an error only in a timer', () => {
   const logger = { debug: vi.fn<() => void>(), error: vi.fn<() => void>() }
-  const context = { host: { clock: manualClock(), logger }, machine: { program } }
+  const context = { host: { clock: settlingClock(), logger }, machine: { program } }
   for (const kind of ['command', 'timer'] as const)
     for (const name of ['one', 'two'])
       logFailure(context as never, { kind, name, failure: REFUSAL })

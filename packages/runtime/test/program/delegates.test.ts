@@ -1,6 +1,7 @@
 // Which member runs the queries of a host whose program is older than the state.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { world } from '@quorate/test-support/runtime/world'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { encodeEntry } from '../../src/program/state/entries.ts'
 import { ProgramMachine } from '../../src/program/state/machine.ts'
@@ -8,7 +9,6 @@ import { PEER_REQUESTS } from '../../src/program/replica/peers.ts'
 import type { Report } from '../../src/program/replica/peers.ts'
 import { ProgramReplica } from '../../src/program/replica/program-replica.ts'
 import { programOf } from '../../src/program/program.ts'
-import { world } from '../support/world.ts'
 
 const CURRENT = { version: 2, isBehind: false }
 const REPLAYING = { version: 2, isBehind: true }

@@ -1,15 +1,15 @@
 // The pace at which a host migrates records in the background.
 import { defaultLimits, encodeUtf8 } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test } from 'vitest'
 import { BackgroundJob } from '../../src/program/replica/background.ts'
 import type { ProgramContext } from '../../src/program/replica/context.ts'
 import { MIGRATED } from '../../src/program/calls/messages.ts'
 import { RecordSweep } from '../../src/program/store/records/record-sweep.ts'
-import { manualClock } from '../support/manual-clock.ts'
 
 test('the shards of a host pause for twice the duration of the last step, up to a second', async () => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const records = { size: 1, keys: () => ['key'].values(), get: () => ({ version: 1, state: {} }) }
   const context = {
     host: { clock, limits: defaultLimits },

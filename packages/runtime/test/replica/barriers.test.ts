@@ -1,15 +1,15 @@
 // Read barriers: readers share rounds, and a round is forgotten with the last of its readers.
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { silentMeters } from '@quorate/test-support/runtime/meters'
+import { watch, world } from '@quorate/test-support/runtime/world'
 import { describe, expect, it } from 'vitest'
 import { defaultLimits, QuorateError } from '@quorate/core'
 import { Barriers } from '../../src/replica/barriers.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
 import { scriptedGroup } from '../support/group.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { silentMeters } from '../support/meters.ts'
-import { watch, world } from '../support/world.ts'
 
 function setUp() {
-  const clock = manualClock()
+  const clock = settlingClock()
   let applied = 0
   let id = 0
   const context = { clock, limits: defaultLimits, meters: silentMeters() }

@@ -1,19 +1,19 @@
 // The ordering law, from the driver's side: what leaves when, what is applied after what, and what
 // a failed write, a full disk or a throwing state machine ends.
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { entry, scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, it } from 'vitest'
 import type { Entry, Input, WriteBatch } from '@quorate/core'
 import { decodeUtf8, encodeUtf8, membershipOf, QuorateError } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
-import { entry, scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 async function setUp(prepare: (storage: ReturnType<typeof scriptedStorage>) => void = () => {}) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const storage = scriptedStorage()
   prepare(storage)

@@ -1,5 +1,13 @@
 // No group waits for another: what one group does in one turn is bounded, and a slow disk, a slow
 // state machine or a peer that does not read end in refused proposals and not in memory.
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { silentMeters } from '@quorate/test-support/runtime/meters'
+import type { ScriptedCore } from '@quorate/test-support/runtime/scripted-core'
+import { entry, scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
+import { watch, world } from '@quorate/test-support/runtime/world'
 import { describe, expect, it } from 'vitest'
 import type { Effects, Entry } from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
@@ -7,17 +15,9 @@ import { createHost } from '@quorate/runtime'
 import { ApplyLane } from '../../src/lanes/apply-lane.ts'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { silentMeters } from '../support/meters.ts'
-import type { ScriptedCore } from '../support/scripted-core.ts'
-import { entry, scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
-import { watch, world } from '../support/world.ts'
 
 async function setUp(groups: readonly string[], limits = {}) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const order: string[] = []
   const consensus = scriptedConsensus()
   const storage = scriptedStorage()
@@ -77,7 +77,7 @@ describe('a group that is flooded', () => {
   })
 
   it('applies a bounded number of entries a turn, and then lets others go on', async () => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const turns: (() => void)[] = []
     const applied: number[] = []
     const done: number[] = []
@@ -266,7 +266,7 @@ describe('proposals are refused', () => {
 
   it('while a slow state machine leaves as many bytes as the limit, and taken again after', async () => {
     const limits = { uncommittedBytesMax: 1_000 }
-    const clock = manualClock()
+    const clock = settlingClock()
     const consensus = scriptedConsensus()
     const machine = listMachine()
     const ends: (() => void)[] = []

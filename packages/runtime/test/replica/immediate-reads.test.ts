@@ -1,10 +1,10 @@
 // Reads that wait for nothing: when a sole voter may reuse its last read barrier, and when a loop of reads must yield.
 import { membershipOf } from '@quorate/core'
 import type { Membership } from '@quorate/core'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { watch, world } from '@quorate/test-support/runtime/world'
 import { expect, it } from 'vitest'
 import { ReadBudget } from '../../src/time/read-budget.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { watch, world } from '../support/world.ts'
 
 const ALONE = membershipOf({ voters: ['a'] })
 
@@ -71,7 +71,7 @@ it('a read that waits for the next turn is rejected if the replica closes meanwh
 })
 
 it('slow reads spend the budget of a turn by time, and the next turn renews it', async () => {
-  const clock = manualClock()
+  const clock = settlingClock()
   let nowMs = 0
   const budget = new ReadBudget({ ...clock, now: () => nowMs })
   while (budget.take()) nowMs += 0.25

@@ -1,4 +1,6 @@
 // The lanes of one replica, where simulated faults once found them wrong.
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { silentMeters } from '@quorate/test-support/runtime/meters'
 import { describe, expect, it } from 'vitest'
 import type {
   Clock,
@@ -12,8 +14,6 @@ import { QuorateError, membershipOf } from '@quorate/core'
 import { ApplyLane } from '../../src/lanes/apply-lane.ts'
 import { wrapCommand } from '../../src/lanes/envelope.ts'
 import { StorageLane } from '../../src/lanes/storage-lane.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { silentMeters } from '../support/meters.ts'
 
 async function settle(): Promise<void> {
   for (let hop = 0; hop < 20; hop++) await Promise.resolve()
@@ -51,7 +51,7 @@ describe('the storage lane', () => {
   it.each([10, 1_500])(
     'writes a refused batch again whose rejection comes %i ms after that of the next one',
     async (lateMs) => {
-      const clock = manualClock()
+      const clock = settlingClock()
       const full = new QuorateError('NO_SPACE', 'full')
       let isFull = true
       let nextSeq = 1
@@ -196,7 +196,7 @@ describe('the apply lane', () => {
   })
 })
 
-function context(clock = manualClock()) {
+function context(clock = settlingClock()) {
   return { clock, meters: silentMeters() }
 }
 

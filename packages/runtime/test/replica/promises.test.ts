@@ -4,20 +4,24 @@ import type { Limits, SnapshotMeta } from '@quorate/core'
 import { crc32c, encodeUtf8, membershipOf, QuorateError } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
 import type { ReplicaOptions } from '@quorate/runtime'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import {
+  entry,
+  scriptedConsensus,
+  type ScriptedCore,
+} from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { expect, test } from 'vitest'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { entry, scriptedConsensus, type ScriptedCore } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 const members = { voters: ['a', 'b'] }
 
 /** Hosts with these limits on one clock, whose replicas commit what is proposed at once. */
 function world(limits: Partial<Limits> = {}) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const start = async (id: string, storage = scriptedStorage()) => {
     const transport = wires.transport(id)

@@ -3,11 +3,11 @@
 import { getEventListeners } from 'node:events'
 import type { CallOptions, Input } from '@quorate/core'
 import { createRandom, decodeUtf8, encodeUtf8, membershipOf, QuorateError } from '@quorate/core'
+import { entry } from '@quorate/test-support/runtime/scripted-core'
+import { never, watch, world, type Member } from '@quorate/test-support/runtime/world'
 import { describe, expect, it } from 'vitest'
 import { unwrapCommand, wrapCommand } from '../../src/lanes/envelope.ts'
 import { proposeAnywhere } from '../../src/replica/forwarding.ts'
-import { entry } from '../support/scripted-core.ts'
-import { never, watch, world, type Member } from '../support/world.ts'
 
 const x = encodeUtf8('x')
 const UNKNOWN = 'OUTCOME_UNKNOWN'

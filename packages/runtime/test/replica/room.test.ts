@@ -1,11 +1,11 @@
 // A leader whose disk is full or nearly so: it looks for a member with room, until one leads or
 // there is room again.
+import { entry } from '@quorate/test-support/runtime/scripted-core'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter, decodeUtf8, encodeUtf8, QuorateError } from '@quorate/core'
 import { expectRejection } from '../support/expect-rejection.ts'
 import type { ScriptedMember } from '../support/group.ts'
 import { scriptedGroup } from '../support/group.ts'
-import { entry } from '../support/scripted-core.ts'
 
 /** What the core of a leader was asked to hand leadership to. */
 function transfersOf({ core }: ScriptedMember): (string | undefined)[] {

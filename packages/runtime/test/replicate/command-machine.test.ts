@@ -2,9 +2,9 @@
 import { QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
 import { commandClient, commandMachine } from '@quorate/runtime'
 import type { StateFunctions } from '@quorate/runtime'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { watch } from '@quorate/test-support/runtime/world'
 import { expect, test } from 'vitest'
-import { manualClock } from '../support/manual-clock.ts'
-import { watch } from '../support/world.ts'
 
 const initial = { count: 0, list: [{ n: 2 }, { n: 1 }], map: { a: 1 } as Record<string, unknown> }
 type State = typeof initial
@@ -12,7 +12,7 @@ type State = typeof initial
 function group(more: StateFunctions<State> = {}) {
   const commands = { add: (state: State, by = 1) => (state.count += by), ...more }
   const definition = { initial, commands, queries: { count: (state: State) => state.count } }
-  const clock = manualClock()
+  const clock = settlingClock()
   const self = {
     clock,
     machine: commandMachine(definition),

@@ -1,6 +1,12 @@
 // The bytes between hosts: every record survives, none can end the host that reads it, and what
 // exceeds a frame is split between records or refused.
 import fc from 'fast-check'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { silentMeters } from '@quorate/test-support/runtime/meters'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, it } from 'vitest'
 import type { Lane } from '@quorate/core'
 import {
@@ -22,12 +28,6 @@ import {
 } from '../../src/rpc/frame.ts'
 import { createOutbox } from '../../src/rpc/outbox.ts'
 import { createTurns } from '../../src/time/turns.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { silentMeters } from '../support/meters.ts'
-import { createWires } from '../support/wires.ts'
 
 const { codec } = scriptedConsensus()
 
@@ -112,7 +112,7 @@ describe('records', () => {
 
 describe('the outbox', () => {
   const setUp = (frameBytesMax: number, sendQueueBytesMax: number = 1_000_000) => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const sent: { to: string; frame: Uint8Array; lane: Lane | undefined }[] = []
     const limits = resolveLimits({
       commandBytesMax: 10,
@@ -199,7 +199,7 @@ describe('the outbox', () => {
 
 describe('a host', () => {
   it('survives any frame of a peer', async () => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const wires = createWires(clock)
     const consensus = scriptedConsensus()
     const warnings: unknown[] = []
@@ -233,7 +233,7 @@ describe('a host', () => {
   })
 
   it('keeps messages of another algorithm, and of groups it does not have, from its replicas', async () => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const wires = createWires(clock)
     const consensus = scriptedConsensus()
     const host = await createHost({

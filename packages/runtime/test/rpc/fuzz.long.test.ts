@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
 import { describe, expect, it } from 'vitest'
 import type { Random } from '@quorate/core'
 import {
@@ -29,7 +30,6 @@ import { SUCCESSOR_SERVICE } from '../../src/replica/successor.ts'
 import { SNAPSHOT_SERVICE } from '../../src/snapshot/snapshot-exchange.ts'
 import { damaged } from '../support/damage.ts'
 import { scriptedGroup } from '../support/group.ts'
-import { scriptedConsensus } from '../support/scripted-core.ts'
 
 const INPUTS = Number(process.env['QUORATE_FUZZ_INPUTS'] ?? 200_000)
 const seed = Number(process.env['QUORATE_SEED'] ?? 1)

@@ -1,6 +1,6 @@
 // A message of a core that no frame holds, as with an entry from the time of a higher `frameBytesMax`.
+import { world } from '@quorate/test-support/runtime/world'
 import { expect, test } from 'vitest'
-import { world } from '../support/world.ts'
 
 test('a message that exceeds a frame is logged once a minute for each group', async () => {
   const lines: { fields: object; message: string }[] = []

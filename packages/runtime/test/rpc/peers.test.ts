@@ -1,5 +1,8 @@
 // What a peer can cost the host that it calls: its share of what is under way and no more, no file
 // left open, no text of its choice kept; and calls of the host to itself, which promise the same.
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, it } from 'vitest'
 import type { LogStorage } from '@quorate/core'
 import {
@@ -14,14 +17,11 @@ import { createHost } from '@quorate/runtime'
 import { readRecord, writeCall, writeFailure } from '../../src/rpc/frame.ts'
 import { createSnapshotServer } from '../../src/snapshot/snapshot-exchange.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 const nothing = new Uint8Array(0)
 
 async function alone(limits = {}) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const transport = wires.transport('a')
   const host = await createHost({ id: 'a', clock, limits, storage: scriptedStorage(), transport })
@@ -81,7 +81,7 @@ describe('a peer that calls', () => {
   })
 
   it('and stops in the middle of a snapshot leaves no file open for long', async () => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const open = new Set<number>()
     let reads = 0
     const log = {

@@ -1,9 +1,9 @@
 // Commit notices share a frame with the next message only on a busy link, and never wait long.
 import { defaultLimits } from '@quorate/core'
+import { world } from '@quorate/test-support/runtime/world'
 import { expect, it } from 'vitest'
 import { createOutbox } from '../../src/rpc/outbox.ts'
 import { createTurns } from '../../src/time/turns.ts'
-import { world } from '../support/world.ts'
 
 const [NOTICE, MESSAGE] = [0, 1]
 

@@ -1,10 +1,10 @@
 // Transfers of snapshots from a donor that is disconnected, has no room, or serves many groups.
 import type { DurableStateMachine } from '@quorate/core'
 import { ByteWriter, QuorateError } from '@quorate/core'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { never, watch, world } from '@quorate/test-support/runtime/world'
 import { expect, it } from 'vitest'
 import { SNAPSHOT_SERVICE } from '../../src/snapshot/snapshot-exchange.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { never, watch, world } from '../support/world.ts'
 
 it('requests a chunk again as soon as its donor is connected again', async () => {
   const { member, wires, clock } = world()

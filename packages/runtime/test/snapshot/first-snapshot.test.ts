@@ -1,17 +1,21 @@
 // The first snapshot of a replica with `initial`: without it the state depends on options that may change.
 import { encodeUtf8, QuorateError } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import {
+  entry,
+  scriptedConsensus,
+  type ScriptedCore,
+} from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { expect, test } from 'vitest'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { entry, scriptedConsensus, type ScriptedCore } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 /** A replica that has applied one command, on a disk that has no room for snapshots. */
 async function cramped() {
-  const clock = manualClock()
+  const clock = settlingClock()
   const storage = scriptedStorage()
   const consensus = scriptedConsensus()
   const transport = createWires(clock).transport('a')

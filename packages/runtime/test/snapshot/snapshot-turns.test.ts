@@ -1,11 +1,11 @@
 // Large snapshots leave turns to the other work of their host.
 import type { LogStorage, SnapshotPosition } from '@quorate/core'
 import { systemClock } from '@quorate/core'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { silentMeters } from '@quorate/test-support/runtime/meters'
 import { expect, it } from 'vitest'
 import { inTurns } from '../../src/snapshot/in-turns.ts'
 import { SnapshotTaker } from '../../src/snapshot/snapshot-taker.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { silentMeters } from '../support/meters.ts'
 
 const CHUNKS = Array.from({ length: 20 }, () => new Uint8Array(65_536))
 

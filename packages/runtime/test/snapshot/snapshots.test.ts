@@ -3,16 +3,19 @@
 import type { DurableStateMachine, SnapshotMeta, StateMachine } from '@quorate/core'
 import { ByteWriter, crc32c, encodeUtf8, membershipOf, snapshotId } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { entry } from '@quorate/test-support/runtime/scripted-core'
+import {
+  scriptedStorage,
+  type ScriptedStorage,
+} from '@quorate/test-support/runtime/scripted-storage'
+import { never, watch, world, type Member } from '@quorate/test-support/runtime/world'
 import { describe, expect, it } from 'vitest'
 import { wrapCommand } from '../../src/lanes/envelope.ts'
 import { CHECKPOINT_TEXT, isCheckpoint } from '../../src/snapshot/checkpoint.ts'
 import { SNAPSHOT_SERVICE } from '../../src/snapshot/snapshot-exchange.ts'
 import { compactionIndex } from '../../src/snapshot/retention.ts'
 import { isSnapshotDue } from '../../src/snapshot/snapshot-taker.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { entry } from '../support/scripted-core.ts'
-import { scriptedStorage, type ScriptedStorage } from '../support/scripted-storage.ts'
-import { never, watch, world, type Member } from '../support/world.ts'
 
 /** Puts a snapshot into a storage. */
 function store(storage: ScriptedStorage, index: number, text: string): SnapshotMeta {

@@ -2,12 +2,19 @@
 // can look at and cut.
 import type { NodeId } from '@quorate/core'
 import { createHost, type Host } from '@quorate/runtime'
+import { listMachine, type ListMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock, type SettlingClock } from '@quorate/test-support/time/settling-clock'
+import {
+  entry,
+  scriptedConsensus,
+  type ScriptedCore,
+} from '@quorate/test-support/runtime/scripted-core'
+import {
+  scriptedStorage,
+  type ScriptedStorage,
+} from '@quorate/test-support/runtime/scripted-storage'
+import { createWires, type Wires } from '@quorate/test-support/runtime/wires'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
-import { listMachine, type ListMachine } from './list-machine.ts'
-import { manualClock, type ManualClock } from './manual-clock.ts'
-import { entry, scriptedConsensus, type ScriptedCore } from './scripted-core.ts'
-import { scriptedStorage, type ScriptedStorage } from './scripted-storage.ts'
-import { createWires, type Wires } from './wires.ts'
 
 /** One member. */
 export interface ScriptedMember {
@@ -24,13 +31,13 @@ export interface ScriptedMember {
 
 /** A group whose members do what a test says. */
 export interface ScriptedGroup {
-  readonly clock: ManualClock
+  readonly clock: SettlingClock
   readonly wires: Wires
   get(id: NodeId): ScriptedMember
 }
 
 export async function scriptedGroup(...ids: readonly NodeId[]): Promise<ScriptedGroup> {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const consensus = scriptedConsensus()
   const members = new Map<NodeId, ScriptedMember>()

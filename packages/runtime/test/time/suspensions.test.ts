@@ -1,16 +1,16 @@
 // A machine that was suspended: the wall clock has gone on without the monotonic clock. A leader's time goes
 // on with it, what a follower has promised lasts, and reads do not take an old state for a fresh one.
 import { createHost } from '@quorate/runtime'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { scriptedConsensus } from '@quorate/test-support/runtime/scripted-core'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { expect, test } from 'vitest'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
-import { listMachine } from '../support/list-machine.ts'
-import { manualClock } from '../support/manual-clock.ts'
-import { scriptedConsensus } from '../support/scripted-core.ts'
-import { scriptedStorage } from '../support/scripted-storage.ts'
-import { createWires } from '../support/wires.ts'
 
 async function setUp() {
-  const clock = manualClock()
+  const clock = settlingClock()
   let offsetMs = 0
   const wallNow = (): number => clock.wallNow() + offsetMs
   const consensus = scriptedConsensus()

@@ -1,11 +1,11 @@
 // What arrives together is worked off together: one turn for all jobs, and one end of it.
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { describe, expect, it } from 'vitest'
 import { createTurns } from '../../src/time/turns.ts'
-import { manualClock } from '../support/manual-clock.ts'
 
 function setUp() {
   const deferred: (() => void)[] = []
-  const clock = { ...manualClock(), defer: (job: () => void) => void deferred.push(job) }
+  const clock = { ...settlingClock(), defer: (job: () => void) => void deferred.push(job) }
   const turns = createTurns(clock)
   const seen: string[] = []
   const turn = (): void => {

@@ -1,9 +1,9 @@
 // Waiting for an answer leaves nothing behind, however it ends.
 import { QuorateError } from '@quorate/core'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, it } from 'vitest'
 import { answered } from '../../src/time/waiting.ts'
 import type { Waiter } from '../../src/time/waiting.ts'
-import { manualClock } from '../support/manual-clock.ts'
 
 const failure = new QuorateError('TIMEOUT', 'late')
 const aborted = new QuorateError('ABORTED', 'aborted')
@@ -13,7 +13,7 @@ it.each([
   ['a refusal', (waiter: Waiter<number>) => waiter.reject(failure)],
   ['an abort', (_: Waiter<number>, giveUp: () => void) => giveUp()],
 ])('leaves no timer and no waiter after %s', async (_, end) => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const giveUp = new AbortController()
   const settled: unknown[] = []
   let waiter: Waiter<number> | undefined

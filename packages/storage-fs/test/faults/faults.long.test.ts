@@ -2,10 +2,11 @@
 // there in the end, and every refusal carries a code. A full disk refuses, and then goes on.
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Clock, Entry, LogStorage, WriteBatch } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
-import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { contextWith, storageOver } from '../support/crash-run.ts'
 import { opened, segmentCount, settled, snapshotAt } from '../support/samples.ts'
 import { codeOf, failing, storeWith } from '../support/stores.ts'
 
@@ -38,7 +39,7 @@ const MEMBERSHIP = {
 }
 
 /** A clock whose timers run as soon as what is under way has had its turn. */
-class HurriedClock extends HandClock {
+class HurriedClock extends ManualClock {
   override setTimer = (_delayMs: number, callback: () => void): { cancel(): void } => {
     const immediate = setImmediate(callback)
     return { cancel: () => clearImmediate(immediate) }
@@ -59,7 +60,10 @@ interface Outcome {
 }
 
 /** Runs a fixed script until something fails for good; what a full disk refuses is written again. */
-async function script(fs: CrashFs, clock: Clock = new HurriedClock()): Promise<Outcome> {
+async function script(
+  fs: CrashFs,
+  clock: Clock = new HurriedClock(queueMicrotask),
+): Promise<Outcome> {
   const storage = storageOver(fs, createRandom(1))
   const seen = { acked: 0, refused: 0 }
   try {
@@ -130,7 +134,7 @@ async function kept(fs: CrashFs): Promise<number> {
   fs.freeBytes = 1e12
   fs.endProcess()
   const storage = storageOver(fs, createRandom(2))
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const { lastIndex, tail, hardState } = await storage.group('g', ALGORITHM).load()
   expect(tail.length).toBe(lastIndex)
   for (const [at, { index, epoch, kind, payload }] of tail.entries()) {
@@ -188,7 +192,7 @@ describe('a call that fails with EIO', () => {
 describe('a call that finds the disk full', () => {
   const opening = async (fs: CrashFs): Promise<void> => {
     const storage = storageOver(fs, createRandom(1))
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
   }
 
   it.each(KINDS)('%s: whichever it is, once or for a while', async (kind) => {

@@ -2,11 +2,12 @@
 // one takes over from there, and then the power goes: what either had acknowledged is there.
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Entry, Random } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { slotsOf } from '../../src/format/meta-file.ts'
-import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { contextWith, storageOver } from '../support/crash-run.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const ENTRIES = 20
@@ -29,7 +30,7 @@ async function live(fs: CrashFs, upTo: number, closes = false): Promise<Life> {
   const storage = storageOver(fs, createRandom(1))
   let [acked, start] = [0, 0]
   try {
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
     start = storage.identity().epoch
     const log = storage.group('g', ALGORITHM)
     acked = (await log.load()).lastIndex
@@ -134,7 +135,7 @@ it('writes over the frame that closed the log, which may never have reached the 
     const fs = crashFs()
     const bytes = 8 * random.below(200)
     const storage = storageOver(fs, createRandom(1))
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
     const log = storage.group('g', ALGORITHM)
     const payload = new Uint8Array(bytes).fill(1)
     await log.write({ seq: 1, append: [{ ...entry(1), payload }] })

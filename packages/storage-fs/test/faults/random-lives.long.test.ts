@@ -5,9 +5,10 @@ import type { GroupId, LogStorage, Random, SnapshotMeta, WriteBatch } from '@quo
 import { createRandom } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import type { FsStorage } from '../../src/fs-storage.ts'
-import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { contextWith, storageOver } from '../support/crash-run.ts'
 import { ALGORITHM, MEMBERSHIP, settled } from '../support/samples.ts'
 
 const ONLY = process.env['LIVES_SEED']
@@ -86,7 +87,7 @@ class Life {
   readonly groups = new Map<GroupId, Group>()
   readonly #fs: CrashFs
   readonly #random: Random
-  readonly #clock = new HandClock()
+  readonly #clock = new ManualClock(queueMicrotask)
   readonly #storage: FsStorage
   readonly #steps: (() => void)[] = []
   readonly #errors: unknown[] = []

@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -12,7 +13,7 @@ import { dumpStoreOn, verifyStoreOn } from '../../src/repair/inspect.ts'
 import { FORMAT_VERSION, RECORD_HEADER_BYTES } from '../../src/format/layout.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
 import { offsetAt } from '../../src/format/segment.ts'
-import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from '../support/crash-run.ts'
+import { DIRECTORY, contextWith, recovered, storageOver } from '../support/crash-run.ts'
 import { recoveredText } from '../support/model.ts'
 
 const GOLDEN = join(import.meta.dirname, '../testdata')
@@ -42,7 +43,7 @@ async function makeStore(): Promise<CrashFs> {
   const fs = crashFs()
   fs.tracks = false
   const storage = storageOver(fs, createRandom(99))
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const [a, b, c] = ['alpha', 'beta', 'gone'].map((id) => storage.group(id, ALGORITHM))
   await b!.write({ seq: 1, append: [entry(1, 1, 3), entry(2, 4, 0, 'membership')] })
   await a!.write({ seq: 1, append: [entry(1, 1, 0, 'noop'), entry(2, 1, 700)] })
@@ -168,7 +169,7 @@ describe.each(readdirSync(GOLDEN))('what %s is on disk', (version) => {
 
   it('opens with everything that was written, but what is damaged', async () => {
     const storage = storageOver(stored(version), createRandom(1), { onDamage: 'repair' })
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
     const alpha = await storage.group('alpha', ALGORITHM).load()
     expect([alpha.firstIndex, alpha.lastIndex, alpha.hardState]).toEqual([26, 48, Uint8Array.of(2)])
     expect(alpha.snapshot).toMatchObject({ index: 25, sizeBytes: 100, membership: MEMBERSHIP })

@@ -2,8 +2,9 @@
 // both, and only one of them may write the log at a time.
 import { createRandom } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
-import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { contextWith, storageOver } from '../support/crash-run.ts'
 import { ALGORITHM, entry, opened, segmentCount, settled, snapshotAt } from '../support/samples.ts'
 
 it.each([1, 2, 3, 4, 5, 6, 7, 8])('keeps the entries that are moved (seed %s)', async (seed) => {
@@ -12,7 +13,7 @@ it.each([1, 2, 3, 4, 5, 6, 7, 8])('keeps the entries that are moved (seed %s)', 
   const storage = storageOver(fs, random, {}, async () => {
     for (let turns = random.below(4); turns > 0; turns--) await settled()
   })
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const [quiet, busy] = [storage.group('quiet', ALGORITHM), storage.group('busy', ALGORITHM)]
   // Each segment has one small entry that stays needed.
   let last = 0

@@ -2,12 +2,13 @@
 import { crashFs } from '@quorate/sim'
 import { fsStorage } from '@quorate/storage-fs'
 import type { FsStorageOptions } from '@quorate/storage-fs'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import { createFsStorage } from '../../src/fs-storage.ts'
 import { resolveOptions } from '../../src/options.ts'
 import { pacedPipe } from '../../src/pipe/paced-pipe.ts'
 import { fsStorageOn } from '../../src/platform.ts'
-import { HandClock, contextWith } from '../support/crash-run.ts'
+import { contextWith } from '../support/crash-run.ts'
 import { ALGORITHM, entry, settled, snapshotAt } from '../support/samples.ts'
 import {
   FIRST_SEGMENT,
@@ -81,7 +82,7 @@ describe('segmentBytes', () => {
     const platform = { fs, pace, newStore: () => new Uint8Array(16).fill(0xab) }
     const options = { segmentBytes: 20_000, ringBytes: 4096 }
     await using storage = fsStorageOn(platform, '/data', options)
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
     await settled()
     expect(contentOf(fs, FIRST_SEGMENT)).toHaveLength(20_000)
     expect(contentOf(fs, '/data/ballast')).toHaveLength(20_000)
@@ -100,7 +101,7 @@ it('ringBytes is the size of the buffer, and batches of any size pass it in orde
     pipe,
     newStore: () => new Uint8Array(16),
   })
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const log = storage.group('g', ALGORITHM)
   const entries = [900, 4920, 4921, 8, 2000, 2000, 2000, 70_000, 8].map((bytes, at) =>
     entry(at + 1, bytes),

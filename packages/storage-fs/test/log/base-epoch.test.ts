@@ -2,6 +2,7 @@
 // the segment that told it has gone, and the snapshot that is finished and not yet in force.
 import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -9,7 +10,7 @@ import { SegmentSizes } from '../../src/allocation/segment-sizes.ts'
 import { applyMove, draftMoves, planCollection } from '../../src/log/collection.ts'
 import { Groups } from '../../src/recovery/replay.ts'
 import type { Segment } from '../../src/format/segment.ts'
-import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { contextWith, storageOver } from '../support/crash-run.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const MEMBERSHIP = {
@@ -30,7 +31,7 @@ const entry = (index: number): Entry => ({
 
 async function opened(fs: CrashFs) {
   const storage = storageOver(fs, createRandom(1))
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   return { storage, log: storage.group('g', ALGORITHM) }
 }
 

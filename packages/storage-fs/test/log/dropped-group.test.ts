@@ -1,6 +1,7 @@
 // A group is dropped while the scrubber reads its damaged snapshot. A record of what it finds would stand
 // behind the one that drops the group, and speak of a group that is no more: a start cannot make sense of it.
 import { crc32c } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import { crashFs } from '@quorate/sim'
 import { createFsStorage } from '../../src/fs-storage.ts'
@@ -12,11 +13,10 @@ import { pacedPipe } from '../../src/pipe/paced-pipe.ts'
 import { Groups, applyRecord } from '../../src/recovery/replay.ts'
 import { contextWith } from '../support/crash-run.ts'
 import { ALGORITHM, entry, snapshotAt } from '../support/samples.ts'
-import { SteppedClock } from '../support/stepped-clock.ts'
 
 it('writes nothing of a group behind the record that drops it', async () => {
   const fs = crashFs()
-  const clock = new SteppedClock()
+  const clock = new ManualClock(queueMicrotask)
   /** Holds back every sync while it is set: the disk is slow. */
   let slow: Promise<void> | undefined
   const open = async (): Promise<FsStorage> => {

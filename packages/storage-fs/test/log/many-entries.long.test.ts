@@ -2,15 +2,16 @@
 import { createRandom } from '@quorate/core'
 import type { Entry } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
-import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { contextWith, storageOver } from '../support/crash-run.ts'
 
 const COUNT = 131_072
 
 it('reads 4 MiB of empty entries at once', async () => {
   const sizes = { segmentBytes: 8 * 2 ** 20, ringBytes: 8 * 2 ** 20 }
   const storage = storageOver(crashFs(), createRandom(1), sizes)
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const log = storage.group('g', { name: 'test', format: 1 })
   const payload = new Uint8Array(0)
   const append = Array.from({ length: COUNT }, (_, at): Entry => {
@@ -27,7 +28,7 @@ it('answers as many writes after one sync, of which one has a vote', async () =>
   const fs = crashFs()
   fs.tracks = false
   const storage = storageOver(fs, createRandom(1), sizes)
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const logs = Array.from({ length: 128 }, (_, at) =>
     storage.group(`g${at}`, { name: 'test', format: 1 }),
   )

@@ -2,9 +2,9 @@
 // after that must be known to the log that was opened since, or it writes the same entry again, and no
 // start can read that.
 import { isQuorateError } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import { crashFs } from '@quorate/sim'
-import { HandClock } from '../support/crash-run.ts'
 import { ALGORITHM, entry, failure, opened, settled } from '../support/samples.ts'
 import { store } from '../support/stores.ts'
 
@@ -41,7 +41,7 @@ it('knows of every write that was acknowledged while a vote waited for its secon
 
 it('knows of every write that was acknowledged while old segments were waiting for room', async () => {
   const fs = crashFs()
-  const clock = new HandClock()
+  const clock = new ManualClock(queueMicrotask)
   const storage = await opened(fs, {}, clock)
   // The first segment is left to what is needed of it: one entry, which is moved with the next change.
   await storage.group('quiet', ALGORITHM).write({ seq: 1, append: [entry(1, 100)] })

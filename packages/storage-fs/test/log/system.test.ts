@@ -4,11 +4,12 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { createRandom } from '@quorate/core'
 import { dumpStore, fsStorage, repairStore, salvageStore, verifyStore } from '@quorate/storage-fs'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { nodeFs } from '../../src/node-fs.ts'
 import { RingSpace } from '../../src/pipe/ring.ts'
 import { workerPipe } from '../../src/pipe/worker-pipe.ts'
-import { HandClock, contextWith } from '../support/crash-run.ts'
+import { contextWith } from '../support/crash-run.ts'
 import { ALGORITHM, entry, failure } from '../support/samples.ts'
 import { Watch } from '../support/watch.ts'
 
@@ -25,7 +26,7 @@ beforeAll(async () => {
   root = mkdtempSync(join(tmpdir(), 'quorate-system-'))
   directory = join(root, 'above', 'data')
   await using storage = fsStorage(directory, { segmentBytes: 65_536, ringBytes: 4096 })
-  await storage.open({ ...contextWith(new HandClock()), metrics: watch.metrics })
+  await storage.open({ ...contextWith(new ManualClock(queueMicrotask)), metrics: watch.metrics })
   const log = storage.group('g', ALGORITHM)
   await Promise.all(entries.map((one) => log.write({ seq: one.index, append: [one] })))
 })
@@ -35,7 +36,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }))
 it('writes and counts each frame once through a small ring', async () => {
   await using storage = fsStorage(relative(process.cwd(), directory), { segmentBytes: 65_536 })
   expect(storage.directory).toBe(directory)
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const { tail } = await storage.group('g', ALGORITHM).load()
   const hex = (all: typeof tail) => all.map(({ payload }) => Buffer.from(payload).toString('hex'))
   expect(hex(tail)).toEqual(hex(entries))

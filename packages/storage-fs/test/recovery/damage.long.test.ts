@@ -2,6 +2,7 @@
 // either exactly what was written, or a refusal; never something else, and never less.
 import type { Entry } from '@quorate/core'
 import { createRandom, isQuorateError } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { beforeAll, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -15,7 +16,7 @@ import {
 import { judgeTail, segmentReader, walkFrames } from '../../src/format/segment.ts'
 import { openSegments } from '../../src/allocation/segment-files.ts'
 import { decodeSegmentHeader } from '../../src/format/segment-header.ts'
-import { HandClock, contextWith, recovered, storageOver } from '../support/crash-run.ts'
+import { contextWith, recovered, storageOver } from '../support/crash-run.ts'
 import { recoveredText } from '../support/model.ts'
 
 const LOG = '/data/log/0000000001.seg'
@@ -39,7 +40,7 @@ const headerBytes = new Set<number>()
 beforeAll(async () => {
   const fs = crashFs()
   const storage = storageOver(fs, createRandom(3), { segmentBytes: LOG_BYTES })
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const log = storage.group('g', { name: 'test', format: 1 })
   let used = SEGMENT_HEADER_BYTES
   for (let seq = 1; used < LOG_BYTES - 1500; seq++) {
@@ -230,7 +231,7 @@ describe('a log whose process has ended', () => {
   it('is refused where its last segment is missing', async () => {
     const fs = crashFs()
     const storage = storageOver(fs, createRandom(3))
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
     const log = storage.group('g', { name: 'test', format: 1 })
     for (let seq = 1; seq <= 40; seq++) {
       const payload = new Uint8Array(1000).fill(seq)
@@ -246,7 +247,7 @@ describe('a log whose process has ended', () => {
   it('takes a later frame for evidence, where nothing else says what was durable', async () => {
     const fs = crashFs()
     const storage = storageOver(fs, createRandom(3), { segmentBytes: LOG_BYTES })
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
     const log = storage.group('g', { name: 'test', format: 1 })
     for (let seq = 1; seq <= 30; seq++) {
       const payload = new Uint8Array(100).fill(seq)

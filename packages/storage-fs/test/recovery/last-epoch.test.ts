@@ -3,11 +3,12 @@ import type { DurableState } from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import { RECORD_HEADER_BYTES, TYPE_ENTRY } from '../../src/format/layout.ts'
 import { segmentReader, walkFrames } from '../../src/format/segment.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
-import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from '../support/crash-run.ts'
+import { DIRECTORY, contextWith, recovered, storageOver } from '../support/crash-run.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 
@@ -15,7 +16,7 @@ const ALGORITHM = { name: 'test', format: 1 }
 async function damagedStore(): Promise<CrashFs> {
   const fs = crashFs()
   const storage = storageOver(fs, createRandom(1))
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const command = { kind: 'command', payload: Uint8Array.of(1) } as const
   const append = [1, 3].map((epoch, at) => ({ ...command, index: at + 1, epoch }))
   await storage.group('g', ALGORITHM).write({ seq: 1, append })
@@ -38,7 +39,7 @@ async function damagedStore(): Promise<CrashFs> {
 
 async function load(fs: CrashFs): Promise<DurableState> {
   const storage = storageOver(fs, createRandom(2), { onDamage: 'repair' })
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const state = await storage.group('g', ALGORITHM).load()
   await storage.close()
   return state

@@ -2,12 +2,13 @@
 // the last one is replaced, and no damage to any group after that.
 import { createRandom } from '@quorate/core'
 import type { Entry } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { verifyStoreOn } from '../../src/repair/inspect.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
-import { HandClock, contextWith, recovered, storageOver } from '../support/crash-run.ts'
+import { contextWith, recovered, storageOver } from '../support/crash-run.ts'
 import { Watch } from '../support/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -21,7 +22,7 @@ const entry = (index: number, epoch = 1): Entry => ({
 async function opened(fs: CrashFs, options: FsStorageOptions) {
   const watch = new Watch()
   const storage = storageOver(fs, createRandom(1), options)
-  const context = contextWith(new HandClock())
+  const context = contextWith(new ManualClock(queueMicrotask))
   await storage.open({ ...context, logger: watch.logger, metrics: watch.metrics })
   return { storage, watch }
 }

@@ -2,6 +2,7 @@
 // is told as faulty, or its group is told to be uncertain.
 import type { DurableState, Entry, GroupId, LogStorage } from '@quorate/core'
 import { createRandom } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { beforeAll, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -9,7 +10,7 @@ import { META_FILE, segmentName } from '../../src/format/layout.ts'
 import { segmentReader, walkFrames } from '../../src/format/segment.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
 import type { SalvageReport } from '../../src/repair/salvage.ts'
-import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from '../support/crash-run.ts'
+import { DIRECTORY, contextWith, recovered, storageOver } from '../support/crash-run.ts'
 import { entry, failure, segmentCount, settled, snapshotAt } from '../support/samples.ts'
 import {
   callsOf,
@@ -47,7 +48,7 @@ const finishedFrames: Place[] = []
 beforeAll(async () => {
   const fs = crashFs()
   const storage = storageOver(fs, random)
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const logs = new Map<GroupId, LogStorage>()
   const last = new Map<GroupId, number>()
   for (let seq = 1; seq <= 40; seq++) {
@@ -153,7 +154,7 @@ function cutAt(fs: CrashFs, { path, at }: Place): void {
 /** What the storage says after the repair, by group. */
 async function reopened(fs: CrashFs): Promise<Map<GroupId, Written>> {
   const storage = storageOver(fs, random, { onDamage: 'repair' })
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const seen = new Map<GroupId, Written>()
   for (const { id } of storage.groups()) {
     seen.set(id, await readGroup(storage.group(id, ALGORITHM)))
@@ -336,7 +337,7 @@ describe('a store that has lost frames without a trace', () => {
     const fs = crashFs()
     const storage = storageOver(fs, random)
     // Its clock stands still: as under constant load, no pause lets `meta` record the end of the log.
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
     const [quiet, busy] = [storage.group('quiet', ALGORITHM), storage.group('busy', ALGORITHM)]
     await quiet.write({ seq: 1, append: [entry(1, 8)] })
     if (!isGone) await quiet.write({ seq: 2, append: [entry(2, 8)] })
@@ -375,7 +376,7 @@ describe('a store that has lost frames without a trace', () => {
     async (_, hitsFirst, hitsSeal) => {
       const fs = crashFs()
       const storage = storageOver(fs, random)
-      await storage.open(contextWith(new HandClock()))
+      await storage.open(contextWith(new ManualClock(queueMicrotask)))
       const log = storage.group('g', ALGORITHM)
       // The second entry leaves a part of the first segment unused.
       for (const seq of [1, 2]) await log.write({ seq, append: [entry(seq, 9000)] })
@@ -403,7 +404,7 @@ describe('a store that has lost frames without a trace', () => {
   ])('keeps a vote that is newer than the one in meta, made %s its sync', async (_, overlaps) => {
     const running = crashFs()
     const storage = storageOver(running, random, {}, settled)
-    await storage.open(contextWith(new HandClock()))
+    await storage.open(contextWith(new ManualClock(queueMicrotask)))
     const log = storage.group('g', ALGORITHM)
     for (const seq of [1, 2]) await log.write({ seq, append: [entry(seq, 9000)] })
     const first = log.write({ seq: 3, append: [entry(3, 8)], hardState: Uint8Array.of(1) })

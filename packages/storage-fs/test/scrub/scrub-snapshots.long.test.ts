@@ -2,6 +2,7 @@
 // before stands in for it until there is another, whatever crashes meanwhile.
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -14,7 +15,6 @@ import type { FsStorageOptions } from '../../src/options.ts'
 import { contextWith, storageOver } from '../support/crash-run.ts'
 import { forEachCrashState } from '../support/crash-states.ts'
 import { failure } from '../support/samples.ts'
-import { SteppedClock } from '../support/stepped-clock.ts'
 import { failing, failingAt } from '../support/stores.ts'
 import { Watch } from '../support/watch.ts'
 
@@ -46,7 +46,7 @@ async function snapshotAt(log: LogStorage, index: number, byte = index): Promise
 }
 
 async function opened(fs: CrashFs, options: FsStorageOptions = {}) {
-  const clock = new SteppedClock()
+  const clock = new ManualClock(queueMicrotask)
   const watch = new Watch()
   const storage = storageOver(fs, createRandom(1), { scrubBytesPerSecond: RATE, ...options })
   await storage.open({ ...contextWith(clock), logger: watch.logger, metrics: watch.metrics })
@@ -109,11 +109,7 @@ async function started(fs: CrashFs): Promise<string> {
 }
 
 /** Damages the end of a snapshot, and lets the scrubber begin to read it. */
-async function damageWhileOpen(
-  fs: CrashFs,
-  clock: SteppedClock,
-  meta: SnapshotMeta,
-): Promise<void> {
+async function damageWhileOpen(fs: CrashFs, clock: ManualClock, meta: SnapshotMeta): Promise<void> {
   const path = fileOf(fs, meta)
   let isOpen = false
   flip(fs, meta, 290_000)

@@ -2,13 +2,13 @@
 // faulty, once, while everything else goes on.
 import { membershipOf, createRandom } from '@quorate/core'
 import type { Entry } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import type { FsStorageOptions } from '../../src/options.ts'
 import { contextWith, storageOver } from '../support/crash-run.ts'
 import { snapshotAt } from '../support/samples.ts'
-import { SteppedClock } from '../support/stepped-clock.ts'
 import { FRAME_BYTES, Store, failing, failingAt, storeWith } from '../support/stores.ts'
 import { Watch } from '../support/watch.ts'
 
@@ -24,7 +24,7 @@ const entry = (index: number): Entry => ({
 
 async function filled(options: FsStorageOptions = {}, pace?: () => Promise<void>) {
   const fs = crashFs()
-  const clock = new SteppedClock()
+  const clock = new ManualClock(queueMicrotask)
   const watch = new Watch()
   const storage = storageOver(fs, createRandom(1), { scrubBytesPerSecond: RATE, ...options }, pace)
   await storage.open({ ...contextWith(clock), logger: watch.logger, metrics: watch.metrics })

@@ -1,9 +1,10 @@
 // Writes wait for a collection, so it must be short with segments of the default size.
 import { createRandom } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test, vi } from 'vitest'
 import type { FsOp } from '../../src/pipe/log-pipe.ts'
-import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { contextWith, storageOver } from '../support/crash-run.ts'
 import { ALGORITHM, entry, opened, snapshotAt } from '../support/samples.ts'
 
 const MIB = 2 ** 20
@@ -28,7 +29,7 @@ test('writes continue while the live entries of a segment are copied', async () 
     })
     return pipe
   })
-  await storage.open(contextWith(new HandClock()))
+  await storage.open(contextWith(new ManualClock(queueMicrotask)))
   const [quiet, busy] = [storage.group('quiet', ALGORITHM), storage.group('busy', ALGORITHM)]
   for (let at = 1; at <= LIVE_ENTRIES; at++)
     await quiet.write({ seq: at, append: [entry(at, MIB / 4)] })

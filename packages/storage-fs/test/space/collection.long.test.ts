@@ -2,10 +2,11 @@
 // dropped stay away, and of two snapshots the sound one is used, loudly.
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
-import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { contextWith, storageOver } from '../support/crash-run.ts'
 import { failure } from '../support/samples.ts'
 import { Watch } from '../support/watch.ts'
 
@@ -28,7 +29,7 @@ const entry = (index: number, bytes = 900): Entry => ({
 async function opened(fs: CrashFs, watch = new Watch()) {
   const storage = storageOver(fs, createRandom(1))
   const { logger, metrics } = watch
-  await storage.open({ ...contextWith(new HandClock()), logger, metrics })
+  await storage.open({ ...contextWith(new ManualClock(queueMicrotask)), logger, metrics })
   return storage
 }
 

@@ -2,12 +2,13 @@
 // was refused is nowhere, whatever happens next.
 import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import type { FsStorage } from '../../src/fs-storage.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
-import { DIRECTORY, HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { DIRECTORY, contextWith, storageOver } from '../support/crash-run.ts'
 import { snapshotAt } from '../support/samples.ts'
 import { Store, codeOf, damage, store, storeWith, underQuota } from '../support/stores.ts'
 import { Watch } from '../support/watch.ts'
@@ -22,7 +23,7 @@ const entry = (index: number, bytes = 1500): Entry => ({
 })
 
 async function opened(fs: CrashFs, options: FsStorageOptions = {}, watch = new Watch()) {
-  const clock = new HandClock()
+  const clock = new ManualClock(queueMicrotask)
   const storage = storageOver(fs, createRandom(1), options)
   const { logger, metrics } = watch
   await storage.open({ ...contextWith(clock), logger, metrics })
@@ -472,7 +473,7 @@ describe('a write that finds no room within a segment', () => {
     readonly fs: CrashFs
     readonly storage: FsStorage
     readonly log: LogStorage
-    readonly clock: HandClock
+    readonly clock: ManualClock
   }> {
     const fs = crashFs()
     const { storage, log, clock } = await opened(fs)

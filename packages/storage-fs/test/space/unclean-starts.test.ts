@@ -1,10 +1,10 @@
 // A host that is killed again and again, by a supervisor or for want of memory, must not fill its disk with
 // that, and comes back by itself where the disk is full.
 import { createRandom } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
-import { HandClock } from '../support/crash-run.ts'
 import {
   ALGORITHM,
   entry,
@@ -21,7 +21,7 @@ const SEGMENT = 16_384
 
 /** One life that ends with a kill: long after its last write was durable, or at once. */
 async function live(fs: CrashFs, write: boolean, atOnce = false): Promise<void> {
-  const clock = new HandClock()
+  const clock = new ManualClock(queueMicrotask)
   const storage = await opened(fs, {}, clock)
   const log = storage.group('g', ALGORITHM)
   const { lastIndex } = await log.load()

@@ -12,6 +12,7 @@ import type {
 } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { SegmentSizes } from '../../src/allocation/segment-sizes.ts'
 import { makeDirectories } from '../../src/files/directories.ts'
 import { createFsStorage } from '../../src/fs-storage.ts'
@@ -36,26 +37,6 @@ const MEMBERSHIP = {
   witnesses: [],
   outgoing: [],
   learnersNext: [],
-}
-
-/** A clock whose timers run when the test says so. */
-export class HandClock implements Clock {
-  #timers: (() => void)[] = []
-  now = (): number => 0
-  defer = (callback: () => void): void => queueMicrotask(callback)
-  wallNow = (): number => 0
-
-  setTimer(_delayMs: number, callback: () => void): { cancel(): void } {
-    this.#timers.push(callback)
-    return {
-      cancel: () => void (this.#timers = this.#timers.filter((timer) => timer !== callback)),
-    }
-  }
-
-  /** Runs every timer that is set. */
-  fire(): void {
-    for (const callback of this.#timers.splice(0)) callback()
-  }
 }
 
 /** A storage over a file system of the test, written within the calling thread. */
@@ -139,7 +120,7 @@ export class CrashRun {
   /** For how many calls the disk is full. */
   #fullFor = 0
   #fs = crashFs()
-  #clock = new HandClock()
+  #clock = new ManualClock(queueMicrotask)
   #storage: FsStorage | undefined
   #workload: Workload
   #logs = new Map<GroupId, LogStorage>()

@@ -2,9 +2,10 @@
 import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import type { FsStorage } from '../../src/fs-storage.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
-import { HandClock, contextWith, storageOver } from './crash-run.ts'
+import { contextWith, storageOver } from './crash-run.ts'
 
 export const ALGORITHM = { name: 'test', format: 1 }
 export const MEMBERSHIP = {
@@ -25,7 +26,7 @@ export function entry(index: number, bytes = 900): Entry {
 export async function opened(
   fs: CrashFs,
   options: FsStorageOptions = {},
-  clock = new HandClock(),
+  clock = new ManualClock(queueMicrotask),
 ): Promise<FsStorage> {
   const storage = storageOver(fs, createRandom(1), options)
   await storage.open(contextWith(clock))

@@ -3,6 +3,7 @@ import { createRandom, isQuorateError } from '@quorate/core'
 import type { LogFields, LogStorage } from '@quorate/core'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { offsetAt, segmentAt } from '../../src/format/segment.ts'
 import { closeFiles, openSegments } from '../../src/allocation/segment-files.ts'
 import type { FsStorage } from '../../src/fs-storage.ts'
@@ -12,7 +13,6 @@ import type { DumpedRecord } from '../../src/repair/inspect.ts'
 import { dumpStoreOn } from '../../src/repair/inspect.ts'
 import { contextWith, storageOver } from './crash-run.ts'
 import { ALGORITHM, entry, failure, settled } from './samples.ts'
-import { SteppedClock } from './stepped-clock.ts'
 import { Watch } from './watch.ts'
 
 /** The size of a frame with one `entry`. */
@@ -23,7 +23,7 @@ export const FIRST_SEGMENT = '/data/log/0000000001.seg'
 export class Store {
   readonly fs: CrashFs
   readonly storage: FsStorage
-  readonly clock = new SteppedClock()
+  readonly clock = new ManualClock(queueMicrotask)
   readonly watch = new Watch()
   /** Awaited before each step of the disk. */
   pace = (): Promise<void> => Promise.resolve()

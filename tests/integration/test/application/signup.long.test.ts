@@ -6,9 +6,9 @@ import { webSocketListener } from '@quorate/transport-ws'
 import { transformSync } from 'esbuild'
 import { connect, jsonCodec, openStore, textCodec } from 'quorate'
 import type { Kv, KvPage } from 'quorate'
+import { hasEtcd, startEtcd } from '@quorate/test-support/system/etcd'
 import { afterAll, beforeAll, describe, expect, expectTypeOf, test } from 'vitest'
 import { connect as connectToEtcd } from '../../../../packages/kv-etcd/src/index.ts'
-import { hasEtcd, startEtcd } from '../../../../packages/kv-etcd/test/support/etcd.ts'
 
 interface Service {
   signUp(user: { email: string; name: string }): Promise<string | undefined>

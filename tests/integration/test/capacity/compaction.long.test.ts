@@ -7,9 +7,9 @@ import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
 import { crashFs } from '@quorate/sim'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, test } from 'vitest'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
-import { createWires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const SEGMENT = 32_768
 const VALUE = 4_000
@@ -48,7 +48,7 @@ function cluster(
   isDurable = false,
   segmentBytes = SEGMENT,
 ) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const disks = sizes.map((size) =>
     Object.assign(crashFs(), { freeBytes: size * segmentBytes, tracks: false }),
   )

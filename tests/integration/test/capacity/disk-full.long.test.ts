@@ -4,11 +4,11 @@ import { execFileSync } from 'node:child_process'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, it } from 'vitest'
 import { equalBytes, isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import { processCluster } from '../support/processes.ts'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 
 const SIZE_MB = 512
 const FILLER_MB = 304

@@ -7,10 +7,10 @@ import { createHost } from '@quorate/runtime'
 import { crashFs } from '@quorate/sim'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
 import { memoryStorage } from '@quorate/storage-memory'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
-import { createWires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const SEGMENT = 16_384
 const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 1_000 }
@@ -19,7 +19,7 @@ test.each([
   ['raft', raft(timing)],
   ['paxos', paxos(timing)],
 ])('a %s follower frees the disk that was filled during its snapshot', async (_, consensus) => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const fs = crashFs()
   fs.freeBytes = 10 * SEGMENT

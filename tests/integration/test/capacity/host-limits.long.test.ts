@@ -6,9 +6,9 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 interface Group {
   readonly leader: Replica
@@ -20,7 +20,7 @@ interface Group {
 
 /** Three voters, of which two run. */
 async function group(consensus: ConsensusFactory, limits: Partial<Limits>): Promise<Group> {
-  const clock = manualClock()
+  const clock = settlingClock()
   const network = memoryNetwork()
   const start = async (id: string, stateMachine = listMachine()): Promise<Replica> => {
     const transport = network.transport()

@@ -3,15 +3,11 @@ import { join } from 'node:path'
 import { isQuorateError } from '@quorate/core'
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
+import { mountVolume, resizeVolume, usedMebibytes } from '@quorate/test-support/system/volumes'
 import { expect, test, vi } from 'vitest'
 import { fillCycles } from '../support/fill-cycles.ts'
 import { processCluster } from '../support/processes.ts'
 import { directoryBytes, residentBytes, sizing } from '../support/sizing.ts'
-import {
-  mountVolume,
-  resizeVolume,
-  usedMebibytes,
-} from '../../../../packages/quorate/test/volumes.ts'
 
 const MIB = 2 ** 20
 const VOLUME_MIB = 336

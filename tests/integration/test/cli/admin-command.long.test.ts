@@ -1,9 +1,9 @@
 // The commands of an operator: hosts, moves, leaders and plans, on real processes, with
 // what each answers and with which exit code.
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { CommandResult, ProcessCluster } from '../support/processes.ts'
 import { processCluster } from '../support/processes.ts'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 
 const IDS = ['a', 'b', 'c', 'd']
 const SHARDS = 4

@@ -2,8 +2,8 @@
 import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import type { CommandResult } from '../support/processes.ts'
 import { freePort, runCommand } from '../support/processes.ts'
 

@@ -7,9 +7,9 @@ import { createServer } from 'node:net'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { CLI, freePort, runCommand, SHORT_LIVED, startWithNpx } from '../support/processes.ts'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 
 let data: string
 let port: number

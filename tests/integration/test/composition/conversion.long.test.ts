@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
+import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import { CLI, freePort, runCommand } from '../support/processes.ts'
 
 let root: string

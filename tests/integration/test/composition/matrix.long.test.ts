@@ -8,7 +8,7 @@ import { connect, createKv, serveKv } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
-import { kvContract } from '../../../../packages/kv/test/contract/contract.ts'
+import { kvContract } from '@quorate/test-support/kv/contract/contract'
 import { connected, eachComposition } from '../support/store-parts.ts'
 
 const IDS = ['a', 'b', 'c']

@@ -8,8 +8,8 @@ import type { Kv, KvClient, KvServer } from '@quorate/kv'
 import { connect, createKv, serveKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
-import type { RangeCluster } from '../../../../packages/kv/test/contract/ranges.ts'
-import { rangeSuite } from '../../../../packages/kv/test/contract/ranges.ts'
+import type { RangeCluster } from '@quorate/test-support/kv/contract/ranges'
+import { rangeSuite } from '@quorate/test-support/kv/contract/ranges'
 import { connected, eachComposition } from '../support/store-parts.ts'
 
 const FIRST = ['a', 'b', 'c']

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { connectStore, defineStore, hostStore, serveStores } from '@quorate/cluster'
 import { connect } from '@quorate/kv'
 import { serveLog } from '@quorate/log'
+import { simFiles } from '@quorate/test-support/log/sim-files'
 import { describe, expect, test } from 'vitest'
 import {
   countTrips,
@@ -14,7 +15,6 @@ import type { Trips } from '../../../../apps/bench/src/round-trips/measure.ts'
 import { Regions } from '../../../../apps/bench/src/round-trips/regions.ts'
 import { connectLogOn } from '../../../../packages/log/src/client/connect-log.ts'
 import { createLogOn } from '../../../../packages/log/src/host/create-log.ts'
-import { simFiles } from '../../../../packages/log/test/support/sim-files.ts'
 
 const seed = Number(process.env.SOAK_SEED ?? 1)
 const guide = readFileSync(new URL('../../../../docs/operate/sizing.md', import.meta.url), 'utf8')

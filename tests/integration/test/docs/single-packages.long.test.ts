@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { build } from 'esbuild'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished } from 'vitest'
-import { freePorts } from '../../../../packages/quorate/test/free-port.ts'
 import { lacksBrowser, launchBrowser } from '../support/console-page.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')

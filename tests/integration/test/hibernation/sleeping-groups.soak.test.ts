@@ -10,9 +10,9 @@ import { fileURLToPath } from 'node:url'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, it } from 'vitest'
 import { freePorts } from '../support/processes.ts'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 import { sampledCases } from '../simulation/sample.ts'
 
 const PROGRAM = fileURLToPath(new URL('sleeping-host.mjs', import.meta.url))

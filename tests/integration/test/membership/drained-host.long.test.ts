@@ -7,9 +7,9 @@ import type { Host } from '@quorate/runtime'
 import { createHost, jsonCodec, typedStateMachine } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import type { SettlingClock } from '@quorate/test-support/time/settling-clock'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test } from 'vitest'
-import type { ManualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 const IDS = ['a', 'b', 'c']
 
@@ -46,7 +46,7 @@ interface Member {
 
 /** A group in which `a` has the highest priority, and which has elected it. */
 async function group(
-  clock: ManualClock,
+  clock: SettlingClock,
   algorithm: Algorithm,
 ): Promise<ReadonlyMap<NodeId, Member>> {
   const network = memoryNetwork({ clock })
@@ -73,7 +73,7 @@ async function group(
 test.each(algorithms)(
   '%s: others lead while a drained host is still there',
   async (_, algorithm) => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const members = await group(clock, algorithm)
     const { host, replica } = members.get('a') as Member
     const drained = host.drain()
@@ -102,7 +102,7 @@ test.each(algorithms)(
 test.each(algorithms)(
   '%s: a replica that is opened after a drain follows',
   async (_, algorithm) => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const members = await group(clock, algorithm)
     const { host: drained } = members.get('a') as Member
     await Promise.all([drained.drain(), clock.advance(2_000)])

@@ -50,18 +50,21 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     expect(world.counters['c']!.replica.consensus().membership.version).toBe(1)
   })
 
-  test.each(['a', 'b'])('a first start while founder %s is down needs isNew', async (down) => {
-    await world.start(['a', 'b'])
-    await add('a')
-    await world.stop([down])
-    await world.start(['c'])
-    await expect(add('c')).rejects.toThrow('isNew: true')
-    await world.stop(['c'])
-    world.wipe(['c'])
-    const options = { group: 'g', consensus, voters: VOTERS, isNew: true, ...counter }
-    world.counters['c'] = await world.run(replicate(await world.host('c'), options))
-    expect(await add('c')).toBe(2)
-  })
+  test.each(['a', 'b'])(
+    'a first start while initial member %s is down needs isNew',
+    async (down) => {
+      await world.start(['a', 'b'])
+      await add('a')
+      await world.stop([down])
+      await world.start(['c'])
+      await expect(add('c')).rejects.toThrow('isNew: true')
+      await world.stop(['c'])
+      world.wipe(['c'])
+      const options = { group: 'g', consensus, voters: VOTERS, isNew: true, ...counter }
+      world.counters['c'] = await world.run(replicate(await world.host('c'), options))
+      expect(await add('c')).toBe(2)
+    },
+  )
 
   test('two hosts of three create a group although one restarts during the first election', async () => {
     await world.start(['a'])

@@ -1,10 +1,10 @@
 // A cluster of real processes looks after itself: a host that is killed for good is replaced, a new
 // one takes its share and no more, and clients notice nothing but time.
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, it } from 'vitest'
 import type { KvClient, ShardMap } from '@quorate/kv'
 import type { ProcessCluster } from '../support/processes.ts'
 import { processCluster } from '../support/processes.ts'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 
 const IDS = ['a', 'b', 'c', 'd', 'e']
 const SHARDS = 8

@@ -3,6 +3,7 @@
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, it } from 'vitest'
 import type { LogFields, Logger, Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
@@ -11,7 +12,6 @@ import { createHost, jsonCodec, typedStateMachine } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { webSockets } from '@quorate/transport-ws'
 import type { WebSocketTransport } from '@quorate/transport-ws'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 import { freePort } from '../support/processes.ts'
 
 const IDS = ['a', 'b', 'c']

@@ -2,11 +2,11 @@
 // every process was killed, and no other host can take its name.
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { KvStatus } from '@quorate/kv'
 import type { ProcessCluster } from '../support/processes.ts'
 import { freePorts, processCluster, runCommand } from '../support/processes.ts'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 
 const IDS = ['a', 'b', 'c']
 

@@ -4,9 +4,9 @@ import type { HostedKv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { describe, expect, test, vi } from 'vitest'
-import { StillHosts } from '../../../../packages/kv/test/support/still-hosts.ts'
-import { pass } from '../../../../packages/kv/test/support/turns.ts'
 
 const members = ['a', 'b', 'c', 'd', 'e']
 const table = (replicas: number): Partitioner => rangeTable({ members, splits: [], replicas })

@@ -5,10 +5,10 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
-import { createWires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 1_000 }
 
@@ -16,7 +16,7 @@ test.each([
   ['raft', raft(timing)],
   ['paxos', paxos(timing)],
 ])('%s keeps a write if a host loses power right after it has rejoined', async (_, consensus) => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const start = async (id: string, disk = memoryDisk(), rejoin = false) => {
     const storage = memoryStorage({ disk, syncMs: () => 5 })
@@ -57,7 +57,7 @@ test.each([
   ['STORAGE_FAILED', 0],
   ['STORAGE_FAILED', 5],
 ] as const)('a replica does not rejoin if its write ends in %s after %i ms', async (code, ms) => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const storage = memoryStorage()
   const transport = createWires(clock).transport('a')
   let refuses = true

@@ -3,8 +3,8 @@
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test } from 'vitest'
-import { testCluster } from '../../../../packages/kv/test/support/cluster.ts'
 
 const members = ['a', 'b', 'c']
 const partitioner = rangeTable({ members, splits: [], replicas: 3 })

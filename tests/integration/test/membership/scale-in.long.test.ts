@@ -1,8 +1,8 @@
 // Scaling in and out again through the CLI, with a host name that is used twice, as in a StatefulSet.
 import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, onTestFinished, test } from 'vitest'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 import { processCluster } from '../support/processes.ts'
 
 test('a cluster shrinks below three hosts, and a new disk takes the name of the removed host', async () => {

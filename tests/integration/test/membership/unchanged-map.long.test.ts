@@ -2,9 +2,9 @@
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
-import { StillHosts } from '../../../../packages/kv/test/support/still-hosts.ts'
-import { pass } from '../../../../packages/kv/test/support/turns.ts'
 
 const members = ['a', 'b', 'c']
 

@@ -10,8 +10,8 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Browser, Page } from 'playwright-core'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 import {
   lacksBrowser,
   launchBrowser,

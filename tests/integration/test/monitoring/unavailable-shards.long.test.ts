@@ -1,8 +1,8 @@
 // What the commands report while shards have no quorum and the shard map has one: a host of three is frozen, and
 // each shard has two replicas.
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { ShardComparison, ShardStatus } from '@quorate/kv'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 import type { ProcessCluster } from '../support/processes.ts'
 import { processCluster, runCommand } from '../support/processes.ts'
 

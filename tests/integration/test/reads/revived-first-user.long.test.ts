@@ -3,9 +3,9 @@
 import type { NodeId, Replica } from '@quorate/core'
 import type { Kv, KvUserChange } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import { StillHosts } from '../../../../packages/kv/test/support/still-hosts.ts'
-import { pass } from '../../../../packages/kv/test/support/turns.ts'
 import { lossyPaxos } from './lossy-paxos.ts'
 import type { Losses } from './lossy-paxos.ts'
 

@@ -2,9 +2,9 @@
 // therefore still be decided, and would bring back a key that a linearizable read has reported as expired.
 import type { NodeId, Replica } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import { StillHosts } from '../../../../packages/kv/test/support/still-hosts.ts'
-import { pass } from '../../../../packages/kv/test/support/turns.ts'
 import { lossyPaxos } from './lossy-paxos.ts'
 import type { Losses } from './lossy-paxos.ts'
 

@@ -2,9 +2,9 @@
 // what it knew by then is out of date.
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { afterEach, expect, test } from 'vitest'
-import { testCluster } from '../../../../packages/kv/test/support/cluster.ts'
-import type { TestCluster } from '../../../../packages/kv/test/support/cluster.ts'
 
 const times = { electionTimeoutMs: 1_500, heartbeatIntervalMs: 25 }
 const algorithms = [

@@ -8,10 +8,10 @@ import { serveLog } from '@quorate/log'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { simCluster } from '@quorate/sim'
+import { simFiles } from '@quorate/test-support/log/sim-files'
 import { describe, expect, test } from 'vitest'
 import { connectLogOn } from '../../../../packages/log/src/client/connect-log.ts'
 import { createLogOn } from '../../../../packages/log/src/host/create-log.ts'
-import { simFiles } from '../../../../packages/log/test/support/sim-files.ts'
 import { FaultyLink } from '../support/faulty-link.ts'
 
 const PATIENT = { timeoutMs: 600_000 }

@@ -2,12 +2,12 @@
 // others, and is as good as before; where it was told to halt, it does not start.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, it } from 'vitest'
 import { isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import type { ProcessCluster } from '../support/processes.ts'
 import { processCluster, runCommand } from '../support/processes.ts'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 import { sampledCases } from '../simulation/sample.ts'
 
 const IDS = ['a', 'b', 'c']

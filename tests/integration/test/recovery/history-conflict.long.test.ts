@@ -1,8 +1,8 @@
 // Disks that return to an earlier state: the host is refused, or both sides of the resulting conflict stop with their data.
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { Fleet } from '@quorate/test-support/kv/fleet'
 import { describe, expect, test } from 'vitest'
-import { Fleet } from '../../../../packages/kv/test/support/fleet.ts'
 
 const TIMING = { electionTimeoutMs: 300, heartbeatIntervalMs: 100 }
 const CONFLICT = /history conflict in group "kv-.*history-conflict\.md/

@@ -2,10 +2,10 @@
 import { createRandom, encodeUtf8, silentLogger } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
+import { never, watch, world } from '@quorate/test-support/runtime/world'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
-import { scriptedStorage } from '../../../../packages/runtime/test/support/scripted-storage.ts'
-import { never, watch, world } from '../../../../packages/runtime/test/support/world.ts'
 
 const voters = ['a', 'b', 'c']
 

@@ -3,11 +3,11 @@
 import { readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { fileURLToPath } from 'node:url'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, it } from 'vitest'
 import type { KvClient } from '@quorate/kv'
 import type { ProcessCluster } from '../support/processes.ts'
 import { processCluster } from '../support/processes.ts'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 
 /** What `quorate load --sample cities` stores: key and value of each place. */
 async function places(): Promise<Map<string, string>> {

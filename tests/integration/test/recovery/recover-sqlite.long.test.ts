@@ -1,6 +1,6 @@
 // `quorate recover` finds the storage of a host by itself: here SQLite, with the keys on disk.
+import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { expect, it } from 'vitest'
-import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import { processCluster, runCommand } from '../support/processes.ts'
 
 // Needs a SQLite driver.

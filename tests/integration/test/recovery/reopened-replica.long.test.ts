@@ -7,9 +7,9 @@ import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 type Algorithm = (options: { priority: number; hibernateAfterMs: number }) => ConsensusFactory
 
@@ -17,7 +17,7 @@ test.each<[string, Algorithm]>([
   ['raft', raft],
   ['paxos', paxos],
 ])('%s repairs it where the readable part names only former members', async (_name, algorithm) => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const network = memoryNetwork()
   const disk = memoryDisk()
   const founders = ['a', 'b', 'c']

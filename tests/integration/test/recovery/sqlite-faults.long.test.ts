@@ -6,16 +6,11 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { fsStorage } from '@quorate/storage-fs'
 import { sqliteStorage } from '@quorate/storage-sqlite'
+import { RAFT, entry, opened, writeSnapshot } from '@quorate/test-support/storage/samples'
+import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
+import { mountVolume, resizeVolume } from '@quorate/test-support/system/volumes'
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
-import {
-  RAFT,
-  entry,
-  opened,
-  writeSnapshot,
-} from '../../../../packages/storage-adapter/test/support/samples.ts'
-import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import { CLI, runCommand } from '../support/processes.ts'
-import { mountVolume, resizeVolume } from '../../../../packages/quorate/test/volumes.ts'
 
 const lacksStrace =
   spawnSync('strace', ['-V']).status !== 0 && process.env['QUORATE_REQUIRE_TOOLS'] !== '1'

@@ -1,11 +1,11 @@
 // Three processes on SQLite are killed during writes, and must keep every write that they acknowledged.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
+import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
+import { mountVolume, usedMebibytes } from '@quorate/test-support/system/volumes'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import { fillCycles } from '../support/fill-cycles.ts'
 import { processCluster } from '../support/processes.ts'
-import { mountVolume, usedMebibytes } from '../../../../packages/quorate/test/volumes.ts'
 
 const ids = ['a', 'b', 'c']
 

@@ -6,8 +6,8 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { describe, expect, test } from 'vitest'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 const voters = ['a', 'b', 'c']
 /** The last index at which a read can be slow. */
@@ -24,7 +24,7 @@ async function started(
   applyMs: Readonly<Record<NodeId, number>>,
   readMs: Readonly<Record<NodeId, number>> = {},
 ) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const network = memoryNetwork({ clock })
   const replicas = new Map<NodeId, Replica>()
   const warned: NodeId[] = []

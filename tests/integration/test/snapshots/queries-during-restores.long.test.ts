@@ -5,10 +5,10 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
-import { createWires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const RESTORE_MS = 5_000
 const voters = ['a', 'b', 'c']
@@ -33,7 +33,7 @@ async function restoring(
   consensus: ConsensusFactory,
   { fails, slow }: Behaviour = {},
 ): Promise<Restoring> {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   const replicas: Replica[] = []
   let hasBegun = false

@@ -12,10 +12,10 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage, type MemoryStorageOptions } from '@quorate/storage-memory'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { createWires, type Wires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
-import { createWires, type Wires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const GROUPS = 16
 const CHUNKS = 4
@@ -59,7 +59,7 @@ test.each([
   ['wait their turns', 12, CHUNK_BYTES, 4_000],
   ['have large chunks', 1, 1_048_576, 60_000],
 ])('busy groups that %s are copied once', async (_name, groups, chunkBytes, chunkMs) => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   narrow(wires, clock, chunkBytes / chunkMs)
   let copies = 0
@@ -99,7 +99,7 @@ test.each<[string, ConsensusFactory]>([
   ['raft', raft(timing)],
   ['paxos', paxos(timing)],
 ])('all snapshots arrive in a few times what their bytes take (%s)', async (_name, consensus) => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const wires = createWires(clock)
   narrow(wires, clock)
   const start = async (id: string): Promise<Replica[]> => {
@@ -145,7 +145,7 @@ describe.each<[string, ConsensusFactory]>([
     machine: () => StateMachine = listMachine,
     everyEntries?: number,
   ) {
-    const clock = manualClock()
+    const clock = settlingClock()
     const wires = createWires(clock)
     const start = async (id: string, disk: MemoryStorageOptions = {}): Promise<Replica> => {
       const host = await createHost({
@@ -227,7 +227,7 @@ describe.each<[string, ConsensusFactory]>([
 
   /** Hosts `a` and `b` of a group of three, whose snapshots have 2 KiB; `c` takes them by itself. */
   async function twoOfThree(snapshotChunkBytes: number) {
-    const clock = manualClock()
+    const clock = settlingClock()
     const wires = createWires(clock)
     const start = async (id: string, disk: MemoryStorageOptions = {}) => {
       const host = await createHost({

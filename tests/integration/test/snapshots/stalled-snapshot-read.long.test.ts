@@ -12,8 +12,8 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { describe, expect, test } from 'vitest'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 const voters = ['a', 'b', 'c', 'd', 'e']
 
@@ -32,7 +32,7 @@ type Algorithm = (priority: number) => ConsensusFactory
 
 /** A group that `first` leads. The voters c and d are cut off, and need a snapshot that a cannot read. */
 async function started(algorithm: Algorithm, first: NodeId) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const network = memoryNetwork({ clock })
   const replicas = new Map<NodeId, Replica>()
   for (const id of voters) {

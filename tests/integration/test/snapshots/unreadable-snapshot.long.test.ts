@@ -6,10 +6,10 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { crashFs } from '@quorate/sim'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
+import { listMachine } from '@quorate/test-support/runtime/list-machine'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
-import { createWires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const FOLDER = '/data/snapshots'
 const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 1_000 }
@@ -23,7 +23,7 @@ describe.each<[string, ConsensusFactory]>([
     ['the same bytes', false],
     ['other bytes', true],
   ])('writes go on after the snapshot is taken again, with %s', async (_bytes, differs) => {
-    const clock = manualClock()
+    const clock = settlingClock()
     const wires = createWires(clock)
     let taken = 0
     const start = async (id: string, fs = crashFs()) => {

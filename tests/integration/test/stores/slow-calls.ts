@@ -1,7 +1,7 @@
 // Slow and endless commands, timers and queries as faults of a simulated deployment.
 import type { Random } from '@quorate/core'
+import type { Blocking } from '@quorate/test-support/cluster/blocking'
 import { assert } from 'vitest'
-import type { Blocking } from '../../../../packages/cluster/test/support/blocking.ts'
 import { HOSTS } from './deployment.ts'
 import type { Driver } from './deployment.ts'
 import { SHARDS } from './releases.ts'

@@ -6,9 +6,9 @@ import { createHost, replicate } from '@quorate/runtime'
 import type { Host, HostOptions, ReplicatedGroup, StartedHost } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import type { SettlingClock } from '@quorate/test-support/time/settling-clock'
 import { onTestFailed } from 'vitest'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
-import type { ManualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 const SEED = Number(process.env['SOAK_SEED'] ?? 1)
 export const VOTERS: readonly string[] = ['a', 'b', 'c']
@@ -24,7 +24,7 @@ export const counter: { initial: State; commands: Commands } = {
 }
 
 export class ManualHosts {
-  readonly clock: ManualClock = manualClock()
+  readonly clock: SettlingClock = settlingClock()
   readonly hosts: Record<string, StartedHost> = {}
   readonly counters: Record<string, Counter> = {}
   /** The peers of each host's transport, with their addresses. */

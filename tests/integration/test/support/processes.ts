@@ -13,7 +13,7 @@ import { promisify } from 'node:util'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
-import { freePort, freePorts } from '../../../../packages/quorate/test/free-port.ts'
+import { freePort, freePorts } from '@quorate/test-support/system/free-port'
 
 export { freePort, freePorts }
 

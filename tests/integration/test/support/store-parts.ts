@@ -15,7 +15,7 @@ import type { MemoryDisk } from '@quorate/storage-memory'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketDialer, webSocketListener, webSockets } from '@quorate/transport-ws'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { freePorts } from './processes.ts'
 
 /** How soon a leader is missed. */

@@ -2,10 +2,10 @@
 import type { ConsensusFactory } from '@quorate/core'
 import { explore } from '@quorate/sim'
 import type { ExploreOptions } from '@quorate/sim'
+import { explorablePaxos } from '@quorate/test-support/paxos/explorable'
+import { explorableRaft } from '@quorate/test-support/raft/explorable'
+import { explorableSwitchable } from '@quorate/test-support/runtime/explorable'
 import { describe, expect, test } from 'vitest'
-import { explorablePaxos } from '../../../../packages/paxos/test/support/explorable.ts'
-import { explorableRaft } from '../../../../packages/raft/test/support/explorable.ts'
-import { explorableSwitchable } from '../../../../packages/runtime/test/support/explorable.ts'
 import { sampledCases } from '../simulation/sample.ts'
 import { electA, requestSwap, statusOf } from './cores.ts'
 

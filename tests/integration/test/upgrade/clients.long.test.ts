@@ -3,8 +3,8 @@ import { isQuotaExceeded } from '@quorate/kv'
 import type { connect, KvClient } from '@quorate/kv'
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
+import { values } from '@quorate/test-support/log/records'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { values } from '../../../../packages/log/test/support/records.ts'
 import {
   hasReleases,
   V0_1_0,

@@ -1,8 +1,8 @@
 // Topics that release 0.1.0 has written migrate to the shard map, after a rolling upgrade and after a recovery.
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
+import { values } from '@quorate/test-support/log/records'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { values } from '../../../../packages/log/test/support/records.ts'
 import { hasReleases, V0_1_0 } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster, runCommand } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'

@@ -2,8 +2,8 @@
 // the cluster has data, and permissions must hold in every mix of versions.
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, it, onTestFinished } from 'vitest'
-import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 import { hasReleases, V0_1_0 } from '../../../../scripts/release/releases.mjs'
 import { CLI, processCluster, runWithInput } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'

@@ -131,7 +131,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'paxos-repair-round-of-loss-unexplored',
-    file: `${test}/support/explorable.ts`,
+    file: 'tests/support/src/paxos/explorable.ts',
     find: '    p.lostStateRound + 1,\n',
     replace: '',
     breaks: 'An explorer does not merge states that treat a late answer differently.',

@@ -1,9 +1,9 @@
 // The host that began a store alone was given no other host. The others may hold all of the store, the map too,
 // when it comes back without its data.
 import type { ShardMap } from '@quorate/cluster'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 const managed = { intervalMs: 20, balanceLeaders: false, replaceAfterMs: 300 } as const
 

@@ -1,9 +1,9 @@
 // Options decide how a store is founded. Started again with others, it has the ranges and hosts that it has got since.
 import { hashRing, rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
 import { storeOf } from '../../../src/create-kv.ts'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 import { recorded } from '../../support/recorded.ts'
 
 test.each([

@@ -1,10 +1,10 @@
 // Hosts that have lost their data: what they may have promised before counts for nothing, also after
 // their next start, and they found what is new as any other host does.
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import type { TestCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 const members = ['a', 'b', 'c']
 const partitioner = rangeTable({ members, splits: [], replicas: 3 })

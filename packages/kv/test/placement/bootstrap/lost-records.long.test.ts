@@ -2,10 +2,10 @@
 // founds no shard that exists.
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { ClusterOptions, TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import type { ClusterOptions, TestCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 import { recorded } from '../../support/recorded.ts'
 
 const members = ['a', 'b', 'c']

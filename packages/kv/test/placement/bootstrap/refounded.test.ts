@@ -1,9 +1,9 @@
 // A new replica gets the range that its shard was founded with, whatever the options of its host say.
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
 import { storeOf } from '../../../src/create-kv.ts'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 test('a host that rejoins with other splits has all keys', async () => {
   const members = ['a', 'b', 'c']

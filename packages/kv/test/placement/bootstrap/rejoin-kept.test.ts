@@ -1,9 +1,9 @@
 // "rejoin" left in the configuration of hosts whose data is whole: they have forgotten nothing, and found new
 // shards like any other host.
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 import { recorded } from '../../support/recorded.ts'
 
 const members = ['a', 'b', 'c']

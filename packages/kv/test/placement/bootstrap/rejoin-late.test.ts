@@ -1,9 +1,9 @@
 // A host that has lost its data, and is started with "rejoin" only at its second attempt: it founds nothing that it may
 // have had, though the first attempt has left some data.
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 const members = ['a', 'b', 'c']
 const partitioner = rangeTable({ members, splits: [], replicas: 3 })

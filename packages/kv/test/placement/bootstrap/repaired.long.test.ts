@@ -2,9 +2,9 @@
 // there as if it had promised nothing.
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 import { recorded } from '../../support/recorded.ts'
 
 const members = ['a', 'b', 'c']

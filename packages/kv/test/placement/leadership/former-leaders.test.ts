@@ -1,10 +1,10 @@
 // A host keeps the last leader that it knew of a shard that has moved away, and may get an older one from a map.
 import { rangeTable } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass, tracked } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
 import { storeOf } from '../../../src/create-kv.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass, tracked } from '../../support/turns.ts'
 
 test('two former leaders do not redirect a call to each other for ever', async () => {
   const ids = ['a', 'b', 'c', 'd', 'e']

@@ -3,10 +3,10 @@ import type { Replica } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass } from '../../support/turns.ts'
 
 test('a host is drained although leadership returns to it by its priority', async () => {
   const still = new StillHosts('a', 'b', 'c', 'd')

@@ -4,6 +4,7 @@ import { decodeChangeResult, encodeChange, hostTable } from '@quorate/cluster/in
 import type { ShardMapResult } from '@quorate/cluster/internal'
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
+import { thrownBy } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
 import { kvAdmin } from '../../../src/placement/admin.ts'
 import type { AdminContext, KvAdmin } from '../../../src/placement/admin.ts'
@@ -15,7 +16,6 @@ import { decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../../src/protoco
 import type { AdminRequest } from '../../../src/protocol/admin.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import { inChunks } from '../../support/machine.ts'
-import { thrownBy } from '../../support/turns.ts'
 
 const voters = ['a', 'b', 'c']
 const placed = (...shards: readonly Partial<ShardPlacement>[]): ShardMap => ({

@@ -1,11 +1,11 @@
 // Admin commands whose response is lost: a retry with the same idempotency key takes effect once.
 import type { Replica } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv, KvAdmin, OrderOptions, ShardMap } from '../../../src/index.ts'
-import { testCluster } from '../../support/cluster.ts'
-import type { TestCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 describe('an admin command', () => {
   let cluster: TestCluster

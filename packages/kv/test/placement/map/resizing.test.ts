@@ -1,8 +1,8 @@
 // Changing the replication factor and removing hosts through `kv.admin`, including during an upgrade.
 import { guardLeave } from '@quorate/runtime'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 /** Hosts are letters. */
 const ids = (letters: string): string[] => letters.split('')

@@ -1,9 +1,9 @@
 // `mapHosts` can name hosts that the partitioner does not, and that the map therefore does not list.
 import { hashRing, rangeTable } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass } from '../../support/turns.ts'
 import { ROOT } from '../../support/users.ts'
 
 test.each([

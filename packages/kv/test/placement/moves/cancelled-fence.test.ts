@@ -4,11 +4,11 @@ import { decodeUtf8 } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
+import { Gate } from '@quorate/test-support/time/gate'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import { Gate } from '../../../../cluster/test/support/gate.ts'
 import type { Kv } from '../../../src/index.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass } from '../../support/turns.ts'
 
 const ids = ['a', 'b', 'c', 'd', 'e']
 const managed = {

@@ -3,12 +3,12 @@
 import type { ConsensusFactory } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
 import { decodeAdmin } from '../../../src/protocol/admin.ts'
 import { readRequest } from '../../../src/protocol/wire.ts'
-import { testCluster } from '../../support/cluster.ts'
-import type { TestCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 /** Raft that keeps in `sleeping` the host that leads the shard while it hibernates: such a leader does not step down. */
 function hibernating(sleeping: Set<string>): ConsensusFactory {

@@ -2,9 +2,9 @@
 import { silentLogger } from '@quorate/core'
 import type { Limits, Logger } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 const managed = { intervalMs: 20, balanceLeaders: false, ranges: false } as const
 

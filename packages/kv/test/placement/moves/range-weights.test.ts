@@ -1,7 +1,7 @@
 // The weights of ranges for balancing.
 import type { ShardPlacement } from '@quorate/cluster'
+import { mapWith } from '@quorate/test-support/cluster/maps'
 import { expect, test } from 'vitest'
-import { mapWith } from '../../../../cluster/test/support/maps.ts'
 import type { KvStatus } from '../../../src/kv.ts'
 import { RangeWeights } from '../../../src/placement/range-weights.ts'
 

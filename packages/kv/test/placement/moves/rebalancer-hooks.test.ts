@@ -2,14 +2,14 @@
 import { setImmediate } from 'node:timers/promises'
 import type { RebalancerHooks, RebalancerTools } from '@quorate/cluster/internal'
 import { silentLogger } from '@quorate/core'
+import { mapWith } from '@quorate/test-support/cluster/maps'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
-import { mapWith } from '../../../../cluster/test/support/maps.ts'
 import { RECOVERY_HANDOVER } from '../../../src/machine/ownership.ts'
 import type { MoverOptions } from '../../../src/placement/managed-options.ts'
 import { rebalancerHooks } from '../../../src/placement/rebalancer-hooks.ts'
 import { decodeAdmin } from '../../../src/protocol/admin.ts'
 import type { Store } from '../../../src/replica/store.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
 
 function hooksWith(options: MoverOptions): { hooks: RebalancerHooks; calls: unknown[] } {
   const calls: unknown[] = []

@@ -1,8 +1,8 @@
 // Moves of key shards respect zones.
 import { rangeTable } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass } from '../../support/turns.ts'
 
 const first = ['a', 'b', 'c']
 

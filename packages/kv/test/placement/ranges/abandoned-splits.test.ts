@@ -1,5 +1,6 @@
 // A split whose new shard does not answer: the old shard keeps the keys, and no late step gives them away.
 import type { ShardMap, ShardPlacement } from '@quorate/cluster'
+import { settled } from '@quorate/test-support/time/outcome'
 import { describe, expect, test } from 'vitest'
 import { encodeCommand } from '../../../src/machine/command.ts'
 import { hexOf } from '../../../src/machine/key-range.ts'
@@ -14,7 +15,6 @@ import { changed } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import type { Router } from '../../../src/routing/router.ts'
 import { bytes } from '../../support/machine.ts'
-import { settled } from '../../support/outcome.ts'
 import { ServedShard } from '../../support/served-shards.ts'
 
 const PATIENCE_MS = 100

@@ -1,11 +1,11 @@
 // The shard that a merge leaves without keys.
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
+import { pass } from '@quorate/test-support/time/outcome'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { kvLimits } from '../../../src/index.ts'
 import type { Kv } from '../../../src/index.ts'
-import { pass } from '../../support/outcome.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
 
 test('is removed after its sessions, also where ranges are changed only by hand', async () => {
   const still = new StillHosts('a')

@@ -3,6 +3,9 @@
 import { fingerprint } from '@quorate/cluster/internal'
 import { ByteWriter, encodeUtf8 } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { KvAdmin } from '../../../src/index.ts'
 import { decodeCommand } from '../../../src/machine/command.ts'
@@ -10,9 +13,6 @@ import { encodeQuery } from '../../../src/machine/query.ts'
 import { decodeResult } from '../../../src/machine/result.ts'
 import { readReply, readRequest, writeRequest } from '../../../src/protocol/wire.ts'
 import type { KvReply, KvRequest } from '../../../src/protocol/wire.ts'
-import { testCluster } from '../../support/cluster.ts'
-import type { TestCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 const partitioner = rangeTable({ members: ['a', 'b', 'c'], splits: [], replicas: 3 })
 let cluster: TestCluster

@@ -1,9 +1,9 @@
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { hexOf } from '../../../src/machine/key-range.ts'
 import type { KvQuery } from '../../../src/machine/query.ts'
 import { MiddleKeys } from '../../../src/placement/ranges/middle-keys.ts'
 import { Log, put } from '../../support/machine.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
 
 /** A full shard with the keys 10000 to 49999, which takes a second for each query. */
 function slowShard(stride: number): MiddleKeys {

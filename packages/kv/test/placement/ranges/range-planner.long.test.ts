@@ -3,6 +3,7 @@ import type { ShardMap } from '@quorate/cluster'
 import { hostTable, planMoves } from '@quorate/cluster/internal'
 import { createRandom } from '@quorate/core'
 import fc from 'fast-check'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { describe, expect, test } from 'vitest'
 import { kvLimits } from '../../../src/limits.ts'
 import { rangeChanged } from '../../../src/placement/map/range-changes.ts'
@@ -12,7 +13,6 @@ import type { RangeStats } from '../../../src/placement/ranges/range-planner.ts'
 import { Ranges } from '../../../src/placement/ranges/ranges.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import type { Store } from '../../../src/replica/store.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
 
 const voters = ['a', 'b', 'c']
 const start: ShardMap = {

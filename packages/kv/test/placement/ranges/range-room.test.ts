@@ -1,9 +1,9 @@
 // Splits wait for space.
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test, vi } from 'vitest'
 import { rangeTable } from '@quorate/ring'
 import { withRoom } from '../../../src/placement/ranges/range-room.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass } from '../../support/turns.ts'
 
 test.each(['quota', 'disk'])('a range is split only once its copy fits the %s', async (limit) => {
   const still = new StillHosts('a')

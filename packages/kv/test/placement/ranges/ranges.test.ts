@@ -3,6 +3,7 @@
 import type { ShardMap } from '@quorate/cluster'
 import { hostTable } from '@quorate/cluster/internal'
 import { encodeUtf8 } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { ShardStatus } from '../../../src/kv.ts'
 import { rangeFromJson } from '../../../src/machine/key-range.ts'
@@ -12,7 +13,6 @@ import { Ranges } from '../../../src/placement/ranges/ranges.ts'
 import { changed } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import type { Store } from '../../../src/replica/store.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
 
 const voters = ['a', 'b', 'c']
 const ranges = [{ start: '', end: '6d' }, { start: '6d' }]

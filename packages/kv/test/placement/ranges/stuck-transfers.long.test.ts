@@ -2,13 +2,13 @@
 // may be served by no shard until their transfer ends.
 import type { Partitioner } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
 import { decodeCommand } from '../../../src/machine/command.ts'
 import { readRequest } from '../../../src/protocol/wire.ts'
-import { testCluster } from '../../support/cluster.ts'
-import type { TestCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 /** Moves the only replica of each shard to a host, where it stays. */
 async function place(kv: Kv, partitioner: Partitioner, hosts: readonly string[]): Promise<void> {

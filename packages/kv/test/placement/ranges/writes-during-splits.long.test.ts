@@ -2,11 +2,11 @@
 // what is left to copy once no shard serves the keys waits for no bound.
 import { isBusy } from '@quorate/cluster/internal'
 import { rangeTable } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
 import { storeOf } from '../../../src/create-kv.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass } from '../../support/turns.ts'
 
 /** A store of one range on host `a`. */
 function oneRange(still: StillHosts, moveBytesPerSecond?: number): Promise<Kv> {

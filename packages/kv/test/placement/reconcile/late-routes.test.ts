@@ -1,10 +1,10 @@
 // How long a host without the map waits for the routes of another.
 import { sleep } from '@quorate/core/internal'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test } from 'vitest'
 import { FallbackRoutes } from '../../../src/placement/reconcile/fallback-routes.ts'
 import { storeOf } from '../../../src/create-kv.ts'
 import { initialShardMap } from '../../../src/placement/map/initial-map.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
 
 test('a host that was late gets more time until its routes come in time again', async () => {
   const still = new StillHosts('a', 'b')

@@ -2,14 +2,10 @@
 import { encodeChange } from '@quorate/cluster/internal'
 import type { HostMark, ReconcilerHooks, ReconcilerTools } from '@quorate/cluster/internal'
 import { QuorateError, silentLogger } from '@quorate/core'
+import { Follower, MOVED, mapOf, parsed, voters } from '@quorate/test-support/cluster/follower'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { tracked, turn } from '@quorate/test-support/time/turns'
 import { describe, expect, test } from 'vitest'
-import {
-  Follower,
-  MOVED,
-  mapOf,
-  parsed,
-  voters,
-} from '../../../../cluster/test/support/follower.ts'
 import { Access } from '../../../src/access/access.ts'
 import { shardMapMachine } from '../../../src/placement/map/shard-map-machine.ts'
 import { answerForGroup } from '../../../src/placement/reconcile/group-requests.ts'
@@ -23,8 +19,6 @@ import type { Store } from '../../../src/replica/store.ts'
 import type { ClusterMap } from '../../../src/routing/routes.ts'
 import type { UserRequest } from '../../../src/users/requests.ts'
 import { Log } from '../../support/machine.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
-import { tracked, turn } from '../../support/turns.ts'
 import { ROOT, consensus } from '../../support/users.ts'
 
 /** A follower with the state machine and hooks of a key-value store. */

@@ -1,10 +1,10 @@
 // A range that starts without the shard map.
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../../src/create-kv.ts'
 import { ShardReplicas } from '../../../src/embedded/shard-replicas.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
 
 test('a reopened range keeps the history check and the liveness probes of its algorithm', async () => {
   const partitioner = rangeTable({ members: ['a'] })

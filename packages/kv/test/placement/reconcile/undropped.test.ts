@@ -4,11 +4,11 @@ import type { Replica } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import { testCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass } from '../../support/turns.ts'
 
 test('a shard that could not be dropped on a full disk gives its space back later', async () => {
   let drops = 0

@@ -1,13 +1,13 @@
 // The last replica of a shard was down while the shard got a new epoch, and an operator has made it the whole group.
 import { silentLogger } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { turn } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
 import { repeatMissedSteps } from '../../../src/placement/reconcile/recovered-shards.ts'
 import type { Store } from '../../../src/replica/store.ts'
-import { testCluster } from '../../support/cluster.ts'
-import type { TestCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
-import { turn } from '../../support/turns.ts'
 
 const members = ['a', 'b', 'c']
 const managed = { mapHosts: ['c'], intervalMs: 20, balanceLeaders: false, ranges: false } as const

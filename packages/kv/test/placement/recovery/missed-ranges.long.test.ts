@@ -1,11 +1,11 @@
 // The last replica of a shard was down during a split or merge, and an operator has made it the whole group.
 import { isBusy } from '@quorate/cluster/internal'
 import { rangeTable } from '@quorate/ring'
+import { testCluster } from '@quorate/test-support/kv/cluster'
+import type { TestCluster } from '@quorate/test-support/kv/cluster'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import { testCluster } from '../../support/cluster.ts'
-import type { TestCluster } from '../../support/cluster.ts'
-import { eventually } from '../../support/eventually.ts'
 
 const members = ['a', 'b', 'c']
 const managed = { mapHosts: ['c'], intervalMs: 20, balanceLeaders: false, ranges: false } as const

@@ -2,6 +2,7 @@
 import type { ShardMap } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
 import type { Command } from '@quorate/core'
+import { turn } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
 import { encodeCommand } from '../../../src/machine/command.ts'
 import { hexOf, holds, rangeFromJson } from '../../../src/machine/key-range.ts'
@@ -20,7 +21,6 @@ import { Ranges } from '../../../src/placement/ranges/ranges.ts'
 import { changed } from '../../../src/placement/map/shard-map-machine.ts'
 import type { Store } from '../../../src/replica/store.ts'
 import { bytes, put } from '../../support/machine.ts'
-import { turn } from '../../support/turns.ts'
 
 type Step = RangeTransferCommand & { readonly epoch?: number | undefined }
 /** A split at a key, or the merge of the range that begins with a key into the one before. */

@@ -3,9 +3,9 @@ import { shardedStore } from '@quorate/cluster'
 import type { Cluster } from '@quorate/cluster'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
+import { StillHosts } from '@quorate/test-support/kv/still-hosts'
+import { pass } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import { StillHosts } from '../../support/still-hosts.ts'
-import { pass } from '../../support/turns.ts'
 
 const consensus = raft({ electionTimeoutMs: 1_000, heartbeatIntervalMs: 250 })
 

@@ -6,8 +6,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished, vi } from 'vitest'
-import { freePorts } from '../../free-port.ts'
 
 type Kubectl = (...args: string[]) => Promise<{ stdout: string; stderr: string }>
 

@@ -3,6 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command } from 'commander'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { defined, silentLogger } from '@quorate/core'
@@ -15,7 +16,6 @@ import { withTopics } from '../../../src/cli/topics/connect-topics.ts'
 import type { NodeOptions } from '../../../src/config/host-options.ts'
 import { resolveSettings } from '../../../src/config/resolve.ts'
 import { tellOfLeaving } from '../../../src/membership/join.ts'
-import { freePorts } from '../../free-port.ts'
 
 const MANIFEST = new URL('../../../../../deploy/kubernetes/quorate.yaml', import.meta.url)
 const PATIENCE = { timeout: 120_000, interval: 200 }

@@ -3,13 +3,13 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { freePort } from '@quorate/test-support/system/free-port'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { ChaosHosts } from '../../../src/dev/chaos/hosts.ts'
 import { NO_DELAY, startProxy } from '../../../src/dev/chaos/proxy.ts'
 import { planHosts } from '../../../src/dev/supervisor/local-cluster.ts'
-import { freePort } from '../../free-port.ts'
 
 const CLI = fileURLToPath(new URL('../../../dist/cli.js', import.meta.url))
 const patient = { timeoutMs: 120_000 }

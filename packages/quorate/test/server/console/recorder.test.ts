@@ -1,12 +1,12 @@
 // The console's history on a manual clock: rates, quantiles, events, and what survives a restart.
 import { noMetrics } from '@quorate/core'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, it } from 'vitest'
-import { manualClock } from '../../../../runtime/test/support/manual-clock.ts'
 import { Recorder } from '../../../src/server/console/recorder.ts'
 import { tapActivity } from '../../../src/server/monitor/activity.ts'
 
 function twoHosts() {
-  const clock = manualClock()
+  const clock = settlingClock()
   const hosts = new Map<
     string,
     ReturnType<typeof tapActivity> & { recorder: Recorder; startedMs: number; leads: number[] }

@@ -1,4 +1,5 @@
 // What probes, metrics and the log report during an outage, with hosts of the start path on a manual clock.
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { createRandom, defined, silentLogger } from '@quorate/core'
 import type { ConsensusFactory } from '@quorate/core'
@@ -7,7 +8,6 @@ import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
-import { manualClock } from '../../../../runtime/test/support/manual-clock.ts'
 import type { Store } from '../../../src/index.ts'
 import { openStore } from '../../../src/index.ts'
 import { hostMetrics } from '../../../src/server/monitor/metrics.ts'
@@ -16,7 +16,7 @@ import { SlowLinks } from './slow-links.ts'
 
 /** Starts a cluster, which is observed at host a. */
 async function cluster(members: string[], shards: number, consensus: ConsensusFactory = raft()) {
-  const clock = manualClock()
+  const clock = settlingClock()
   const network = memoryNetwork({ clock })
   const links = new SlowLinks(clock)
   const stores = new Map<string, Store>()

@@ -2,11 +2,11 @@
 import { inspect } from 'node:util'
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Kv, KvClient } from '@quorate/kv'
+import { stopCoordinator } from '@quorate/test-support/kv/coordinator-steps'
 import {
   CALLERS,
   TransactionLoad,
 } from '../../../../../packages/quorate/src/dev/transactions/transaction-load.ts'
-import { stopCoordinator } from '../../../../../packages/kv/test/support/coordinator-steps.ts'
 import { dial } from '../store/clients.ts'
 import type { SimKv } from '../store/store.ts'
 import { simKv } from '../store/store.ts'

@@ -1,6 +1,6 @@
 // Runs many transaction schedules, prints what happened in them, and checks that they reached every interruption.
+import { COORDINATOR_STEPS } from '@quorate/test-support/kv/coordinator-steps'
 import { interruptions } from '../../../../../packages/quorate/src/dev/transactions/transaction-load.ts'
-import { COORDINATOR_STEPS } from '../../../../../packages/kv/test/support/coordinator-steps.ts'
 import type { AlgorithmName } from '../store/plan.ts'
 import { runSchedule } from './run.ts'
 import { DURATION_MS, drawSchedule } from './schedule.ts'

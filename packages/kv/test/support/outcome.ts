@@ -1,2 +1,0 @@
-// Observes pending calls; shared with the tests of the cluster layer.
-export * from '../../../cluster/test/support/outcome.ts'
