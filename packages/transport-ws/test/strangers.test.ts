@@ -207,7 +207,7 @@ describe('too slow:', () => {
   test('a peer that upgrades and never greets is cut off, and the reason is logged', async () => {
     const manual = new ManualClock(setImmediate)
     const a = await host('a', {}, { clock: manual })
-    const { timers } = manual
+    const timers = manual.pending
     const silent = await upgraded(a.transport.port!)
     await manual.until(timers + 2)
     manual.advance(5_000)

@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       'if (kept.length < learners.length) await groups.changeMembers(shard, voters, kept, version)',
     breaks: 'The map names the voters that the group of a shard has.',
-    killedBy: ['packages/kv/test/placement/moves/deposed-leader.test.ts'],
+    killedBy: ['packages/cluster/test/moves/deposed-leader.test.ts'],
   },
   {
     id: 'kv-moves-leadership-offered-for-ever',
@@ -62,7 +62,7 @@ export const mutants: readonly Mutant[] = [
         file: 'packages/cluster/test/rebalance/rebalancer.test.ts',
         name: 'tries a leadership transfer once per host',
       },
-      'packages/kv/test/placement/leadership/leaving-leaders.test.ts',
+      'packages/cluster/test/moves/leaving-leaders.test.ts',
     ],
   },
   {
