@@ -7,15 +7,9 @@ export {
   /** @deprecated Internal to Quorate's packages. */
   BytePool,
   /** @deprecated Internal to Quorate's packages. */
-  type NumberedCall,
-  /** @deprecated Internal to Quorate's packages. */
   CallTable,
   /** @deprecated Internal to Quorate's packages. */
   FairQueue,
-  /** @deprecated Internal to Quorate's packages. */
-  type MemoryLimits,
-  /** @deprecated Internal to Quorate's packages. */
-  type NodeProcess,
   /** @deprecated Internal to Quorate's packages. */
   memoryLimits,
   /** @deprecated Internal to Quorate's packages. */
@@ -23,13 +17,9 @@ export {
   /** @deprecated Internal to Quorate's packages. */
   rejectUnknownOptions,
   /** @deprecated Internal to Quorate's packages. */
-  type SpellingHints,
-  /** @deprecated Internal to Quorate's packages. */
   rejectMisspeltOptions,
   /** @deprecated Internal to Quorate's packages. */
   rejectStringForList,
-  /** @deprecated Internal to Quorate's packages. */
-  type OptionNames,
   /** @deprecated Internal to Quorate's packages. */
   checkOptionNames,
   /** @deprecated Internal to Quorate's packages. */
@@ -59,7 +49,19 @@ export {
   /** @deprecated Internal to Quorate's packages. */
   finishesWithin,
   /** @deprecated Internal to Quorate's packages. */
-  type BlockCounts,
-  /** @deprecated Internal to Quorate's packages. */
   volumeSpace,
+} from './internal.ts'
+export type {
+  /** @deprecated Internal to Quorate's packages. */
+  NumberedCall,
+  /** @deprecated Internal to Quorate's packages. */
+  MemoryLimits,
+  /** @deprecated Internal to Quorate's packages. */
+  NodeProcess,
+  /** @deprecated Internal to Quorate's packages. */
+  SpellingHints,
+  /** @deprecated Internal to Quorate's packages. */
+  OptionNames,
+  /** @deprecated Internal to Quorate's packages. */
+  BlockCounts,
 } from './internal.ts'
