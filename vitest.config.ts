@@ -4,7 +4,6 @@ import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer } from 'vitest/node'
 import type { TestSpecification } from 'vitest/node'
-import { fastExports } from './scripts/fast-exports.mjs'
 import { sampleSizes, seedVariables, testFiles } from './scripts/tiers.mjs'
 
 const mutant = process.env.QUORATE_MUTANT
@@ -51,7 +50,6 @@ const redisForSuite = fileURLToPath(
 
 export default defineConfig({
   plugins: [
-    fastExports(),
     // With QUORATE_MUTANT a bug is in the sources that the tests have to find.
     mutant !== undefined &&
       import('./tests/mutations/src/plugin.mjs').then(({ mutantPlugin }) => mutantPlugin(mutant)),
