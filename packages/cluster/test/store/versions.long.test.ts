@@ -184,7 +184,7 @@ test('the claim of a silent host lasts longer on a large state', () =>
     while (machine.ledger?.migrator === undefined) await pass(1)
     const { migrator } = machine.ledger
     sim.crash(migrator)
-    machine.tree.bytes += 200e6
+    machine.tree.footprint += 200e6
     await expect(shard('c').add(1)).rejects.toMatchObject({ code: 'TIMEOUT' })
     expect(await shard('c').add(1)).toBe(2)
     await Promise.all([start(migrator), deploying])
