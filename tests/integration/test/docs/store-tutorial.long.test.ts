@@ -4,8 +4,8 @@ import { once } from 'node:events'
 import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { freePorts } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished } from 'vitest'
-import { freePorts } from '../../../../packages/quorate/test/free-port.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const PATIENT = { timeout: 120_000, interval: 1_000 }
