@@ -683,9 +683,6 @@ importers:
       '@quorate/test-support':
         specifier: workspace:^
         version: link:../../tests/support
-      '@quorate/transport-memory':
-        specifier: workspace:^
-        version: link:../transport-memory
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

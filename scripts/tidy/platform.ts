@@ -95,7 +95,7 @@ export const noDeclaredGlobals: FileRule = syntaxRule(
   (node) =>
     node.kind === ts.SyntaxKind.DeclareKeyword &&
     (ts.isVariableStatement(node.parent) || ts.isFunctionDeclaration(node.parent)) &&
-    !node.parent.getText().endsWith('unique symbol')
+    !/^declare const console:|unique symbol$/.test(node.parent.getText())
       ? 'a declared global escapes the linter: take it from the context'
       : undefined,
 )

@@ -1,4 +1,4 @@
-// Records as text, for assertions.
+// Helpers for tests that check the records of a topic.
 import { decodeUtf8 } from '../../../../packages/core/src/index.ts'
 import type { StoredRecord } from '../../../../packages/log/src/index.ts'
 

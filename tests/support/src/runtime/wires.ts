@@ -14,7 +14,6 @@ export interface SentFrame {
   readonly from: NodeId
   /** The receiver. */
   readonly to: NodeId
-  /** Its lane. */
   readonly lane: Lane
   /** Its bytes. */
   readonly frame: Uint8Array

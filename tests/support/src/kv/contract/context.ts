@@ -4,7 +4,6 @@ import type { KvStore } from '../../../../../packages/kv/src/index.ts'
 
 /** What the cases share; each takes keys of its own. */
 export interface ContractContext {
-  /** The store. */
   store(): KvStore
   /** The same store, by another way. */
   other(): KvStore
