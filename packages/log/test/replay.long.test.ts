@@ -1,7 +1,7 @@
 // Calls that wait while restarted hosts replay the log of a partition.
+import { values } from '@quorate/test-support/log/records'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { PartitionMachine } from '../src/disk/partition-machine.ts'
-import { values } from './support/records.ts'
 import { simulated } from './support/sim-log.ts'
 
 test('calls that time out say that the host was replaying the log', () =>

@@ -1,13 +1,15 @@
 // A connection stays alive while the listener has paused it for the request budget.
-import { fairPool, requestBudget } from '@quorate/core'
+import { fairPool } from '@quorate/core'
+import { requestBudget } from '@quorate/core/internal'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import { webSocketListener } from '../src/index.ts'
 import { frame, upgraded } from './raw.ts'
-import { Caller, context, ManualClock } from './rig.ts'
+import { Caller, context } from './rig.ts'
 
 test('a client that waits for its turn gets pongs, and is not dropped as silent', async () => {
-  const [caller, clock] = [new Caller(), new ManualClock()]
+  const [caller, clock] = [new Caller(), new ManualClock(setImmediate)]
   const responses = fairPool(1_000_000, clock)
   const budget = requestBudget(responses, clock, 1)
   budget.run(1)

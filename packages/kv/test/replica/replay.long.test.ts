@@ -1,7 +1,7 @@
 // Calls that wait while a restarted host replays the log of a shard.
+import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
-import { testCluster } from '../support/cluster.ts'
 
 test('calls that time out say that the host was replaying the log', async () => {
   await using cluster = await testCluster({ hosts: ['a'], shards: 1, replicas: 1 })

@@ -1,13 +1,14 @@
 // The order and the expiry of turns in a host's request budget.
-import { fairPool, requestBudget } from '@quorate/core'
+import { fairPool } from '@quorate/core'
+import { requestBudget } from '@quorate/core/internal'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test } from 'vitest'
-import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 const BYTES = 1_000_000
 
 /** A budget for one request. */
 function setUp() {
-  const clock = manualClock()
+  const clock = settlingClock()
   const budget = requestBudget(fairPool(1, clock), clock, BYTES)
   const started: string[] = []
   const receive = (user: string) => budget.receive(user, BYTES, () => started.push(user))
@@ -56,7 +57,7 @@ test('a request that never ends delays others for two seconds', async () => {
 })
 
 test('100 uploads at 800 kB/s all start within two seconds on the smallest host', async () => {
-  const clock = manualClock()
+  const clock = settlingClock()
   const budget = requestBudget(fairPool(1, clock), clock, 8 * 2 ** 20)
   const turns = Array.from({ length: 100 }, () => budget.receive('ann', BYTES, () => {}))
   for (let tick = 0; tick < 80; tick++) {
