@@ -62,7 +62,7 @@ export const mutants: readonly Mutant[] = [
         file: 'packages/cluster/test/rebalance/rebalancer.test.ts',
         name: 'tries a leadership transfer once per host',
       },
-      'packages/cluster/test/moves/leaving-leaders.test.ts',
+      'packages/kv/test/placement/leadership/leaving-leaders.test.ts',
     ],
   },
   {
