@@ -26,7 +26,7 @@ export const STEPS: Steps = {
   sqlite: 'sqlite --slice-ms 150',
   'growth-memory-random': `${GROWTH} --seconds 0`,
   'live-swap': 'live-swap',
-  'live-swap-overhead': 'live-swap --overhead',
+  'live-swap-overhead': 'live-swap --overhead --rounds 6',
   'slow-disk': 'slow-disk --seconds 12',
   'custom-store': 'custom-store --megabytes 50',
   'custom-store-baseline': 'custom-store --baseline "$RELEASE_0_3/packages/quorate/dist/index.js"',
