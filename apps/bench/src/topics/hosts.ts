@@ -60,7 +60,9 @@ export async function runHost({ id, directory, port, rejoin }: HostSetup): Promi
       const reads = await Promise.allSettled(
         host.replicas().map((replica) => replica.readBarrier('quorum')),
       )
-      if (reads.filter(({ status }) => status === 'fulfilled').length === groups) break
+      // A rebuilt replica can read before it votes. Wiping the next host then would leave no majority.
+      const votes = host.replicas().every((replica) => replica.consensus().isJoining !== true)
+      if (votes && reads.filter(({ status }) => status === 'fulfilled').length === groups) break
       await new Promise((resolve) => setTimeout(resolve, 50))
     }
     process.send?.(Math.round(process.resourceUsage().maxRSS / 1_024))
