@@ -120,7 +120,7 @@ export const readsLesson: Lesson = {
       ],
       code: {
         file: 'packages/cluster/src/rpc/routed-call.ts',
-        text: `      const message = \`\${this.#spec.what} was not done \${within}\${why}\``,
+        text: `      this.#end(new QuorateError(closed ? 'CLOSED' : 'TIMEOUT', message, { cause: error }))`,
         meaning:
           'The time of the call is over. A read had no effect, so the program can simply ask again.',
       },
