@@ -49,7 +49,11 @@ describe('a host of an earlier release', () => {
     older.clear()
     expect(await admin.users()).toEqual([])
     await cluster.kill('c')
-    await expect(admin.changeUsers(ROOT, { timeoutMs: 1_500 })).rejects.toThrow(/host c has not/)
+    // An attempt that begins just before the deadline reports only its own timeout.
+    const outcome = (): Promise<string> =>
+      admin.changeUsers(ROOT, { timeoutMs: 1_500 }).then(() => 'done', String)
+    await expect.poll(outcome, { timeout: 10_000 }).toMatch(/host c has not/)
+    expect(await admin.users()).toEqual([])
     await cluster.start('c')
     await admin.changeUsers(ROOT)
     expect(await admin.users()).toHaveLength(1)

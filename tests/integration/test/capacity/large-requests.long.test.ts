@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { requestBudget, responseBudget } from '@quorate/core/internal'
 import type { RequestBudget, RequestTurn } from '@quorate/core/internal'
@@ -113,7 +112,8 @@ test('the timeout of an HTTP put does not limit the wait for its turn', async ()
   const turns = holdTurns()
   const write = statusOf('/v1/kv/patient?timeoutMs=20', { body: LARGE })
   await vi.waitUntil(() => turns.length === 1, WAIT)
-  await setTimeout(50)
+  // Outlasts the timeout of the put. No event shows that it has passed without an effect.
+  await new Promise((resolve) => setTimeout(resolve, 50))
   expect(turns).toMatchObject([{ state: 'waiting' }])
   turns[0]!.start()
   await write
