@@ -79,9 +79,7 @@ export const mutants: readonly Mutant[] = [
     find: 'voters < membersMax',
     replace: 'voters <= membersMax',
     breaks: 'A limit that leaves no room for a learner is reported.',
-    killedBy: [
-      { file: 'packages/kv/test/placement/moves/host-limits.test.ts', name: 'membersMax' },
-    ],
+    killedBy: [{ file: 'packages/cluster/test/moves/host-limits.test.ts', name: 'membersMax' }],
   },
   {
     id: 'kv-moves-large-value-unreported',

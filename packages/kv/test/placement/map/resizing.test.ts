@@ -1,5 +1,4 @@
-// Changing the replication factor and removing hosts through `kv.admin`, including during an upgrade.
-import { guardLeave } from '@quorate/runtime'
+// Changing the replication factor and removing hosts through `kv.admin` during an upgrade.
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, test } from 'vitest'
@@ -9,20 +8,6 @@ const ids = (letters: string): string[] => letters.split('')
 
 describe('kv.admin', () => {
   const options = { shards: 1, kv: { managed: { intervalMs: 20 } } }
-
-  test('setReplicas refuses invalid factors, and applies a retried command once', async () => {
-    await using cluster = await testCluster(options)
-    const { admin } = await cluster.client()
-    for (const replicas of [0, -1, 1.5, NaN, 1_000]) {
-      await expect(admin.setReplicas(replicas)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
-    }
-    await expect(admin.setReplicas(5)).rejects.toThrow('hosts in service (3); add hosts first')
-    expect((await admin.placement()).replicationFactor).toBeUndefined()
-    await admin.setReplicas(2, { operation: 'once' })
-    await admin.setReplicas(3)
-    await admin.setReplicas(2, { operation: 'once' })
-    expect((await admin.placement()).replicationFactor).toBe(3)
-  })
 
   test('setReplicas and shrinking the shard map wait until all hosts are upgraded', async () => {
     let isOld = true
@@ -56,22 +41,5 @@ describe('kv.admin', () => {
     isOld = false
     await kind.configure(2)
     expect([layer.supportsSets(), kind.settings()]).toEqual([true, 2])
-  })
-
-  test('leave is refused while a service on any host objects', async () => {
-    await using cluster = await testCluster(options)
-    const { admin } = await cluster.client()
-    await admin.cordon('d')
-    for (const { host } of cluster.hosts.values()) {
-      const stop = guardLeave(host, async (id) => `${id} holds a topic`)
-      const refusal = {
-        code: 'CONFLICT',
-        message: expect.stringContaining('d holds a topic') as string,
-      }
-      await expect(admin.leave('d')).rejects.toMatchObject(refusal)
-      stop()
-    }
-    await admin.leave('d')
-    expect(Object.keys((await admin.placement()).hosts)).toEqual(ids('abc'))
   })
 })

@@ -1,4 +1,4 @@
-// Limits of hosts that keep a move or a split from ending: the log names the limit to raise.
+// Limits of hosts that keep a split from ending: the log names the limit to raise.
 import { silentLogger } from '@quorate/core'
 import type { Limits, Logger } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
@@ -15,16 +15,6 @@ function warningsTo(messages: string[]): Logger {
     warn: (_: object, message: string) => void messages.push(message),
   }
 }
-
-test.each([
-  [1, 1],
-  [2, 0],
-])('with one replica and membersMax %i, a start has %i warnings', async (membersMax, count) => {
-  const warnings: string[] = []
-  const options = { shards: 1, replicas: 1, limits: { membersMax }, kv: { managed } }
-  await using _ = await testCluster({ hosts: ['a'], logger: warningsTo(warnings), ...options })
-  expect(warnings.filter((message) => message.includes('membersMax'))).toHaveLength(count)
-})
 
 test('a split of a value above commandBytesMax is reported, and ends with a higher limit', async () => {
   const warnings: string[] = []
