@@ -1085,6 +1085,9 @@ importers:
       '@quorate/storage-memory':
         specifier: workspace:^
         version: link:../storage-memory
+      '@quorate/test-support':
+        specifier: workspace:^
+        version: link:../../tests/support
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../transport-memory

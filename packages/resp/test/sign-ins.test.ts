@@ -1,6 +1,7 @@
 // The end of a sign-in: clients see a closed connection and sign in again, and no transaction continues on it.
 import type { Clock } from '@quorate/core'
 import { systemClock } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { Redis } from 'ioredis'
 import { createClient } from 'redis'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
@@ -14,29 +15,8 @@ const TTL_MS = 100_000
 let store: Awaited<ReturnType<typeof openStore>>
 let server: RedisServer
 let signIns: number
-let nowMs = 0
-const timers = new Set<{ readonly atMs: number; run(): void }>()
-const clock: Clock = {
-  ...systemClock(),
-  now: () => nowMs,
-  setTimer(delayMs, run) {
-    const timer = { atMs: nowMs + delayMs, run }
-    timers.add(timer)
-    return { cancel: () => void timers.delete(timer) }
-  },
-}
-
-function pass(ms: number): void {
-  const endMs = nowMs + ms
-  for (;;) {
-    const [next] = [...timers].toSorted((a, b) => a.atMs - b.atMs)
-    if (next === undefined || next.atMs > endMs) break
-    timers.delete(next)
-    nowMs = next.atMs
-    next.run()
-  }
-  nowMs = endMs
-}
+const manual = new ManualClock()
+const clock: Clock = { ...systemClock(), now: manual.now, setTimer: manual.setTimer }
 
 beforeAll(async () => {
   store = await openStore({ managed: { intervalMs: 50 } })
@@ -70,31 +50,31 @@ async function signedIn(user = 'root'): Promise<RawClient> {
 it('closes an idle connection before its time is over, and a busy one then', async () => {
   using idle = await signedIn()
   using busy = await signedIn()
-  pass(TTL_MS * 0.9 - 500)
+  manual.advance(TTL_MS * 0.9 - 500)
   expect(await idle.send('PING')).toBe('+PONG')
   for (let left = TTL_MS / 10; left > 0; left -= 500) {
-    pass(500)
+    manual.advance(500)
     expect(await busy.send('PING')).toBe('+PONG')
   }
   expect(await idle.reply()).toBeUndefined()
-  pass(500)
+  manual.advance(500)
   expect(await busy.send('PING')).toBeUndefined()
 })
 
 it('is renewed by the right password only', async () => {
   using right = await signedIn()
   using wrong = await signedIn()
-  pass(TTL_MS / 2)
+  manual.advance(TTL_MS / 2)
   await right.send('AUTH', 'root', 'right')
   await wrong.send('AUTH', 'root', 'wrong')
-  pass(TTL_MS / 2)
+  manual.advance(TTL_MS / 2)
   expect([await right.send('PING'), await wrong.send('PING')]).toEqual(['+PONG', undefined])
 })
 
 it.each(['WATCH k', 'MULTI'])('refuses what follows %s before it closes', async (line) => {
   using client = await signedIn()
   await client.send(...line.split(' '))
-  pass(TTL_MS)
+  manual.advance(TTL_MS)
   expect(await client.send('SET', 'k', 'v')).toMatch(/^-NOAUTH/)
   expect(await client.reply()).toBeUndefined()
 })
@@ -122,7 +102,7 @@ it('lets a busy ioredis sign in again, with each command done once', async () =>
   const sums: number[] = []
   const count = async (): Promise<void> => {
     for (let round = 0; round < 50; round++) {
-      if (sums.push(await redis.incr('n')) % 150 === 0) pass(TTL_MS)
+      if (sums.push(await redis.incr('n')) % 150 === 0) manual.advance(TTL_MS)
     }
   }
   await Promise.all(Array.from({ length: 8 }, count))
@@ -135,7 +115,7 @@ it('lets node-redis sign in again', async () => {
   await redis.on('error', () => {}).connect()
   onTestFinished(() => redis.destroy())
   const reconnected = new Promise((resolve) => redis.once('ready', resolve))
-  pass(TTL_MS)
+  manual.advance(TTL_MS)
   await reconnected
   expect([await redis.ping(), signIns]).toEqual(['PONG', 2])
 })

@@ -1,25 +1,15 @@
 // The deadline queue, which serves many timeouts with one timer.
-import type { Clock } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
 import { deadlines } from '../../src/rpc/deadlines.ts'
 import type { Expiring } from '../../src/rpc/deadlines.ts'
 
 function setUp() {
-  let now = 0
-  const timers = new Map<() => void, number>()
-  const clock: Clock = {
-    now: () => now,
-    wallNow: () => now,
-    defer: queueMicrotask,
-    setTimer(delayMs, callback) {
-      timers.set(callback, now + delayMs)
-      return { cancel: () => void timers.delete(callback) }
-    },
-  }
+  const clock = new ManualClock()
+  // The time jumps first, so that one late timer finds several expired entries.
   const advanceTo = (time: number): void => {
-    now = time
-    for (const [callback, at] of new Map(timers))
-      if (at <= now && timers.delete(callback)) callback()
+    clock.time = time
+    clock.advance(0)
   }
   const queue = deadlines(clock)
   const expired: string[] = []
@@ -32,11 +22,11 @@ function setUp() {
     queue.add(entry)
     return entry
   }
-  return { queue, add, expired, advanceTo, timers }
+  return { queue, add, expired, advanceTo, clock }
 }
 
 it('expires each entry once at its deadline, in insertion order, and leaves no timer', () => {
-  const { queue, add, expired, advanceTo, timers } = setUp()
+  const { queue, add, expired, advanceTo, clock } = setUp()
   const [first, , middle, , , last] = [30, 20, 5, 10, 40, 1].map((ms) => add(`${ms}`, ms))
   for (const entry of [first, middle, middle, last]) queue.remove(entry as Expiring)
   queue.add(add('again', 50))
@@ -46,7 +36,7 @@ it('expires each entry once at its deadline, in insertion order, and leaves no t
   advanceTo(40)
   expect(expired).toEqual(['20', '10', '40'])
   queue.expireAll()
-  expect([expired.slice(3), queue.size, timers.size]).toEqual([['again'], 0, 0])
+  expect([expired.slice(3), queue.size, clock.pending]).toEqual([['again'], 0, 0])
 })
 
 it('an expiry callback can remove, extend and add entries', () => {

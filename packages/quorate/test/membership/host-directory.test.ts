@@ -4,9 +4,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import type { Timer } from '@quorate/core'
 import { QuorateError, encodeUtf8, silentLogger } from '@quorate/core'
 import type { CallHandler, Host, HostEvents } from '@quorate/runtime'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { webSockets } from '@quorate/transport-ws'
 import type { HostDirectory } from '../../src/membership/host-directory.ts'
 import { hostDirectory, placedHosts, setRecordedPeer } from '../../src/membership/host-directory.ts'
@@ -23,7 +23,7 @@ class Network {
   readonly directories = new Map<string, HostDirectory>()
   readonly #handlers = new Map<string, CallHandler>()
   readonly #listeners = new Map<string, OnPeer>()
-  readonly #timers = new Set<() => void>()
+  readonly #clock = new ManualClock()
   #calls: Promise<unknown>[] = []
 
   async start(id: string, path: string, known: readonly string[]): Promise<HostDirectory> {
@@ -36,13 +36,7 @@ class Network {
     const host = {
       id,
       logger: silentLogger,
-      clock: {
-        wallNow: () => 1_000,
-        setTimer: (_delayMs: number, callback: () => void): Timer => {
-          this.#timers.add(callback)
-          return { cancel: () => void this.#timers.delete(callback) }
-        },
-      },
+      clock: { wallNow: () => 1_000, setTimer: this.#clock.setTimer },
       serve: (_service: string, handler: CallHandler) => this.#handlers.set(id, handler),
       on: (_name: 'peer', listener: OnPeer) => this.#listeners.set(id, listener),
       reachable: (peer: string) => this.#handlers.has(peer),
@@ -76,10 +70,7 @@ class Network {
 
   /** Lets all timers run once; returns how many there were. */
   tick(): number {
-    const due = [...this.#timers]
-    this.#timers.clear()
-    for (const callback of due) callback()
-    return due.length
+    return this.#clock.fire().length
   }
 
   known(): Record<string, string> {
