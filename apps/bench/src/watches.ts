@@ -70,6 +70,11 @@ function rate(put: Put, seconds = Number(values.seconds)): Promise<LoopResult> {
   return closedLoop(put, { clients: CALLERS, seconds, valueBytes: 256, label: 'watches' })
 }
 
+function liveHeapBytes(): number {
+  globalThis.gc?.()
+  return process.memoryUsage().heapUsed
+}
+
 async function measure(
   store: WatchedStore,
   plain: MeasuredStore,
@@ -78,9 +83,11 @@ async function measure(
   let [written, events] = [0, 0]
   await rate(store.put, warmUpSeconds)
   await rate(plain.put, warmUpSeconds)
+  const heapBefore = liveHeapBytes()
   const beganMs = performance.now()
   await store.watch(() => events++)
   const startMs = round(performance.now() - beganMs)
+  const heapBytesPerWatch = round((liveHeapBytes() - heapBefore) / prefixes.length)
   // Node recompiles the request path once it has seen the requests of watches.
   await rate(store.put, warmUpSeconds / 2)
   const matching: Put = (_, value) => store.put(`${prefixes[written++ % prefixes.length]}k`, value)
@@ -109,6 +116,7 @@ async function measure(
       return {
         store: store.name,
         startMs,
+        heapBytesPerWatch,
         idleClientPercent,
         idleHostPercent,
         putsWithoutWatches,

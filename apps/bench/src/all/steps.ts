@@ -5,7 +5,9 @@
 export type Steps = Readonly<Record<string, string>>
 
 const SLICES = '--rounds 5 --seconds 0.5'
-const BASELINE = '--baseline "$RELEASE_0_4" --peers none --consensus raft --seconds 0.2'
+/** A difference of a few percent needs many rounds, and only two clusters, so that both are idle for equally long. */
+const BASELINE =
+  '--baseline "$RELEASE_0_4" --peers none --consensus raft --seconds 0.2 --rounds 100'
 const GROWTH = 'growth --megabytes 150 --hash-megabytes 50'
 
 /** The default run, in the order of the performance page. */
@@ -14,8 +16,10 @@ export const STEPS: Steps = {
   puts: `durable-puts ${SLICES} --warm-up 10`,
   connections: `durable-puts ${SLICES} --warm-up 8 --consensus raft --peers etcd --clients 64 --connections 64 --record durable-puts-connections`,
   reads: `reads ${SLICES} --warm-up 6 --clients 64`,
-  'puts-baseline': `durable-puts ${BASELINE} --warm-up 14 --rounds 40 --record durable-puts-baseline`,
-  'reads-baseline': `reads ${BASELINE} --warm-up 5 --rounds 25 --clients 64 --record reads-baseline`,
+  'puts-baseline-auto': `durable-puts ${BASELINE} --warm-up 14 --shards auto --record durable-puts-baseline-auto`,
+  'puts-baseline-16': `durable-puts ${BASELINE} --warm-up 14 --shards 16 --record durable-puts-baseline-16`,
+  'reads-baseline-auto': `reads ${BASELINE} --warm-up 6 --clients 64 --shards auto --record reads-baseline-auto`,
+  'reads-baseline-16': `reads ${BASELINE} --warm-up 6 --clients 64 --shards 16 --record reads-baseline-16`,
   'light-load': 'light-load --rounds 5 --calls 15',
   transfers: 'transfers --rounds 3 --seconds 0.6 --warm-up 2.5 --methods atomically',
   embedded: 'embedded --rounds 5 --seconds 0.12 --warm-up 0.5',
