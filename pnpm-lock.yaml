@@ -39,6 +39,9 @@ catalogs:
     '@subspace/jump-consistent-hash':
       specifier: 1.1.1
       version: 1.1.1
+    '@swc/wasm-typescript':
+      specifier: 1.16.2
+      version: 1.16.2
     '@types/better-sqlite3':
       specifier: 7.6.13
       version: 7.6.13
@@ -1337,6 +1340,9 @@ importers:
       '@changesets/cli':
         specifier: 'catalog:'
         version: 2.31.1(@types/node@20.19.43)
+      '@swc/wasm-typescript':
+        specifier: 'catalog:'
+        version: 1.16.2
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -3313,6 +3319,9 @@ packages:
   '@subspace/jump-consistent-hash@1.1.1':
     resolution: {integrity: sha512-hYmFGAajexIfmEAQw8j+8fGgk6PPr28u0jBCHOyQne0VUHRh2sdT1HuD2zvS+o4b0r71RmF6FrNH/JbRV8Tu9Q==}
     engines: {npm: '>= 12.0.0'}
+
+  '@swc/wasm-typescript@1.16.2':
+    resolution: {integrity: sha512-ll8qaJBPyBNYRZ3MyRBB7KwM/BEWsxiNPSeX34wtFvRrWFO8wHgn1xoQbEp6Zoe3Um+rbd6Jtsb8Xhn96hiz2g==}
 
   '@sweet-monads/either@3.2.0':
     resolution: {integrity: sha512-n+nR0b60GRTKb+D76qhTf4NEBXU9zfpigYYEtKtSYbV+5+i5gxr9jFd64pYkY2O7hVsb/G7nspbAeFni/i1ltA==}
@@ -7631,6 +7640,8 @@ snapshots:
   '@standard-schema/spec@1.1.0': {}
 
   '@subspace/jump-consistent-hash@1.1.1': {}
+
+  '@swc/wasm-typescript@1.16.2': {}
 
   '@sweet-monads/either@3.2.0':
     dependencies:

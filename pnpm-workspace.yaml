@@ -19,6 +19,7 @@ catalog:
   '@peculiar/x509': 2.2.0
   '@subspace/jump-consistent-hash': 1.1.1
   '@seriousme/openapi-schema-validator': 2.11.0
+  '@swc/wasm-typescript': 1.16.2
   '@types/better-sqlite3': 7.6.13
   '@types/express': 5.0.6
   '@types/express-session': 1.19.0

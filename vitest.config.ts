@@ -34,6 +34,16 @@ const compilerFlags: Readonly<Record<string, string[]>> = {
   long: ['--max-inlined-bytecode-size-cumulative=200'],
 }
 
+/**
+ * Vitest turns each use of an import into a call, which slows simulations down. Node therefore loads the sources
+ * itself, except in watch mode and for mutants, which need Vitest's module graph and plugins.
+ */
+const isNative = process.argv.includes('run') && mutant === undefined
+const nativeModules = [
+  /\/(?:packages|tests)\/[^/]+\/(?:src|test)\/.*(?<!\.test)\.ts$/,
+  /\/register-hooks\.mjs$/,
+]
+
 const scripts = fileURLToPath(new URL('scripts/', import.meta.url))
 
 /** The tests of `scripts` leave a compiler and its syntax trees in their worker, which slows every later garbage collection. */
@@ -66,12 +76,13 @@ export default defineConfig({
     // For the slowest tests of a file that otherwise runs in CI.
     tags: [{ name: 'soak', skip: tier === 'quick' || tier === 'long' }],
     setupFiles: [
+      ...(isNative ? ['scripts/vitest/register-hooks.mjs'] : []),
       'scripts/vitest/seed-properties.mjs',
       'scripts/vitest/disable-async-hooks.mjs',
       ...(process.env.TEST_TIMES ? ['scripts/vitest/file-times.mjs'] : []),
     ],
-    // It is published as TypeScript.
-    server: { deps: { inline: ['connect-redis'] } },
+    // connect-redis is published as TypeScript.
+    server: { deps: { inline: ['connect-redis'], external: isNative ? nativeModules : [] } },
     // Imports behave as in Node. The default wraps each CommonJS module in a slow proxy.
     deps: { interopDefault: false },
     // Tests often wait for processes and disks, so one more worker keeps the cores busy.

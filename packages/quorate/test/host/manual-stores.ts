@@ -6,7 +6,8 @@ import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import type { HostStorage } from '@quorate/core'
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
-import { onTestFinished, vi } from 'vitest'
+import { onTestFinished } from 'vitest'
+import { loadClients } from '../../src/client/connect.ts'
 import type { RunningStore, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
 
@@ -25,6 +26,12 @@ export function gated(
   return storage
 }
 
+/** `openStore` loads its code in real time, during which a manual clock must not advance. */
+export async function untilHostCodeLoaded(): Promise<void> {
+  await import('../../src/host/start-embedded.ts')
+  await loadClients()
+}
+
 export function manualStores(members: readonly string[]) {
   const clock = settlingClock()
   const network = memoryNetwork({ clock })
@@ -38,8 +45,7 @@ export function manualStores(members: readonly string[]) {
       () => true,
       () => true,
     )
-    // `openStore` loads its code in real time, during which the clock must not advance.
-    await vi.dynamicImportSettled()
+    await untilHostCodeLoaded()
     for (let step = 0; !(await Promise.race([ended, clock.settle()])); step++) {
       if (step > 1_200) throw new Error('the task has not ended within a simulated minute')
       await clock.advance(50)

@@ -43,10 +43,18 @@ export interface DemoContext {
   report(line: string): void
 }
 
+/** The calls that reach ports, processes and the demo's file. */
+export interface DemoSystem {
+  readonly checkPorts: typeof checkPorts
+  readonly startLocalCluster: typeof startLocalCluster
+  readonly writeDemoFile: typeof writeDemoFile
+}
+
 /** The caller runs one change at a time; only `stop` may overlap with one. */
 export class DemoCluster {
   file: DemoFile
   readonly #context: DemoContext
+  readonly #system: DemoSystem
   readonly #path: string
   #processes: LocalCluster | undefined
   /** What hosts start with. It is ahead of `file` until a new cluster is committed. */
@@ -56,7 +64,10 @@ export class DemoCluster {
   #isGateOpen = true
   #isStopped = false
 
-  constructor(context: DemoContext) {
+  constructor(
+    context: DemoContext,
+    system: DemoSystem = { checkPorts, startLocalCluster, writeDemoFile },
+  ) {
     const { layout, options } = context
     const { consensus, storage, nodes, port } = options
     const initial = planHosts(nodes, port).map(({ id }) => id)
@@ -71,6 +82,7 @@ export class DemoCluster {
     }
     this.#launched = this.file
     this.#context = context
+    this.#system = system
     this.#path = demoFilePath(options.data)
   }
 
@@ -144,7 +156,7 @@ export class DemoCluster {
     )
     if (host === undefined)
       throw new QuorateError('CONFLICT', `a demo has at most ${HOSTS_MAX} hosts`)
-    await checkPorts([host], bind)
+    await this.#system.checkPorts([host], bind)
     // Recorded first: the host may get replicas before it reports that it is ready.
     await this.#save({ ...this.file, added: [...new Set([...this.file.added, host.id])] })
     await this.processes.add(host)
@@ -270,7 +282,7 @@ export class DemoCluster {
     const backup = join(directory, BACKUP)
     const hosts = { initial: this.#ids, added: [], swapped: undefined }
     const next = { ...old, ...to, ...hosts, generation, algorithm: undefined }
-    await writeDemoFile(join(directory, 'previous-demo.json'), old)
+    await this.#system.writeDemoFile(join(directory, 'previous-demo.json'), old)
     try {
       onStep('Backing up the data')
       await this.#setGate(false)
@@ -332,7 +344,7 @@ export class DemoCluster {
     const planned = (ids: readonly string[]): PlannedHost[] =>
       planHosts(HOSTS_MAX, options.port).filter(({ id }) => ids.includes(id))
     const all = planned([...file.initial, ...file.added])
-    await checkPorts(all, options.bind)
+    await this.#system.checkPorts(all, options.bind)
     if (storage === 'memory')
       await Promise.all(all.map(({ id }) => rm(hostFilePath(data, id), { force: true })))
     const flags = (id: string): string[] => [
@@ -345,7 +357,12 @@ export class DemoCluster {
     const prepare = (id: string): Partial<ClusterOptions> => this.#prepare(id)
     const shards = this.shardsOf(file)
     const settings = { ...options, consensus, storage, shards, data, flags, prepare }
-    this.#processes = await startLocalCluster(cli, planned(file.initial), settings, report)
+    this.#processes = await this.#system.startLocalCluster(
+      cli,
+      planned(file.initial),
+      settings,
+      report,
+    )
     if (this.#isStopped) return this.stop()
     const joining = planned(file.added).map((host) =>
       this.processes.add(host).catch((error: unknown) => report((error as Error).message)),
@@ -384,7 +401,7 @@ export class DemoCluster {
   }
 
   async #save(file: DemoFile): Promise<void> {
-    await writeDemoFile(this.#path, file)
+    await this.#system.writeDemoFile(this.#path, file)
     this.file = file
     this.#launched = file
   }

@@ -5,10 +5,9 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { KvClient } from '@quorate/kv'
 import { DemoActions } from '../../../src/dev/demo/demo-actions.ts'
-import type { DemoContext } from '../../../src/dev/demo/demo-cluster.ts'
+import type { DemoContext, DemoSystem } from '../../../src/dev/demo/demo-cluster.ts'
 import { DemoCluster } from '../../../src/dev/demo/demo-cluster.ts'
-import * as supervisor from '../../../src/dev/supervisor/local-cluster.ts'
-import * as files from '../../../src/membership/small-file.ts'
+import { writeDemoFile } from '../../../src/dev/demo/demo-file.ts'
 import type { History } from '../../../src/server/console/view.ts'
 
 const PAXOS = { consensus: 'paxos', storage: 'fs', partitioner: 'hash' }
@@ -26,14 +25,29 @@ function step(name: string): void {
   throw new Error(`${name} failed`)
 }
 
+const startLocalCluster = vi.fn<DemoSystem['startLocalCluster']>()
+const system: DemoSystem = {
+  startLocalCluster,
+  async checkPorts() {},
+  async writeDemoFile(path, file) {
+    const isCommit = path === join(data, 'demo.json')
+    if (isCommit) step('rename')
+    await writeDemoFile(path, file)
+    if (isCommit) step('directory sync')
+  },
+}
+
 async function startDemo(report: DemoContext['report'] = () => {}): Promise<DemoCluster> {
   const options = { data, consensus: 'raft', storage: 'fs', shards: 4, nodes: 1, port: 0 }
-  const cluster = new DemoCluster({
-    cli: '',
-    layout: '',
-    report,
-    options: options as DemoContext['options'],
-  })
+  const cluster = new DemoCluster(
+    {
+      cli: '',
+      layout: '',
+      report,
+      options: options as DemoContext['options'],
+    },
+    system,
+  )
   await cluster.start()
   return cluster
 }
@@ -41,15 +55,7 @@ async function startDemo(report: DemoContext['report'] = () => {}): Promise<Demo
 beforeEach(async () => {
   data = await mkdtemp(join(tmpdir(), 'quorate-swap-'))
   inherited = undefined
-  const { replaceFile } = files
-  vi.spyOn(files, 'replaceFile').mockImplementation(async (path, text) => {
-    const isCommit = path === join(data, 'demo.json')
-    if (isCommit) step('rename')
-    await replaceFile(path, text)
-    if (isCommit) step('directory sync')
-  })
-  vi.spyOn(supervisor, 'checkPorts').mockResolvedValue()
-  vi.spyOn(supervisor, 'startLocalCluster').mockImplementation(async (_cli, _hosts, options) => {
+  startLocalCluster.mockReset().mockImplementation(async (_cli, _hosts, options) => {
     step('start')
     const host = {
       data: options.data,
@@ -110,7 +116,7 @@ it('swaps the partitioner, marks the history, and keeps the choice after a resta
     events: [{ text: 'earlier' }, { text: 'Swapped Raft, Hash ring for Paxos, Ranges' }],
   })
   await (await startDemo()).swap(PAXOS, () => {})
-  const { calls } = vi.mocked(supervisor.startLocalCluster).mock
+  const { calls } = startLocalCluster.mock
   expect(calls.map(([, , { shards }]) => shards)).toEqual([4, 'auto', 'auto', 4])
 })
 
@@ -147,7 +153,7 @@ it.each([
   await cluster.swapConsensus(kv as unknown as KvClient, 'paxos', (text) => steps.push(text))
   expect(steps).toEqual(['The cluster is changing to paxos, 2 of 5 groups done'])
   expect((await startDemo()).parts.consensus).toBe('paxos')
-  expect(vi.mocked(supervisor.startLocalCluster).mock.lastCall?.[2].consensus).toBe(flag)
+  expect(startLocalCluster.mock.lastCall?.[2].consensus).toBe(flag)
 })
 
 /** Three fake hosts. Returns their restarts and readiness checks, in order. */
@@ -168,7 +174,7 @@ async function watchHosts(cluster: DemoCluster): Promise<string[]> {
 }
 
 function storageOf(id: string): string | undefined {
-  return vi.mocked(supervisor.startLocalCluster).mock.lastCall?.[2].prepare?.(id).storage
+  return startLocalCluster.mock.lastCall?.[2].prepare?.(id).storage
 }
 
 it.each([

@@ -1,6 +1,6 @@
 // What probes, metrics and the log report during an outage, with hosts of the start path on a manual clock.
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 import { createRandom, defined, silentLogger } from '@quorate/core'
 import type { ConsensusFactory } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
@@ -12,6 +12,7 @@ import type { Store } from '../../../src/index.ts'
 import { openStore } from '../../../src/index.ts'
 import { hostMetrics } from '../../../src/server/monitor/metrics.ts'
 import { readinessOf } from '../../../src/server/monitor/readiness.ts'
+import { untilHostCodeLoaded } from '../../host/manual-stores.ts'
 import { SlowLinks } from './slow-links.ts'
 
 /** Starts a cluster, which is observed at host a. */
@@ -46,7 +47,7 @@ async function cluster(members: string[], shards: number, consensus: ConsensusFa
     const host = { clock, logger, random: createRandom(++starts), drainTimeoutMs: 0 }
     const opening = openStore({ id, ...parts, partitioner, host, rejoin })
     // The start time seeds a host, so the clock must not advance while `openStore` loads its code.
-    await vi.dynamicImportSettled()
+    await untilHostCodeLoaded()
     stores.set(id, await run(opening))
   }
   onTestFinished(async () => {
