@@ -56,7 +56,7 @@ async function addCommands(program: Command, args: readonly string[]): Promise<v
 async function createProgram(args: readonly string[], json: boolean): Promise<Command> {
   const program = new Command('quorate')
     .description('A sharded, replicated key-value store: run a cluster, use it, manage it.')
-    .version('0.4.0')
+    .version('0.5.0')
     .showSuggestionAfterError()
     .enablePositionalOptions()
     .configureHelp({ visibleCommands })
