@@ -5,6 +5,8 @@ import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 const START_TIMEOUT_MS = 40_000
+/** NATS can drop a request without a response, which would hang the suite. */
+const RESPONSE_TIMEOUT_MS = 20_000
 
 /** Consumes the first message of `bytes` and returns its length; 0 if it is incomplete. */
 type Parse = (bytes: Buffer, connection: PeerConnection) => number
@@ -22,6 +24,9 @@ export class PeerConnection {
       unread = unread.length === 0 ? chunk : Buffer.concat([unread, chunk])
       for (let used = parse(unread, this); used > 0; used = parse(unread, this))
         unread = unread.subarray(used)
+    })
+    socket.setTimeout(RESPONSE_TIMEOUT_MS).on('timeout', () => {
+      if (this.#pending.size > 0) socket.destroy(new Error('the peer has not responded'))
     })
     socket.on('close', () => {
       for (const id of this.#pending.keys()) this.settle(id, this.#closedError())
