@@ -6,6 +6,7 @@ export type { NumberedCall } from './call-table.ts'
 export { FairQueue } from './fair-queue.ts'
 export { memoryLimits, spareBytes } from './memory-limits.ts'
 export type { MemoryLimits, NodeProcess } from './memory-limits.ts'
+export { inMicrotask } from './microtask.ts'
 export {
   rejectUnknownOptions,
   rejectMisspeltOptions,

@@ -1,6 +1,7 @@
 // The sending side of a connection: gathers records into frames, and holds them while the connection is full.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Connection } from '@quorate/core'
+import { inMicrotask } from '@quorate/core/internal'
 import type { Attempts } from './call-spec.ts'
 import type { Codec, RequestWriter, TimedRequest } from './codec.ts'
 
@@ -101,7 +102,7 @@ export class SendQueue<Request extends TimedRequest> {
     this.#out.request(outgoing.id, outgoing.target, request)
     this.#framed.push(outgoing)
     if (this.#out.length >= FRAME_TARGET_BYTES) return this.flush()
-    if (!this.#isScheduled) queueMicrotask(this.flush)
+    if (!this.#isScheduled) inMicrotask(this.flush)
     this.#isScheduled = true
   }
 }

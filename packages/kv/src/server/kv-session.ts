@@ -2,6 +2,7 @@
 import type { ServedCall, ServedClient, Session } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
+import { inMicrotask } from '@quorate/core/internal'
 import type { KvCaller } from '../access/access.ts'
 import { commandCount } from '../machine/command-batch.ts'
 import type { Store } from '../replica/store.ts'
@@ -232,7 +233,7 @@ export class KvSession implements Session<KvCall> {
     if (this.#isFlushScheduled) return
     this.#isFlushScheduled = true
     // The responses of a turn come from promises that resolve together, so a microtask gathers them into one frame.
-    queueMicrotask(this.#flushTurn)
+    inMicrotask(this.#flushTurn)
   }
 
   readonly #flushTurn = (): void => {

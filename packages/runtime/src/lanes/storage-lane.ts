@@ -9,6 +9,7 @@ import type {
   WriteBatch,
 } from '@quorate/core'
 import { abortError, assert, isQuorateError, offAbort, onAbort, QuorateError } from '@quorate/core'
+import { inMicrotask } from '@quorate/core/internal'
 import type { DiskWatch } from '../health/disk-watch.ts'
 
 const FULL_RETRY_MS = 1_000
@@ -134,7 +135,7 @@ export class StorageLane {
       this.#handlers.onFull(false)
     }
     // Writes that shared an fsync resolve one right after the other: they make one input.
-    queueMicrotask(() => this.#report())
+    inMicrotask(() => this.#report())
   }
 
   #report(): void {

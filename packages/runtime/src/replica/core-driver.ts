@@ -230,12 +230,11 @@ export class CoreDriver
    */
   drive(input: Input): void {
     if (!this.running) return
-    this.#inputs.push(input)
-    if (this.#driving) return
+    if (this.#driving) return void this.#inputs.push(input)
     this.#driving = true
     try {
       this.#noteAvoidance()
-      for (let next = this.#inputs.shift(); next !== undefined; next = this.#inputs.shift()) {
+      for (let next: Input | undefined = input; next !== undefined; next = this.#inputs.shift()) {
         const effects = this.#core.step(next, this.#now())
         this.lastStepReadIndex = confirmedReadIndex(next, effects)
         this.#perform(effects)
@@ -245,7 +244,7 @@ export class CoreDriver
       this.onFailed(new Failure('STATE_MACHINE_FAILED', 'the consensus core failed', { cause }))
     } finally {
       this.#driving = false
-      this.#inputs.length = 0
+      if (this.#inputs.length > 0) this.#inputs = []
     }
     if (this.running) this.#context.ticker.reschedule(this)
     this.#noteDormancy()
@@ -409,8 +408,10 @@ export class CoreDriver
       this.checkpointer?.recorded(effects.persist.snapshot)
     }
     if (effects.install !== undefined) this.#install(effects.install)
-    if (effects.apply.some(isLargeBatch) && this.#owner.leads) this.#context.sendNoticesSoon()
-    if (effects.apply.length > 0) this.observer?.committed(effects.apply)
+    if (effects.apply.length > 0) {
+      if (this.#owner.leads && effects.apply.some(isLargeBatch)) this.#context.sendNoticesSoon()
+      this.observer?.committed(effects.apply)
+    }
     this.#apply.apply(effects.apply)
     // The state machine may have thrown, which stops the replica. Nothing would then cancel a
     // snapshot fetch or other work that the rest of the step begins.

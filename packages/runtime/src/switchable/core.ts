@@ -101,14 +101,17 @@ function dispatch(r: SwitchState, input: Input): Effects {
     if (request !== undefined && r.now >= request.actAt) return tickRequest(r, core, request)
     if (r.now < r.quietUntil) return noEffects
   } else if (type === 'persisted') {
-    return stepInner(r, core, { type: 'persisted', seq: input.seq - r.baseSeq })
+    if (r.baseSeq > 0) return stepInner(r, core, { type: 'persisted', seq: input.seq - r.baseSeq })
   } else if (type === 'applied') {
     // The seal may be waiting for this entry.
     if (request?.sealBy !== undefined) request.actAt = r.now
+  } else if (type === 'propose') {
+    return refuseCall(r, core, input) ?? stepInner(r, core, input)
   } else if ('id' in input && type !== 'entriesRead') {
     const refusal = refuseCall(r, core, input)
     if (refusal !== undefined) return refusal
-    if (type !== 'propose') (r.calls ??= new Map()).set(input.id, input)
+    r.calls ??= new Map()
+    r.calls.set(input.id, input)
   }
   return stepInner(r, core, input)
 }

@@ -5,6 +5,7 @@ import { Worker } from 'node:worker_threads'
 import type { FsOp, LogPipe, PipeEvents } from './log-pipe.ts'
 import { RingSpace } from './ring.ts'
 import { writerProgram } from './writer-program.ts'
+import { inMicrotask } from '@quorate/core/internal'
 
 const PUBLISHED = 0
 const JUMP = 1
@@ -164,7 +165,7 @@ class WorkerPipe implements LogPipe {
     if (this.#scheduled) return
     // At the end of the turn: what arrives together is synced together.
     this.#scheduled = true
-    queueMicrotask(() => {
+    inMicrotask(() => {
       this.#scheduled = false
       Atomics.store(this.#control, PUBLISHED, this.#space.count | 0)
       this.#writer.wake()
