@@ -30,7 +30,7 @@ export async function load(url, context, next) {
  * @returns {Promise<string>}
  */
 async function withoutUsing(code) {
-  if (!/\busing \w+ +=/.test(code)) return code
+  if (!/^ *(?:await )?using \w+ +=/m.test(code)) return code
   const { transform } = await import('esbuild')
   return (await transform(code, { target: 'node20' })).code
 }
