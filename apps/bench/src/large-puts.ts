@@ -15,6 +15,7 @@ import { parseArgs } from 'node:util'
 import { gzipSync } from 'node:zlib'
 import type * as Quorate from 'quorate'
 import { record, round } from './record.ts'
+import { peakResidentMiB } from './peak-memory.ts'
 
 const { values } = parseArgs({
   options: {
@@ -94,7 +95,7 @@ async function serve(checkout: string): Promise<void> {
   const ports = { clients: 0, http: true, redis: { port: REDIS_PORT } }
   const { kv, clientAddress, httpAddress } = await openStore({ data: 'data', shards: 16, ...ports })
   await kv.put('ready', '')
-  process.on('message', () => process.send?.(Math.round(process.resourceUsage().maxRSS / 1_024)))
+  process.on('message', () => process.send?.(peakResidentMiB()))
   process.on('disconnect', () => process.exit())
   process.send?.({ checkout, clientAddress, httpAddress })
 }

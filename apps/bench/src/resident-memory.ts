@@ -13,6 +13,7 @@ import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import type * as Quorate from 'quorate'
 import { median, record, round } from './record.ts'
+import { peakResidentMiB } from './peak-memory.ts'
 
 const { values } = parseArgs({
   options: {
@@ -81,7 +82,7 @@ async function measure(checkout: string, data: string): Promise<Figures> {
     for await (const _ of store.kv.scan(patient)) scanned++
   })
   if (scanned !== KEYS) throw new Error(`scanned ${scanned} keys instead of ${KEYS}`)
-  const peakMiB = Math.round(process.resourceUsage().maxRSS / 1_024)
+  const peakMiB = peakResidentMiB()
   return { emptyMiB, loadedMiB, peakMiB, loadUs, getUs, putUs, scanUs }
 }
 

@@ -51,5 +51,5 @@ export const LONG_STEPS: Steps = {
   ring: 'ring',
   'idle-groups': 'idle-groups',
   'round-trips': 'round-trips',
-  'large-cluster': 'large-cluster',
+  'large-cluster': 'large-cluster --hosts 50 --shards 1200',
 }

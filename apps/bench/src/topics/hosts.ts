@@ -10,6 +10,7 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { webSocketDialer, webSocketListener, webSockets } from '@quorate/transport-ws'
+import { peakResidentMiB } from '../peak-memory.ts'
 
 export const members: readonly string[] = ['a', 'b', 'c']
 export const patient = { timeoutMs: 300_000 }
@@ -65,7 +66,7 @@ export async function runHost({ id, directory, port, rejoin }: HostSetup): Promi
       if (votes && reads.filter(({ status }) => status === 'fulfilled').length === groups) break
       await new Promise((resolve) => setTimeout(resolve, 50))
     }
-    process.send?.(Math.round(process.resourceUsage().maxRSS / 1_024))
+    process.send?.(peakResidentMiB())
   }
 }
 
