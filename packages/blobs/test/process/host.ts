@@ -1,5 +1,5 @@
 // A host with real files and sockets, which a test controls through messages.
-import { createReadStream } from 'node:fs'
+import { createReadStream, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
@@ -52,7 +52,11 @@ const commands = {
   read: (name: string) => readDigest(blobs, name),
   maintain: () => blobs.maintain(),
   isWhole: async () => (await isKvWhole()) && (await blobs.health()).underReplicated === 0,
-  peakMebibytes: () => process.resourceUsage().maxRSS / 1024,
+  // On Linux, `maxRSS` starts at the size of the test's process, which would hide any growth below it.
+  peakMebibytes: () => {
+    const status = process.platform === 'linux' ? readFileSync('/proc/self/status', 'utf8') : ''
+    return Number(/^VmHWM:\s+(\d+)/m.exec(status)?.[1] ?? process.resourceUsage().maxRSS) / 1024
+  },
 }
 export type Commands = typeof commands
 
