@@ -3,10 +3,11 @@
 const RESOLVED = Promise.resolve()
 
 /** Like `queueMicrotask`, without the `AsyncResource` that Node creates for each callback. */
-export function inMicrotask(callback: () => void): void {
+export function inMicrotask(task: () => void): void {
+  // oxlint-disable-next-line typescript/no-floating-promises -- the handler catches every error
   void RESOLVED.then(() => {
     try {
-      callback()
+      task()
     } catch (error) {
       // A bug must stay an uncaught exception, because a process may only log its unhandled rejections.
       queueMicrotask(() => {
