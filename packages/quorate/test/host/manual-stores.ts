@@ -27,8 +27,10 @@ export function gated(
 }
 
 /** `openStore` loads its code in real time, during which a manual clock must not advance. */
-export async function untilHostCodeLoaded(): Promise<void> {
+async function untilHostCodeLoaded(): Promise<void> {
   await import('../../src/host/start-embedded.ts')
+  await loadClients()
+  // The same import of `openStore` may have been requested just after that one, but not after this one.
   await loadClients()
 }
 

@@ -1,6 +1,6 @@
 // What probes, metrics and the log report during an outage, with hosts of the start path on a manual clock.
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { createRandom, defined, silentLogger } from '@quorate/core'
 import type { ConsensusFactory } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
@@ -12,7 +12,6 @@ import type { Store } from '../../../src/index.ts'
 import { openStore } from '../../../src/index.ts'
 import { hostMetrics } from '../../../src/server/monitor/metrics.ts'
 import { readinessOf } from '../../../src/server/monitor/readiness.ts'
-import { untilHostCodeLoaded } from '../../host/manual-stores.ts'
 import { SlowLinks } from './slow-links.ts'
 
 /** Starts a cluster, which is observed at host a. */
@@ -45,9 +44,10 @@ async function cluster(members: string[], shards: number, consensus: ConsensusFa
     }
     const partitioner = hashRing({ members, shards, replicas: 3 })
     const host = { clock, logger, random: createRandom(++starts), drainTimeoutMs: 0 }
+    const open = vi.spyOn(parts.storage, 'open')
     const opening = openStore({ id, ...parts, partitioner, host, rejoin })
     // The start time seeds a host, so the clock must not advance while `openStore` loads its code.
-    await untilHostCodeLoaded()
+    await vi.waitUntil(() => open.mock.calls.length > 0, { timeout: 120_000, interval: 5 })
     stores.set(id, await run(opening))
   }
   onTestFinished(async () => {
