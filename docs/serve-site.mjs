@@ -1,10 +1,8 @@
 // The last step of `npm run docs:serve`: serves the built site and prints its address.
 import { parseArgs } from 'node:util'
 import { main } from '../scripts/setup.mjs'
-import { endWithNpm } from '../scripts/system/signals.mjs'
 import { serveSite } from './.vitepress/site/server.mjs'
 
-endWithNpm()
 await main(async () => {
   const { port } = parseArgs({ options: { port: { type: 'string', default: '7200' } } }).values
   if (!/^\d+$/.test(port) || Number(port) > 65_535)

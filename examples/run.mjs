@@ -4,7 +4,6 @@ import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
-import { endWithNpm } from '../scripts/system/signals.mjs'
 
 const here = import.meta.dirname
 
@@ -34,7 +33,6 @@ async function compile(name = '') {
   return outfile
 }
 
-endWithNpm()
 const hasName = process.argv[2]?.startsWith('-') === false
 const program = hasName
   ? await compile(process.argv.splice(2, 1)[0])

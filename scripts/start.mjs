@@ -5,7 +5,6 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { main, root, setup } from './setup.mjs'
-import { endWithNpm } from './system/signals.mjs'
 
 /** The packages of the root's manifest: all that the command needs, and none of the tools for development. */
 function install() {
@@ -28,7 +27,6 @@ function install() {
   if (result.status !== 0) throw new Error('the installation failed; the output of npm is above')
 }
 
-endWithNpm()
 await main(async () => {
   install()
   const { bundle } = await import('./build/bundle.mjs')

@@ -3,14 +3,13 @@
 // `npm test -- packages/raft`, and then sweeps have their full size. TEST_REPORT names a file for the results in JSON.
 import { join } from 'node:path'
 import { main, root, setup } from './setup.mjs'
-import { endWithNpm, runNode } from './system/signals.mjs'
+import { runNode } from './system/signals.mjs'
 
 const options = ['--all', '--long', '--soak']
 const given = process.argv.slice(2).filter((argument) => !options.includes(argument))
 const named = options.find((option) => process.argv.includes(option))?.slice(2)
 const tier = named ?? (given.length > 0 ? undefined : 'quick')
 
-endWithNpm()
 await main(async () => {
   setup()
   const { bundle } = await import('./build/bundle.mjs')

@@ -5,7 +5,6 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { build, context } from 'esbuild'
 import { main } from '../../scripts/setup.mjs'
-import { endWithNpm } from '../../scripts/system/signals.mjs'
 import { forLive } from './bundle.mjs'
 import { livePage } from './pages.mjs'
 import { documentationAt } from './sidebar.mjs'
@@ -33,7 +32,6 @@ async function startLive(outdir, port, parent) {
   console.log(`The live lab is at ${address} (ctrl-C ends it)`)
 }
 
-endWithNpm()
 await main(async () => {
   const { values, positionals } = parseArgs({
     options: {

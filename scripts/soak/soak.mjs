@@ -5,7 +5,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { runVitest } from '../vitest/run-vitest.mjs'
 import { main, root, setup } from '../setup.mjs'
-import { endWithNpm, runNode } from '../system/signals.mjs'
+import { runNode } from '../system/signals.mjs'
 import { commandOf, parseBudget, soakJobs } from './soak-jobs.mjs'
 
 /** The part of the budget that mutants get, unless paths are given. */
@@ -74,7 +74,6 @@ async function runSweeps(jobs, secondsLeft) {
   return counts
 }
 
-endWithNpm()
 await main(async () => {
   const [budget = '', ...filters] = process.argv.slice(2)
   const seconds = parseBudget(budget)

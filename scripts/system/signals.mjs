@@ -1,22 +1,6 @@
-// Carries signals from npm to a script, and from the script to the processes that it has started.
+// Carries signals from a script to the processes that it has started.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-
-const POLL_MS = 100
-const { ppid } = process
-
-/**
- * Sends SIGTERM to this process when the shell in which npm started it has ended. npm passes a signal only to that
- * shell, and a script cannot replace the shell with `exec`, which cmd.exe lacks.
- */
-export function endWithNpm() {
-  if (process.env['npm_lifecycle_event'] === undefined) return
-  const timer = setInterval(() => {
-    if (process.ppid === ppid) return
-    clearInterval(timer)
-    process.kill(process.pid, 'SIGTERM')
-  }, POLL_MS).unref()
-}
 
 /**
  * Runs a Node program on this terminal, and ends it with its children when this process exits or is signalled.
