@@ -58,3 +58,5 @@ export {
 export { BEFORE_DROP } from './snapshot/closing-snapshots.ts'
 export { drainBeforeSnapshots } from './host/early-drain.ts'
 export { replayNotice, replayNoticeIn, withReplayNotice } from './time/replay-notice.ts'
+export { checkAddress } from './members/member-changes.ts'
+export type { MemberChanges } from './members/member-changes.ts'

@@ -35,6 +35,8 @@ export interface GroupGuard {
   onUnlisted?(peer: NodeId): void
   /** A replica of the service is starting from this state. Called only for algorithms with `hasOrderedEpochs`. */
   observe?(group: GroupId, stored: DurableState, commitIndex: LogIndex): CommitObserver
+  /** The hosts that the service must be able to reach. `Host.health` reports those that have no address. */
+  hosts?(): readonly NodeId[]
   /** Why the service does not serve, for `Host.health`; `undefined` if it does. */
   obstacle(): string | undefined
   /** The storage failure after which the service has closed its replicas. The host's health then stays `failed`. */

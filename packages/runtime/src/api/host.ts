@@ -323,8 +323,9 @@ export interface HostHealth {
   /** Up to 100 groups in which the host waits, joins or is no member. If set, the status is `degraded` or `failed`. */
   readonly pendingGroups?: readonly PendingGroup[] | undefined
   /**
-   * Set while this host has no address of some voters of its groups. Its status is then `degraded` or
-   * `failed`. Call `addMember` for each voter, or list it among the transport's peers.
+   * Set while this host has no address of some voters of its groups, or of some hosts of its cluster.
+   * Its status is then `degraded` or `failed`. Call `addMember` or `admin.join` with each address, or
+   * list the hosts among the transport's peers.
    */
   readonly missingAddresses?: readonly NodeId[] | undefined
 }

@@ -15,10 +15,13 @@ export function admissionOf(
     const message = `host ${id} has no data of group "${group}", and is waiting for ${decision.awaited}`
     return { group, state: 'waiting', message }
   }
+  const joined = decision?.action === 'join' ? decision : undefined
   // A replica that is catching up passes through memberships from before it was added.
-  const reported = decision?.action === 'join' ? decision.voters : undefined
+  const reported = joined?.holder.voters
   const lacksLeader = leader === undefined && reported?.includes(id) === true
-  const advice = lacksLeader ? `if no leader is elected, ${FIRST_START_REMEDY}` : undefined
+  const advice = lacksLeader
+    ? `if no leader is elected, ${joined?.mayBeFirstStart ? FIRST_START_REMEDY : `start the other voters that host ${joined?.holder.host} lists: ${reported.filter((voter) => voter !== id).join(', ')}`}`
+    : undefined
   if (isMember(membership, id)) {
     // An algorithm need not admit a learner, which has no vote anyway.
     const isLearner = membership.learners.includes(id) && reported?.includes(id) !== true
@@ -28,10 +31,13 @@ export function admissionOf(
   }
   const remedy = `call addMember('${id}', address) or changeMembership on a member`
   const voters = isJoining === true ? reported : membership.voters
+  const source =
+    joined !== undefined && isJoining === true ? `host ${joined.holder.host}` : undefined
   if (voters === undefined || voters.length === 0 || voters.includes(id)) {
-    const message = `host ${id} is waiting for the leader of group "${group}" to admit it; ${advice ?? `if it is not a member, ${remedy}`}`
+    const known = source === undefined ? '' : `, since ${source} knows that group`
+    const message = `host ${id} is waiting for the leader of group "${group}" to admit it${known}; ${advice ?? `if it is not a member, ${remedy}`}`
     return { group, state: 'joining', message }
   }
-  const message = `host ${id} is not a member of group "${group}", whose voters are ${voters.join(', ')}; ${remedy}`
+  const message = `host ${id} is not a member of group "${group}", whose voters are ${voters.join(', ')}${source === undefined ? '' : ` according to ${source}`}; ${remedy}`
   return { group, state: 'not-member', message }
 }

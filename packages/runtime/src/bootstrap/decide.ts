@@ -1,20 +1,16 @@
 // Decides whether an empty replica bootstraps its group, joins it or waits. Pure: all evidence is passed in (ADR 103).
+//
+// An empty replica creates a group only if no host that it can hear knows of that group. Any evidence counts, whoever
+// gives it, and it does not expire.
 import type { NodeId } from '@quorate/core'
 import { reachedQuorum } from './quorum.ts'
 import type { Census } from './quorum.ts'
-import type { Incarnation, Report } from './reports.ts'
+import { involves } from './reports.ts'
+import type { Incarnation, PeerReport, Report } from './reports.ts'
 
 /** Only the operator can tell some first starts from a lost disk. */
 export const FIRST_START_REMEDY: string =
   'start the other voters, or, only if this host has never voted in the group on any disk, start it once on empty storage with isNew: true'
-
-/** The latest report of a peer. */
-export interface PeerReport extends Report {
-  readonly host: NodeId
-  readonly from?: Incarnation | undefined
-  /** Whether this or an earlier report to the waiting replica was `empty`. */
-  readonly wasEmpty: boolean
-}
 
 /** Everything that the decision depends on. */
 export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'> {
@@ -38,47 +34,72 @@ export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'
   readonly isNewDisk: boolean
 }
 
-/** `isPresumed`: an absent voter may have the group. `voters`: the current voters, if a peer has named them. */
 export type GroupDecision =
   | {
       readonly action: 'bootstrap'
       readonly counted: readonly Incarnation[]
+      /** Whether an absent voter may have the group. */
       readonly isPresumed?: boolean
     }
-  | { readonly action: 'join'; readonly voters: readonly NodeId[] | undefined }
+  | {
+      readonly action: 'join'
+      /** The report that shows that the group exists. */
+      readonly holder: PeerReport
+      /** Whether the group still has its initial members, and no host that was heard has ever had a message from this one. */
+      readonly mayBeFirstStart: boolean
+    }
   | { readonly action: 'wait'; readonly awaited: string }
 
 /** An empty replica may vote from the start only if nothing depends on a vote that its host has forgotten. */
 export function decideGroup(facts: GroupFacts): GroupDecision {
   const { own, voters } = facts
-  // Hosts that share no voter may use one name for separate groups.
+  // A stored replica of unknown members may belong to any group.
   const related = facts.reports.filter(
-    (report) => voters.includes(report.host) || report.voters?.some((id) => voters.includes(id)),
+    (report) =>
+      involves(report, [own.host, ...voters]) ||
+      (report.state === 'stored' && report.history === undefined),
   )
+  const changed = related.filter((report) => showsOtherMembers(report, facts))
+  if (changed.length > 0) return join(facts, changed, false)
   const partner = related.find(
     (report) => !differs(report, facts) && hasCounted(report, own, 'run'),
   )
   if (partner !== undefined) return { action: 'bootstrap', counted: partner.counted ?? [] }
-  const holders = related.filter(
-    (report) => report.state === 'exists' || (report.state === 'begun' && differs(report, facts)),
-  )
-  return holders.length > 0 ? decideLate(facts, holders) : decideNew(facts)
+  const holders = related.filter(({ state }) => state === 'exists')
+  if (holders.length > 0) return decideLate(facts, holders)
+  const closed = related.find(({ state }) => state === 'stored')
+  if (closed !== undefined) return wait(`host ${closed.host} to open or drop its stored replica`)
+  return decideNew(facts)
+}
+
+/** Whether the group exists, and the initial voters of this host are no longer, or never were, its members. */
+function showsOtherMembers(report: Report, facts: GroupFacts): boolean {
+  const { state, history = [] } = report
+  return history.length > 0 || ((state === 'exists' || state === 'begun') && differs(report, facts))
 }
 
 /** The group exists. Followers exchange no messages, so only all other voters together know that this host never voted. */
 function decideLate(facts: GroupFacts, holders: readonly PeerReport[]): GroupDecision {
   const { own, voters, reports } = facts
   const vouches = (report: Report): boolean => report.isUnheard === true && !differs(report, facts)
-  if (holders.every(vouches)) {
-    const missing = voters.filter(
-      (id) => id !== own.host && !reports.some((report) => report.host === id && vouches(report)),
-    )
-    if (missing.length === 0) return { action: 'bootstrap', counted: [] }
-    if (!facts.isOverdue && !reports.some(({ host }) => missing.includes(host)))
-      return waitForHosts(missing)
-  }
-  const holder = holders.find((report) => report.voters?.includes(own.host)) ?? holders[0]
-  return { action: 'join', voters: holder?.voters }
+  if (!holders.every(vouches)) return join(facts, holders, false)
+  const missing = voters.filter(
+    (id) => id !== own.host && !reports.some((report) => report.host === id && vouches(report)),
+  )
+  if (missing.length === 0) return { action: 'bootstrap', counted: [] }
+  if (!facts.isOverdue && !reports.some(({ host }) => missing.includes(host)))
+    return waitForHosts(missing)
+  return join(facts, holders, true)
+}
+
+/** A replica that is no member joins too. It then stores that it has no vote, and waits for `addMember`. */
+function join(
+  { own }: GroupFacts,
+  holders: readonly PeerReport[],
+  mayBeFirstStart: boolean,
+): GroupDecision {
+  const holder = holders.find(({ voters }) => voters?.includes(own.host)) ?? holders[0]
+  return { action: 'join', holder: holder as PeerReport, mayBeFirstStart }
 }
 
 function decideNew(facts: GroupFacts): GroupDecision {
@@ -122,11 +143,7 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
   // A voter with other peers probably runs the group from before the list was edited.
   const stranger = facts.unlistedBy.find((host) => voters.includes(host))
   if (stranger !== undefined) return wait(`host ${stranger} to list it as a peer`)
-  // The list may be outdated, so other hosts are asked too. They can only delay the decision.
-  const matters = (host: NodeId): boolean => !isOverdue || voters.includes(host)
-  const closed = facts.reports.find(({ host, state }) => state === 'stored' && matters(host))
-  if (closed !== undefined) return wait(`host ${closed.host} to open or drop its stored replica`)
-  if (facts.silent.some(matters)) return waitForHosts(facts.silent.filter(matters))
+  if (facts.silent.length > 0) return waitForHosts(facts.silent)
   const other = listed.find((report) => differs(report, facts))
   if (other !== undefined)
     return wait(`host ${other.host} to list the same voters; it lists ${other.voters?.join(', ')}`)
@@ -137,12 +154,12 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
     listed.some(({ isElecting }) => isElecting)
   )
     return wait('the other voters to elect a leader')
-  return voters.length === 1 && !facts.hasWaited ? awaitFormerPeers(facts) : undefined
+  return facts.hasWaited ? undefined : awaitFormerPeers(facts)
 }
 
-/** A sole initial voter is its own quorum, but its group may have grown before it lost its disk. */
+/** The initial voters may all have lost their disks after the group grew. Its later members need time to connect. */
 function awaitFormerPeers(facts: GroupFacts): GroupDecision | undefined {
-  if (facts.hasLostData) return wait('its former peers to connect')
+  if (facts.hasLostData && facts.voters.length === 1) return wait('its former peers to connect')
   const heard = new Set([facts.own.host, ...hostsOf(facts.reports)])
   const missing = facts.expected.filter((host) => !heard.has(host))
   return facts.isNewDisk && missing.length > 0 ? waitForHosts(missing) : undefined

@@ -21,17 +21,38 @@ export interface Report {
    * - `lost`: it has no entries, but may have had some.
    * - `begun`: it has bootstrapped, but has no entries and knows no leader.
    * - `exists`: it has entries, or knows a leader.
-   * - `stored`: it has data, but no running replica that could describe the data.
+   * - `stored`: it knows of the group, but has no running replica that could describe it.
    * - `legacy`: it runs release 0.4.0 or earlier and knows no leader. It may have entries.
    */
   readonly state: 'empty' | 'lost' | 'begun' | 'exists' | 'stored' | 'legacy'
   readonly voters?: readonly NodeId[] | undefined
+  /**
+   * The present and former members of a group that has changed its members, and empty for any other group.
+   * Absent if the host cannot tell, as in release 0.5.0.
+   */
+  readonly history?: readonly NodeId[] | undefined
+  /** The first and the current algorithm of a group that has changed its algorithm. */
+  readonly algorithms?: readonly string[] | undefined
   /** Whether it is a candidate, which may hold a vote that the asking host has forgotten. */
   readonly isElecting?: boolean | undefined
   /** The empty hosts with which it has bootstrapped. It forgets them when its replica closes. */
   readonly counted?: readonly Incarnation[] | undefined
   /** Whether it has run with the same members since it bootstrapped, without any message from the asking host. */
   readonly isUnheard?: boolean | undefined
+}
+
+/** The latest report of a peer. */
+export interface PeerReport extends Report {
+  readonly host: NodeId
+  readonly from?: Incarnation | undefined
+  /** Whether this or an earlier report to the waiting replica was `empty`. */
+  readonly wasEmpty?: boolean | undefined
+}
+
+/** Whether the reported group has, or has had, one of these hosts. Otherwise it is a separate group of the same name. */
+export function involves(report: PeerReport, hosts: readonly NodeId[]): boolean {
+  const { host, voters = [], history = [] } = report
+  return [host, ...voters, ...history].some((id) => hosts.includes(id))
 }
 
 /** The reports for the groups of a request, in their order. */
@@ -52,8 +73,11 @@ export function decodeGroups(bytes: Uint8Array): readonly GroupId[] {
 
 export function decodeReports(bytes: Uint8Array, count: number): Reports {
   const { from, reports } = JSON.parse(decodeUtf8(bytes)) as Reports
-  const isValid = ({ state, voters = [], counted = [] }: Report): boolean =>
-    STATES.includes(state) && voters.every(isId) && counted.every(isIncarnation)
+  const isValid = ({ state, voters = [], history = [], algorithms = [], counted = [] }: Report) =>
+    STATES.includes(state) &&
+    [...voters, ...history].every(isId) &&
+    algorithms.every((name) => typeof name === 'string') &&
+    counted.every(isIncarnation)
   if (isIncarnation(from) && reports.length === count && reports.every(isValid))
     return { from, reports }
   throw new QuorateError(

@@ -50,7 +50,7 @@ import { Liveness } from '../health/liveness.ts'
 import { ProgressMonitor } from '../health/progress-monitor.ts'
 import { Refusals } from '../health/refusals.ts'
 import { slowRequestLog } from '../health/slow-requests.ts'
-import { HostRecords } from './record-storage.ts'
+import { HISTORY_GROUP, historyRecord, HostRecords } from './record-storage.ts'
 import { Guards } from './guards.ts'
 import { healthOf, withMissingAddresses, withPendingGroups } from './health.ts'
 import type {
@@ -65,6 +65,7 @@ import type {
 import type { HostedReplica, ReplicaContext } from '../replica/hosted-replica.ts'
 import { ADDRESSES, AddressBook } from '../members/address-book.ts'
 import { MemberChanges } from '../members/member-changes.ts'
+import { MemberHistory } from '../members/member-history.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import { createMeters } from '../metrics/metrics.ts'
 import { ON_OPEN } from '../replica/companion.ts'
@@ -190,6 +191,7 @@ class RunningHost implements StartedHost {
   readonly #guards: Guards
   readonly #starts: GroupStarts
   readonly #addresses: AddressBook
+  readonly #history: MemberHistory
   readonly #refusals: Refusals
   readonly #monitor: ProgressMonitor
   readonly #ticker: Ticker
@@ -278,12 +280,16 @@ class RunningHost implements StartedHost {
     })
     const [calls, replicas, record] = [this.#calls, this.#replicas, this.record(ADDRESSES)]
     const forMembers = { id, clock, logger, calls, transport, record, peers, replicas }
-    this.#addresses = new AddressBook(forMembers)
+    const storeHosts = (): readonly NodeId[] => this.#guards.hosts()
+    this.#addresses = new AddressBook({ ...forMembers, storeHosts })
+    this.#history = new MemberHistory({ logger, ...historyRecord(storage) })
     this.#starts = new GroupStarts({
       ...forMembers,
       options,
       limits,
       guards: this.#guards,
+      history: this.#history,
+      addresses: this.#addresses,
       random: start.fork(`run/${id}`),
     })
     this.#refusals = new Refusals(peers, logger)
@@ -317,7 +323,10 @@ class RunningHost implements StartedHost {
       memberChanges: new MemberChanges(forMembers, this.#addresses),
       missingAddresses: (group, voters) =>
         this.#guards.ownerOf(group) === undefined ? this.#addresses.unknownAmong(voters) : [],
-      onMembers: (replica) => this.#addresses.onMembers(replica),
+      onMembers: (replica, previous) => {
+        this.#addresses.onMembers(replica)
+        this.#starts.onMembers(replica, previous)
+      },
       reachable: (peer) => this.reachable(peer),
       peers: () => this.#reachable,
       readBudget: new ReadBudget(clock),
@@ -355,6 +364,7 @@ class RunningHost implements StartedHost {
     await storage.open({ cluster, host: this.id, clock, logger, metrics })
     guards.storageOpened()
     await this.#addresses.load()
+    await this.#history.load(new Set(this.stored()))
     this.#calls.serve(
       SNAPSHOT_SERVICE,
       (request, { from }) => this.#snapshots.answer(from, request),
@@ -392,7 +402,10 @@ class RunningHost implements StartedHost {
           this.#peerDisks.onAccepted(peer, disk)
           this.#starts.onAccepted(peer)
         },
-        sharedWith: (peer) => [...guards.sharedWith(peer), ...this.#starts.sharedWith(peer)],
+        sharedWith: (peer) => [
+          ...guards.sharedWith(peer),
+          ...this.#starts.reports.sharedWith(peer),
+        ],
         clock,
         random: this.random.fork('transport'),
         limits,
@@ -462,7 +475,7 @@ class RunningHost implements StartedHost {
   }
 
   stored(): readonly GroupId[] {
-    return this.#options.storage.groups().map(({ id }) => id)
+    return this.#options.storage.groups().flatMap(({ id }) => (id === HISTORY_GROUP ? [] : id))
   }
 
   async dropReplica(group: GroupId): Promise<void> {
@@ -473,8 +486,9 @@ class RunningHost implements StartedHost {
       await this.#replicas.get(group)?.close(BEFORE_DROP)
       // A close with an aborted signal ends before the log is released.
       await this.#replicas.get(group)?.release()
-      this.#starts.onDrop()
+      this.#starts.reports.onDrop()
       await this.#options.storage.drop(group)
+      await this.#history.forget(group)
     })
   }
 
@@ -502,7 +516,7 @@ class RunningHost implements StartedHost {
     this.#checkOpen()
     if (address === undefined || !this.reachable(peer)) this.#peerDisks.allowAny(peer)
     this.#options.transport.setPeer(peer, address)
-    this.#addresses.onSetPeer(peer)
+    this.#addresses.onSetPeer(peer, address)
   }
 
   serve(service: string, handler: CallHandler): ReturnType<Host['serve']> {
@@ -550,6 +564,7 @@ class RunningHost implements StartedHost {
       this.#monitor.progress,
     )
     const missing = [...this.#replicas.values()].flatMap((replica) => replica.missingAddresses)
+    missing.push(...this.#addresses.unknownAmong(this.#guards.hosts()))
     return withMissingAddresses(withPendingGroups(health, this.#replicas.values()), missing)
   }
 
@@ -637,6 +652,7 @@ class RunningHost implements StartedHost {
     await step('a replica', () => this.#releaseReplicas())
     await step('snapshots', () => this.#snapshots.close())
     await step('the transport', () => transport.close(options))
+    await step('the member history', () => this.#history.close())
     await step('the storage', () => storage.close(options))
     if (failures.length === 1) throw failures[0]
     if (failures.length > 1)
@@ -677,7 +693,7 @@ class RunningHost implements StartedHost {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
-    this.#starts.add(replica)
+    this.#starts.add(replica, options.members)
     this.#addresses.onMembers(replica)
     const onOpen = Reflect.get(options.stateMachine, ON_OPEN) as OpenHook | undefined
     onOpen?.(this, replica)
@@ -754,7 +770,7 @@ class RunningHost implements StartedHost {
     this.#refusals.onSameAlgorithm(record.group, from)
     if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
     if (replica.isSeparateFrom(from)) {
-      this.#starts.onSeparate(replica, from).catch(ignore)
+      this.#starts.onSeparate(replica, from)
       return this.#meters.strays.add()
     }
     let message: unknown

@@ -1,48 +1,26 @@
-// Gathers the facts for `decideGroup` from connected hosts, starts the empty replicas, and reports to other hosts.
-import { QuorateError, isMember } from '@quorate/core'
-import type { Clock, GroupId, Limits, Logger, NodeId, Random, Timer } from '@quorate/core'
-import { backoffMs } from '@quorate/core/internal'
-import type { HostOptions } from '../api/host.ts'
+// Acts on what other hosts report about the groups that have no guard: starts the empty replicas, completes the member
+// histories, and detects a second group.
+import { QuorateError, membersOf } from '@quorate/core'
+import type { Membership, MembershipTarget, NodeId, Timer } from '@quorate/core'
 import { decideGroup } from '../bootstrap/decide.ts'
-import type { PeerReport } from '../bootstrap/decide.ts'
 import type { PendingCore } from '../bootstrap/pending-core.ts'
 import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '../bootstrap/quorum.ts'
-import { BOOTSTRAP_SERVICE, decodeGroups, decodeReports, encodeJson } from '../bootstrap/reports.ts'
-import type { Incarnation, Report, Reports } from '../bootstrap/reports.ts'
-import { legacyReport } from '../compat/group-report.ts'
+import { BOOTSTRAP_SERVICE, involves } from '../bootstrap/reports.ts'
+import type { PeerReport } from '../bootstrap/reports.ts'
+import { algorithmRefusal } from '../members/algorithms.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
-import { lacksService } from '../rpc/calls.ts'
-import type { Calls } from '../rpc/calls.ts'
-import type { Guards } from './guards.ts'
+import { GroupReports } from './group-reports.ts'
+import type { ReportsContext } from './group-reports.ts'
+import { ReportRequests } from './report-requests.ts'
+import type { Asker, RequestsContext } from './report-requests.ts'
 
 const ROUND_MS = 250
-/** A lost frame is retried soon. The timeout doubles for a peer that is merely slow. */
-const TIMEOUT_MIN_MS = 500
-const TIMEOUT_MAX_MS = 8_000
 /** A connected host that has not responded for so long counts as absent. A transport need not notice a frozen host. */
 const SILENCE_MAX_MS = 5_000
-/** The number of groups that a host names when it dials a peer. */
-const SHARED_MAX = 16
-const BATCH_MAX = 256
-/** The part of a frame that is reserved for one report. */
-const REPORT_BYTES = 4_096
 
-interface StartsContext {
-  readonly options: HostOptions
-  readonly clock: Clock
-  readonly limits: Limits
-  readonly logger: Logger
-  /** Different at each start of the host. */
-  readonly random: Random
-  readonly calls: Pick<Calls, 'call' | 'serve'>
-  readonly guards: Guards
-  /** The connected hosts. */
-  readonly peers: ReadonlySet<NodeId>
-  readonly replicas: ReadonlyMap<GroupId, HostedReplica>
-}
+type StartsContext = ReportsContext & RequestsContext
 
 interface Waiting {
-  readonly replica: HostedReplica
   readonly core: PendingCore
   readonly sinceMs: number
   /** When a partition heals, the other peers need time to respond too, so the grace period begins again. */
@@ -50,46 +28,48 @@ interface Waiting {
   readonly reports: Map<NodeId, PeerReport>
 }
 
-export class GroupStarts {
+export class GroupStarts implements Asker {
+  readonly reports: GroupReports
   readonly #context: StartsContext
-  readonly #run: string
-  readonly #waiting = new Set<Waiting>()
-  /** The replicas that each peer is yet to be asked about. A peer has one request in flight. */
-  readonly #queues = new Map<NodeId, Set<Waiting>>()
+  readonly #requests: ReportRequests
+  readonly #waiting = new Map<HostedReplica, Waiting>()
+  /** The sole voters that ask again, because a peer that may have their real group has not opened it yet. */
+  readonly #inDoubt = new Set<HostedReplica>()
   /** For each peer, the rounds since it has connected or responded. A block of this host counts as one round. */
   readonly #silentRounds = new Map<NodeId, number>()
   /** The peers that the transport has accepted, but not yet announced. */
   readonly #connecting = new Set<NodeId>()
   readonly #unlistedBy = new Set<NodeId>()
-  /** When each sole voter last asked whether a peer has another group of its name. */
+  /** When a message last made each sole voter ask whether its sender has another group of that name. */
   readonly #comparedMs = new WeakMap<HostedReplica, number>()
-  #drops = 0
   #firstWaitMs: number | undefined
   #hasWarned = false
+  #isClosed = false
   #timer: Timer | undefined
 
   constructor(context: StartsContext) {
     this.#context = context
-    this.#run = [context.random.uint32(), context.random.uint32()]
-      .map((n) => n.toString(36))
-      .join('-')
-    context.calls.serve(BOOTSTRAP_SERVICE, (request, { from }) =>
-      encodeJson(this.#reportsFor(from, decodeGroups(request))),
-    )
+    this.#requests = new ReportRequests(context, this)
+    this.reports = new GroupReports(context)
   }
 
-  /** A replica has opened. */
-  add(replica: HostedReplica): void {
-    const { clock, peers } = this.#context
+  /** A replica has opened, with these initial members in its options. */
+  add(replica: HostedReplica, initial: MembershipTarget | undefined): void {
     const core = replica.pendingCore
-    if (core === undefined) return
-    const waiting: Waiting = { replica, core, sinceMs: clock.now(), reports: new Map() }
-    this.#waiting.add(waiting)
-    this.#decide(waiting)
-    if (!core.isWaiting) return
-    this.#firstWaitMs ??= waiting.sinceMs
-    for (const peer of peers) this.#enqueue(peer, [waiting])
-    this.#timer ??= clock.setTimer(ROUND_MS, () => this.#round())
+    if (core !== undefined) {
+      const sinceMs = this.#context.clock.now()
+      this.#waiting.set(replica, { core, sinceMs, reports: new Map() })
+      this.#decide(replica)
+      if (core.isWaiting) this.#firstWaitMs ??= sinceMs
+      this.#scheduleRound()
+    }
+    this.#remember(replica, [...(initial?.voters ?? []), ...(initial?.learners ?? [])])
+  }
+
+  onMembers(replica: HostedReplica, previous: Membership): void {
+    // A replica that joins knows no members at first.
+    const known = previous.voters.length > 0 ? previous : (replica.pendingCore?.initial ?? previous)
+    this.#remember(replica, membersOf(known))
   }
 
   onUnlisted(peer: NodeId): void {
@@ -97,49 +77,26 @@ export class GroupStarts {
   }
 
   /** A sole voter has ignored a message. Its sender either waits to be added, or has a second group. */
-  async onSeparate(replica: HostedReplica, peer: NodeId): Promise<void> {
-    const { clock } = this.#context
-    const { id, group } = replica
-    const ageMs = clock.now() - (this.#comparedMs.get(replica) ?? -Infinity)
-    if (replica.conflict !== undefined || ageMs < BOOTSTRAP_GRACE_MS) return
-    this.#comparedMs.set(replica, clock.now())
-    const response = await this.#request(peer, [group], BOOTSTRAP_GRACE_MS)
-    const { state, voters = [] } = response.reports[0] ?? {}
-    const isSecond = state === 'exists' && voters.includes(id) && voters.includes(peer)
-    if (isSecond && replica.isSeparateFrom(peer)) this.#onConflict(replica, peer)
-  }
-
-  /** Names the groups without a guard in which a peer votes, in case that peer has lost this host's address. */
-  sharedWith(peer: NodeId): readonly string[] {
-    const { guards, replicas } = this.#context
-    const shared: string[] = []
-    for (const [group, replica] of replicas) {
-      if (replica.status !== 'open' || guards.ownerOf(group) !== undefined) continue
-      const { id, lastIndex, membership } = replica.consensus()
-      const isShared = lastIndex > 0 && membership.voters.includes(peer) && isMember(membership, id)
-      if (isShared && shared.push(`${BOOTSTRAP_SERVICE}:${group}`) === SHARED_MAX) break
-    }
-    return shared
+  onSeparate(replica: HostedReplica, peer: NodeId): void {
+    const nowMs = this.#context.clock.now()
+    if (nowMs - (this.#comparedMs.get(replica) ?? -Infinity) < BOOTSTRAP_GRACE_MS) return
+    this.#comparedMs.set(replica, nowMs)
+    this.#requests.ask(peer, [replica])
   }
 
   /** The transport has refused an unlisted host, which has sent the result of its `sharedWith`. */
   onUnknownPeer(peer: NodeId, shared: readonly string[]): void {
+    const { addresses, replicas } = this.#context
     for (const [service, group = ''] of shared.map((each) => each.split(':'))) {
-      const replica = service === BOOTSTRAP_SERVICE ? this.#context.replicas.get(group) : undefined
-      if (replica?.status !== 'open' || replica.pendingCore?.isWaiting) continue
-      if (replica.conflict === undefined && replica.isSeparateFrom(peer))
-        this.#onConflict(replica, peer)
+      const replica = service === BOOTSTRAP_SERVICE ? replicas.get(group) : undefined
+      if (replica === undefined || !this.needsReports(replica)) continue
+      if (this.#isEmpty(replica)) {
+        // The addresses of later members were lost with the disk, so this may be the only way to reach the group.
+        addresses.accept(peer)
+        const claim: PeerReport = { host: peer, state: 'stored', history: [peer, replica.id] }
+        this.onReport(replica, claim, this.#context.clock.now())
+      } else if (replica.isSeparateFrom(peer)) this.#onConflict(replica, peer)
     }
-  }
-
-  /** A group that was created in this run stops. An older one may be the original, so it only reports the conflict. */
-  #onConflict(replica: HostedReplica, peer: NodeId): void {
-    const { id, group, pendingCore } = replica
-    const message = `host ${id} runs group "${group}" alone, but host ${peer} has a separate group of that name in which ${id} votes; back up both, and restart the hosts of the unwanted one on empty storage, with bootstrap: false and the other hosts as peers`
-    replica.conflict = message
-    this.#context.logger.error({ group, peer }, message)
-    if (replica.status === 'open' && pendingCore?.decision.action === 'bootstrap')
-      replica.fail(new QuorateError('CLUSTER_MISMATCH', message))
   }
 
   onAccepted(peer: NodeId): void {
@@ -150,56 +107,122 @@ export class GroupStarts {
     this.#connecting.delete(peer)
     this.#unlistedBy.delete(peer)
     this.#silentRounds.delete(peer)
-    if (this.#waiting.size > 0) this.#enqueue(peer, this.#waiting)
-  }
-
-  /** Dropping a replica forgets its votes, so peers that have counted this host must no longer recognise it. */
-  onDrop(): void {
-    this.#drops++
+    this.#requests.ask(peer, this.#context.replicas.values())
   }
 
   close(): void {
+    this.#isClosed = true
     this.#timer?.cancel()
     this.#waiting.clear()
   }
 
-  get #own(): Incarnation {
-    const { id, storage } = this.#context.options
-    const disk = storage.identity?.()?.store ?? this.#run
-    return { host: id, disk, run: `${this.#run}-${this.#drops}` }
+  /** A replica with data of its initial members needs none, unless it is a sole voter. */
+  needsReports(replica: HostedReplica): boolean {
+    const isGuarded = this.#context.guards.ownerOf(replica.group) !== undefined
+    if (this.#isClosed || isGuarded || replica.status !== 'open') return false
+    if (replica.conflict !== undefined && replica.isAlone) return false
+    return this.#isEmpty(replica) || replica.isAlone || replica.consensus().membership.version > 1
+  }
+
+  onReport(replica: HostedReplica, report: PeerReport, askedMs: number): void {
+    const { id, group, pendingCore } = replica
+    const { host, history = [] } = report
+    this.#silentRounds.delete(host)
+    if (this.#isEmpty(replica) && involves(report, [id, ...(pendingCore?.initial.voters ?? [])])) {
+      const refusal = algorithmRefusal(replica, report.algorithms)
+      if (refusal !== undefined) return replica.fail(refusal)
+      this.#context.history.add(group, history)
+    }
+    const waiting = this.#waiting.get(replica)
+    if (waiting !== undefined) {
+      // A campaign lasts less than two election timeouts, so a later one has no vote of an earlier disk.
+      const campaignMs = 2 * (replica.consensusFactory.electionTimeoutMs ?? BOOTSTRAP_GRACE_MS)
+      const isElecting = report.isElecting === true && askedMs - waiting.sinceMs < campaignMs
+      waiting.firstReportMs ??= this.#context.clock.now()
+      const wasEmpty = report.state === 'empty' || waiting.reports.get(host)?.wasEmpty === true
+      waiting.reports.set(host, { ...report, isElecting, wasEmpty })
+      this.#decide(replica)
+    } else if (!involves(report, [id])) return
+    else if (!replica.isSeparateFrom(host)) this.#context.history.add(group, history)
+    else if (report.state === 'exists' && report.voters?.includes(host))
+      this.#onConflict(replica, host)
+    else if (report.state === 'stored') {
+      this.#inDoubt.add(replica)
+      this.#scheduleRound()
+    }
+  }
+
+  /** Whether it has no entries, and has not created its group. */
+  #isEmpty(replica: HostedReplica): boolean {
+    if (this.#waiting.has(replica)) return true
+    const { lastIndex, membership } = replica.consensus()
+    return lastIndex === 0 && membership.voters.length === 0
+  }
+
+  /** Adds to the history of a changed group. Other hosts may know memberships that this replica has missed. */
+  #remember(replica: HostedReplica, earlier: readonly NodeId[]): void {
+    if (!this.needsReports(replica)) return
+    const { history, peers } = this.#context
+    const { membership } = replica.consensus()
+    const members = membersOf(membership)
+    const hasChanged = membership.version > 1
+    // A readmission raises the version too, but leaves the same hosts in the group.
+    const isSame = earlier.length === members.length && earlier.every((id) => members.includes(id))
+    if (hasChanged && !isSame) history.add(replica.group, [...earlier, ...members])
+    for (const peer of peers)
+      if (!hasChanged || members.includes(peer)) this.#requests.ask(peer, [replica])
+  }
+
+  /** A group that was created in this run stops. An older one may be the original, so it only reports the conflict. */
+  #onConflict(replica: HostedReplica, peer: NodeId): void {
+    const { id, group, pendingCore } = replica
+    const message = `host ${id} runs group "${group}" alone, but host ${peer} has a separate group of that name in which ${id} is or was a member; back up both, and restart the hosts of the unwanted one on empty storage, with bootstrap: false and the other hosts as peers`
+    replica.conflict = message
+    this.#context.logger.error({ group, peer }, message)
+    if (pendingCore?.decision.action === 'bootstrap')
+      replica.fail(new QuorateError('CLUSTER_MISMATCH', message))
+  }
+
+  #scheduleRound(): void {
+    if (this.#waiting.size + this.#inDoubt.size > 0)
+      this.#timer ??= this.#context.clock.setTimer(ROUND_MS, () => this.#round())
+  }
+
+  #round(): void {
+    const { clock, logger, peers } = this.#context
+    for (const [replica, { core }] of this.#waiting) {
+      core.idleMs += ROUND_MS
+      this.#decide(replica)
+    }
+    for (const peer of peers) {
+      this.#silentRounds.set(peer, (this.#silentRounds.get(peer) ?? 0) + 1)
+      this.#requests.ask(peer, [...this.#waiting.keys(), ...this.#inDoubt])
+    }
+    if (this.#waiting.size === 0) this.#silentRounds.clear()
+    this.#inDoubt.clear()
+    this.#timer = undefined
+    this.#scheduleRound()
+    const [oldest] = this.#waiting
+    const isLate = oldest !== undefined && clock.now() - oldest[1].sinceMs >= BOOTSTRAP_WARN_MS
+    if (isLate && !this.#hasWarned) {
+      const fields = { groups: this.#waiting.size, reason: oldest[0].admission?.message }
+      logger.warn(fields, 'empty replicas are waiting for other hosts')
+    }
+    this.#hasWarned = isLate
   }
 
   #isFrozen(peer: NodeId): boolean {
     return (this.#silentRounds.get(peer) ?? 0) * ROUND_MS >= SILENCE_MAX_MS
   }
 
-  #round(): void {
-    const { clock, logger, peers } = this.#context
-    for (const waiting of this.#waiting) {
-      waiting.core.idleMs += ROUND_MS
-      this.#decide(waiting)
-    }
-    for (const peer of this.#queues.keys())
-      this.#silentRounds.set(peer, (this.#silentRounds.get(peer) ?? 0) + 1)
-    if (this.#waiting.size === 0) this.#silentRounds.clear()
-    else for (const peer of peers) this.#enqueue(peer, this.#waiting)
-    const [oldest] = this.#waiting
-    this.#timer = oldest && clock.setTimer(ROUND_MS, () => this.#round())
-    const isLate = oldest !== undefined && clock.now() - oldest.sinceMs >= BOOTSTRAP_WARN_MS
-    if (isLate && !this.#hasWarned) {
-      const fields = { groups: this.#waiting.size, reason: oldest.replica.admission?.message }
-      logger.warn(fields, 'empty replicas are waiting for other hosts')
-    }
-    this.#hasWarned = isLate
-  }
-
-  #decide(waiting: Waiting): void {
+  #decide(replica: HostedReplica): void {
     const { clock, guards, logger, options, peers } = this.#context
-    const { replica, core, reports, sinceMs } = waiting
-    if (replica.status !== 'open') this.#waiting.delete(waiting)
-    if (!this.#waiting.has(waiting)) return
+    if (replica.status !== 'open') this.#waiting.delete(replica)
+    const waiting = this.#waiting.get(replica)
+    if (waiting === undefined) return
+    const { core, reports, sinceMs } = waiting
     const decision = decideGroup({
-      own: this.#own,
+      own: this.reports.own,
       voters: core.initial.voters,
       reports: [...reports.values()],
       silent: [...peers].filter((peer) => !reports.has(peer) && !this.#isFrozen(peer)),
@@ -214,7 +237,7 @@ export class GroupStarts {
     })
     core.decision = decision
     if (decision.action === 'wait') return
-    this.#waiting.delete(waiting)
+    this.#waiting.delete(replica)
     if (decision.action === 'bootstrap' && decision.isPresumed) guards.onPresumedNew(replica.group)
     if (core.initial.voters.length > 1) guards.onStart(decision.action)
     replica.begin()
@@ -225,102 +248,4 @@ export class GroupStarts {
       admission.message,
     )
   }
-
-  #enqueue(peer: NodeId, all: Iterable<Waiting>): void {
-    const queue = this.#queues.get(peer) ?? new Set()
-    for (const waiting of all) queue.add(waiting)
-    if (this.#queues.has(peer)) return
-    this.#queues.set(peer, queue)
-    this.#context.clock.defer(() => void this.#drain(peer, queue))
-  }
-
-  /** The next round queues the replicas of a failed request again. */
-  async #drain(peer: NodeId, queue: Set<Waiting>): Promise<void> {
-    const { limits, logger, peers } = this.#context
-    const batchMax = Math.min(
-      BATCH_MAX,
-      limits.frameBytesMax / REPORT_BYTES,
-      limits.pendingCallsMax / 4,
-    )
-    for (let failures = 0; queue.size > 0 && peers.has(peer);) {
-      const batch: Waiting[] = []
-      for (const waiting of queue) {
-        queue.delete(waiting)
-        if (this.#waiting.has(waiting) && batch.push(waiting) >= batchMax) break
-      }
-      try {
-        if (batch.length > 0)
-          await this.#ask(peer, batch, backoffMs(failures, TIMEOUT_MIN_MS, TIMEOUT_MAX_MS))
-      } catch (error) {
-        failures++
-        logger.debug({ peer, error }, 'a peer did not report its groups')
-      }
-    }
-    this.#queues.delete(peer)
-  }
-
-  async #ask(host: NodeId, batch: readonly Waiting[], timeoutMs: number): Promise<void> {
-    const askedMs = this.#context.clock.now()
-    const groups = batch.map(({ replica }) => replica.group)
-    const { from, reports } = await this.#request(host, groups, timeoutMs)
-    this.#silentRounds.delete(host)
-    for (const [at, waiting] of batch.entries()) {
-      const report = reports[at] as Report
-      // A campaign lasts less than two election timeouts, so a later one has no vote of an earlier disk.
-      const campaignMs =
-        2 * (waiting.replica.consensusFactory.electionTimeoutMs ?? BOOTSTRAP_GRACE_MS)
-      const isElecting = report.isElecting === true && askedMs - waiting.sinceMs < campaignMs
-      waiting.firstReportMs ??= this.#context.clock.now()
-      const wasEmpty = report.state === 'empty' || waiting.reports.get(host)?.wasEmpty === true
-      waiting.reports.set(host, { ...report, host, from, isElecting, wasEmpty })
-      this.#decide(waiting)
-    }
-  }
-
-  async #request(peer: NodeId, groups: readonly GroupId[], timeoutMs: number): Promise<Reports> {
-    const { calls } = this.#context
-    try {
-      const response = await calls.call(peer, BOOTSTRAP_SERVICE, encodeJson({ groups }), {
-        timeoutMs,
-      })
-      return decodeReports(response, groups.length)
-    } catch (error) {
-      if (!lacksService(error)) throw error
-      const reports = groups.map((group) => legacyReport(calls, peer, group, { timeoutMs }))
-      return { reports: await Promise.all(reports) }
-    }
-  }
-
-  #reportsFor(asker: NodeId, groups: readonly GroupId[]): Reports {
-    const { guards, replicas, options } = this.#context
-    const blank = guards.hasLostDisk || options.storage.mayLackGroups ? 'lost' : 'empty'
-    let stored: ReadonlySet<GroupId> | undefined
-    const reports = groups.map((group): Report => {
-      const replica = replicas.get(group)
-      if (replica?.status === 'open') {
-        const core = replica.pendingCore
-        return core?.isWaiting
-          ? { state: blank, voters: core.initial.voters }
-          : reportOf(replica, asker)
-      }
-      stored ??= new Set(options.storage.groups().map(({ id }) => id))
-      return { state: stored.has(group) ? 'stored' : blank }
-    })
-    return { from: this.#own, reports }
-  }
-}
-
-function reportOf(replica: HostedReplica, asker: NodeId): Report {
-  const { lastIndex, leader, role, membership } = replica.consensus()
-  const exists = lastIndex > 0 || leader !== undefined
-  const { voters, version } = membership
-  if (voters.length === 0) return { state: exists ? 'exists' : 'lost' }
-  const report: Report = {
-    state: exists ? 'exists' : 'begun',
-    voters,
-    isElecting: role === 'candidate',
-  }
-  const core = replica.pendingCore
-  if (core?.decision.action !== 'bootstrap' || version !== core.initial.version) return report
-  return { ...report, counted: core.decision.counted, isUnheard: !core.heard.includes(asker) }
 }

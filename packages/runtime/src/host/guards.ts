@@ -151,6 +151,11 @@ export class Guards {
     for (const guard of this.#guards) guard.onUnlisted?.(peer)
   }
 
+  /** The hosts that the stores must be able to reach. */
+  hosts(): readonly NodeId[] {
+    return [...this.#guards].flatMap((guard) => guard.hosts?.() ?? [])
+  }
+
   obstacles(): readonly HealthReason[] {
     return [...this.#guards].flatMap((guard): HealthReason[] => {
       const [failure, message] = [guard.failure?.(), guard.obstacle()]

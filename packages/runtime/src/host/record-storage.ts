@@ -1,5 +1,7 @@
 // Stores a host record as the hard state of a group without a log, which every storage writes atomically.
-import type { GroupAlgorithm, HostStorage, LogStorage } from '@quorate/core'
+import type { GroupAlgorithm, GroupId, HostStorage, LogStorage } from '@quorate/core'
+import { MEMBER_HISTORY } from '../members/member-history.ts'
+import type { HistoryContext } from '../members/member-history.ts'
 import { Exclusive } from '../time/exclusive.ts'
 
 const ALGORITHM: GroupAlgorithm = { name: 'host-record', format: 1 }
@@ -23,6 +25,20 @@ export function writeHostRecord(
     await log.load()
     await log.write({ seq: 1, hardState: record, append: [] })
   })
+}
+
+/** The group that stores the member history. Programs never asked for it, so `Host.stored` omits it. */
+export const HISTORY_GROUP: GroupId = groupOf(MEMBER_HISTORY)
+
+/** The record of the member history. Unlike {@link HostRecords}, it starts no periodic probes of the disk. */
+export function historyRecord(storage: HostStorage): Pick<HistoryContext, 'read' | 'write'> {
+  return {
+    read: () => readHostRecord(storage, MEMBER_HISTORY),
+    write: (record) =>
+      record === undefined
+        ? storage.drop(HISTORY_GROUP)
+        : writeHostRecord(storage, MEMBER_HISTORY, record),
+  }
 }
 
 /** The host records of a running host. A record's group can be open only once, so calls take turns. */

@@ -1,11 +1,11 @@
-// The addresses that `addMember` was given. Each host stores them in a host record, and connected hosts exchange them.
+// The addresses that `addMember` or a cluster's `join` was given. Each host stores them in a host record, and connected hosts exchange them.
 //
 // They are not in a group's log, because a host needs them to obtain that log. Suppose that c is down while d is added
 // and becomes the leader. When c returns it refuses d, which it does not know, and no other host sends it entries.
 // With the exchange, c learns d's address from the first host that it connects to.
 //
 // A stored address can be outdated, so it never replaces one that the operator has given this host, in the transport's
-// options or with `setPeer`. Only a call of `addMember` that is in flight does.
+// options or with `setPeer`. Only such a call that is in flight does.
 import { QuorateError, decodeUtf8, encodeUtf8, isId, isMember, membersOf } from '@quorate/core'
 import type {
   CallOptions,
@@ -63,19 +63,26 @@ export interface AddressContext {
   readonly replicas: ReadonlyMap<GroupId, MemberReplica>
 }
 
+interface BookContext extends AddressContext {
+  /** The hosts that the stores on this host need, including those that share no group with it. */
+  readonly storeHosts: () => readonly NodeId[]
+}
+
 export class AddressBook {
-  readonly #context: AddressContext
+  readonly #context: BookContext
   readonly #entries = new Map<NodeId, Entry>()
   /** The addresses that the transport has from this book. */
   readonly #passed = new Map<NodeId, string>()
   /** The peers among them that the transport did not know before. */
   readonly #introduced = new Set<NodeId>()
+  /** What the operator has last passed to `setPeer`. */
+  readonly #given = new Map<NodeId, string | undefined>()
   readonly #retries = new Map<NodeId, Timer>()
   /** The write of the current entries; `undefined` if they have yet to be written. */
   #saving: Promise<void> | undefined = Promise.resolve()
   #isClosed = false
 
-  constructor(context: AddressContext) {
+  constructor(context: BookContext) {
     this.#context = context
   }
 
@@ -119,19 +126,34 @@ export class AddressBook {
   /** Stores an address on this host. Throws if the transport refuses the address. */
   async set(id: NodeId, address: string): Promise<void> {
     if (this.get(id) === address && this.#isInUse(id, address)) return this.#save()
-    const version = (this.#entries.get(id)?.version ?? 0) + 1
-    const entry = { id, version, address, isRetired: false }
+    const entry = this.#nextEntry(id, address)
     this.#connect(entry)
     await this.#merge([entry])
   }
 
   /** The operator has set or removed the address of `id`. */
-  onSetPeer(id: NodeId): void {
+  onSetPeer(id: NodeId, address: string | undefined): void {
+    this.#given.set(id, address)
     this.#passed.delete(id)
     this.#introduced.delete(id)
   }
 
-  /** Gives up the address of a host that is not in `group`, unless another local group has that host. */
+  /** Stores the address that `setPeer` was given for a host that has no stored address. Resolves with whether it did. */
+  async keepGiven(id: NodeId): Promise<boolean> {
+    const address = this.#given.get(id)
+    if (!address || this.get(id) !== undefined) return false
+    await this.#merge([this.#nextEntry(id, address)])
+    return true
+  }
+
+  /** Accepts the dials of a host that shares a group with this one, unless the operator has removed that host. */
+  accept(id: NodeId): void {
+    if (this.#given.has(id) || this.unknownAmong([id]).length === 0) return
+    // The empty address is never dialed. The first exchange replaces it, if the book has the host.
+    this.#tryConnect({ id, address: '' })
+  }
+
+  /** Gives up the address of a host that is not in `group`, unless another local group or a store has that host. */
   async retire(id: NodeId, group: GroupId): Promise<void> {
     const entry = this.#entries.get(id)
     if (entry === undefined || entry.isRetired || this.#isNamed(id, group)) return
@@ -161,6 +183,10 @@ export class AddressBook {
     this.#save().catch((error: unknown) =>
       this.#context.logger.warn({ error }, 'the addresses of members could not be stored'),
     )
+  }
+
+  #nextEntry(id: NodeId, address: string): Entry {
+    return { id, version: (this.#entries.get(id)?.version ?? 0) + 1, address, isRetired: false }
   }
 
   #merge(entries: readonly Entry[]): Promise<void> {
@@ -206,7 +232,7 @@ export class AddressBook {
     return this.#passed.get(id) === address && this.unknownAmong([id]).length === 0
   }
 
-  #connect({ id, address }: Entry): void {
+  #connect({ id, address }: Pick<Entry, 'id' | 'address'>): void {
     const isNew = this.unknownAmong([id]).length > 0
     this.#context.transport.setPeer(id, address)
     this.#passed.set(id, address)
@@ -219,7 +245,7 @@ export class AddressBook {
     if (!isKnown) this.#tryConnect(entry)
   }
 
-  #tryConnect(entry: Entry): void {
+  #tryConnect(entry: Pick<Entry, 'id' | 'address'>): void {
     try {
       if (entry.id !== this.#context.id) this.#connect(entry)
     } catch (error) {
@@ -231,7 +257,7 @@ export class AddressBook {
   #dropRetired(): void {
     const { peers, transport } = this.#context
     for (const id of this.#introduced) {
-      if (this.get(id) !== undefined || peers.has(id) || this.#isNamed(id)) continue
+      if (this.#entries.get(id)?.isRetired !== true || peers.has(id) || this.#isNamed(id)) continue
       this.#introduced.delete(id)
       transport.setPeer(id, undefined)
     }
@@ -240,7 +266,7 @@ export class AddressBook {
   #isNamed(id: NodeId, except?: GroupId): boolean {
     for (const replica of this.#context.replicas.values())
       if (replica.group !== except && isMember(replica.consensus().membership, id)) return true
-    return false
+    return this.#context.storeHosts().includes(id)
   }
 
   #encode(adding?: NodeId): Uint8Array {

@@ -14,6 +14,7 @@ import { lacksService } from '../rpc/calls.ts'
 import { isTransient, retry } from '../time/retry.ts'
 import { ignore, timeoutOf, within } from '../time/waiting.ts'
 import type { AddressBook, AddressContext, MemberReplica } from './address-book.ts'
+import { algorithmRefusal, requiredAlgorithms } from './algorithms.ts'
 import { checkRemoval } from './removal-check.ts'
 
 const SERVICE = 'quorate-members'
@@ -38,6 +39,8 @@ interface Check {
   readonly members: readonly NodeId[]
   /** The version of the membership. Release 0.4.0 omits it. */
   readonly version?: number
+  /** The group's `requiredAlgorithms`. Release 0.5.0 ignores them. */
+  readonly algorithms?: readonly string[] | undefined
 }
 
 /** To another member, since a host cannot dial itself. */
@@ -73,10 +76,7 @@ export class MemberChanges {
     options: CallOptions,
   ): Promise<void> {
     checkCall('addMember', id, options)
-    if (typeof address !== 'string' || address.length > ADDRESS_LENGTH_MAX) {
-      const message = `the address of host ${id} must be a string of at most ${ADDRESS_LENGTH_MAX} characters, such as "ws://10.0.0.4:7001"`
-      throw new QuorateError('INVALID_ARGUMENT', message)
-    }
+    checkAddress(id, address)
     const { clock, transport } = this.#context
     const deadline = clock.now() + timeoutOf(options)
     const before = this.#book.get(id)
@@ -85,7 +85,7 @@ export class MemberChanges {
         clock,
         `adding host ${id}`,
         options,
-        (left) => this.#introduce(replica, id, address, left),
+        (left) => this.#prepare(replica, id, address, left),
         replica,
       )
     } catch (error) {
@@ -94,7 +94,7 @@ export class MemberChanges {
       if (before !== undefined && transport.probePeer === undefined)
         await this.#book.set(id, before).catch(ignore)
       else if (before === undefined && !isMember(replica.consensus().membership, id))
-        await this.#book.retire(id, replica.group).catch(ignore)
+        await this.retireAddress(replica, id)
       throw error
     }
     const timeoutMs = Math.max(1, Math.ceil(deadline - clock.now()))
@@ -105,7 +105,7 @@ export class MemberChanges {
     checkCall('removeMember', id, options)
     const wasMember = await this.#change(replica, 'remove', id, options)
     // The member is removed even if its address stays stored.
-    await this.#book.retire(id, replica.group).catch(ignore)
+    await this.retireAddress(replica, id)
     return wasMember
   }
 
@@ -137,18 +137,54 @@ export class MemberChanges {
     throw new QuorateError('UNAVAILABLE', message)
   }
 
-  async #introduce(
-    replica: Replica,
+  /** Returns a function that gives a share of the time that a call has left. */
+  #budgetOf(options: CallOptions): (share?: number) => CallOptions {
+    const { clock } = this.#context
+    const deadline = clock.now() + timeoutOf(options)
+    return (share = 1) => ({
+      ...options,
+      timeoutMs: Math.max(1, Math.ceil(share * (deadline - clock.now()))),
+    })
+  }
+
+  /** Introduces a host, and checks that it can become a member. */
+  async #prepare(
+    replica: MemberReplica,
     id: NodeId,
     address: string,
     options: CallOptions,
   ): Promise<void> {
-    const { clock, peers } = this.#context
-    const deadline = clock.now() + timeoutOf(options)
-    const left = (share: number = 1): CallOptions => ({
-      ...options,
-      timeoutMs: Math.max(1, Math.ceil(share * (deadline - clock.now()))),
-    })
+    const left = this.#budgetOf(options)
+    const membership = await this.introduce(replica, id, address, options)
+    if (id === this.#context.id || membership.voters.includes(id)) return
+    const { group } = replica
+    const [members, algorithms] = [membersOf(membership), requiredAlgorithms(replica)]
+    const { version } = membership
+    await this.#ask(id, { type: 'check', group, members, version, algorithms }, left())
+  }
+
+  /** Stores the address that `setPeer` was given for a host, if there is one, here and on the members that respond. */
+  async keepAddress(replica: Replica, id: NodeId, options: CallOptions): Promise<void> {
+    if (!(await this.#book.keepGiven(id))) return
+    const members = membersOf(replica.consensus().membership)
+    const connected = members.filter((member) => this.#context.peers.has(member))
+    await Promise.all(connected.map((member) => this.#book.exchange(member, options).catch(ignore)))
+  }
+
+  /** Gives up the stored address of a host that has left, unless another group still has that host. */
+  retireAddress(replica: Replica, id: NodeId): Promise<void> {
+    return this.#book.retire(id, replica.group).catch(ignore)
+  }
+
+  /** Makes one attempt to store an address on a majority of the voters, and to reach the host. Resolves with the members. */
+  async introduce(
+    replica: Replica,
+    id: NodeId,
+    address: string,
+    options: CallOptions,
+  ): Promise<Membership> {
+    const { peers } = this.#context
+    const left = this.#budgetOf(options)
     await replica.readBarrier('quorum', options)
     const { membership } = replica.consensus()
     const members = membersOf(membership)
@@ -166,14 +202,13 @@ export class MemberChanges {
     // The exchange may have brought a later entry for the host. The next attempt supersedes it.
     if (2 * stored.length <= membership.voters.length || this.#book.get(id) !== address)
       throw new QuorateError('UNAVAILABLE', 'no majority of the voters has stored the address')
-    if (id === this.#context.id || membership.voters.includes(id)) return
+    if (id === this.#context.id || membership.voters.includes(id)) return membership
     if (!peers.has(id)) {
       const message = `host ${id} is not reachable at its address; start it first, with ${members.join(', ')} among its peers`
       throw new QuorateError('UNAVAILABLE', message)
     }
     await this.#book.exchange(id, left()).catch((error: unknown) => rethrow(id, error))
-    const { version } = membership
-    await this.#ask(id, { type: 'check', group: replica.group, members, version }, left())
+    return membership
   }
 
   /** Resolves with the hosts that now have this host's addresses. */
@@ -252,6 +287,8 @@ export class MemberChanges {
     if (request.type === 'membership')
       return { ...membership, isJoining } satisfies MembershipReport
     if (request.type !== 'check') return this.#changeAtLeader(replica, request)
+    const refusal = algorithmRefusal(replica, request.algorithms)
+    if (refusal !== undefined) throw refusal
     if (role === 'leader' && !membership.voters.some((voter) => request.members.includes(voter))) {
       const message = `host ${id} has started a group "${request.group}" of its own; drop that replica, and start it with voters: undefined`
       throw new QuorateError('INVALID_MEMBERSHIP', message)
@@ -307,6 +344,13 @@ function checkCall(name: string, id: NodeId, options: CallOptions): void {
   rejectUnknownOptions(options, ['timeoutMs', 'signal'], name)
   checkTimeout(options.timeoutMs)
   checkSignal(options.signal)
+}
+
+/** @throws QuorateError `INVALID_ARGUMENT` */
+export function checkAddress(id: NodeId, address: unknown): void {
+  if (typeof address === 'string' && address.length <= ADDRESS_LENGTH_MAX) return
+  const message = `the address of host ${id} must be a string of at most ${ADDRESS_LENGTH_MAX} characters, such as "ws://10.0.0.4:7001"`
+  throw new QuorateError('INVALID_ARGUMENT', message)
 }
 
 function rethrow(host: NodeId, error: unknown): never {

@@ -12,6 +12,7 @@ import type {
   Limits,
   Logger,
   LogStorage,
+  Membership,
   NodeId,
   QuorateError,
   Random,
@@ -100,7 +101,7 @@ export interface ReplicaContext {
   /** Those of a group's voters that this host has no address of. Stores manage the addresses for their own groups. */
   missingAddresses(group: GroupId, voters: readonly NodeId[]): readonly NodeId[]
   /** The members of a replica have changed. */
-  onMembers(replica: HostedReplica): void
+  onMembers(replica: HostedReplica, previous: Membership): void
   /** Whether there is a connection to a host. */
   reachable(peer: NodeId): boolean
   /** The connected hosts. */
@@ -166,6 +167,8 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   begin(): void
   /** Describes a second group of the same name, which a peer has reported to this sole voter. */
   conflict: string | undefined
+  /** Whether it is the sole initial voter of a group without a guard, and has never changed the members. */
+  readonly isAlone: boolean
   /** Whether a peer's messages must belong to another group of the same name. */
   isSeparateFrom(peer: NodeId): boolean
   /** For a replica that began empty: resolves once what it has written is durable, and rejects if the disk refuses. */

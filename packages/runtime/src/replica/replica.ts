@@ -186,9 +186,13 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
    * second log, whose indexes and epochs the real leader would mistake for its own.
    */
   isSeparateFrom(peer: NodeId): boolean {
-    const { version, voters, learners } = this.#membership
+    return this.isAlone && !this.#membership.learners.includes(peer)
+  }
+
+  get isAlone(): boolean {
+    const { version, voters } = this.#membership
     if (voters.length > 1 || version > 1 || voters[0] !== this.id || this.#isGuarded) return false
-    return !this.#isGrowing && !learners.includes(peer) && this.consensus().isJoining !== true
+    return !this.#isGrowing && this.consensus().isJoining !== true
   }
 
   async firstWrites(): Promise<void> {
@@ -836,8 +840,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       meters.leading.add(role === 'leader' ? 1 : -1)
     }
     // A later leader may replace a membership that is not committed by another of the same version.
-    const reshaped =
-      this.#membership.version !== membership.version || !sameMembers(this.#membership, membership)
+    const previous = this.#membership
+    const reshaped = previous.version !== membership.version || !sameMembers(previous, membership)
     this.#role = role
     this.#leader = leader
     this.#epoch = epoch
@@ -849,7 +853,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       logger.debug({ group: this.group, role, leader, epoch }, 'leadership changed')
       this.#events?.emit('leadership', { role, leader, epoch })
     }
-    if (reshaped) this.#context.onMembers(this)
+    if (reshaped) this.#context.onMembers(this, previous)
     if (reshaped) this.#events?.emit('membership', membership)
   }
 

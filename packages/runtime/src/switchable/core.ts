@@ -82,6 +82,7 @@ export class SwitchableCore implements ConsensusCore {
       this.r,
     )
     status.algorithm = this.r.latest.algorithm
+    if (this.r.latest.number > 0) status.hasChangedAlgorithm = true
     status.algorithmChange = changeOf(this.r, status)
     return status
   }

@@ -1,4 +1,5 @@
-// `replicate` with unchanged options keeps every acknowledged write through crashes, partitions and wiped disks.
+// `replicate` with unchanged options keeps every acknowledged write through crashes, partitions, wiped disks and changes
+// of members.
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { describe, expect, onTestFailed, test } from 'vitest'
@@ -7,7 +8,7 @@ import { Schedule } from './schedule.ts'
 
 describe.each([raft(), paxos()])('$name', (consensus) => {
   test.each(seedsOf('REPLICATE_SEEDS', 200))(
-    'after healing, every host writes, and reads each acknowledged write once (SOAK_SEED=%i)',
+    'after healing, every member writes, and reads each acknowledged write once (SOAK_SEED=%i)',
     async (seed) => {
       const schedule = new Schedule(consensus, seed)
       onTestFailed(() => console.error(schedule.steps.join('\n')))

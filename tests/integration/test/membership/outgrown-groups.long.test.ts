@@ -1,0 +1,229 @@
+// A host with an empty disk never starts a second group after its group has changed its members or algorithm (ADR 103).
+import type { ConsensusFactory } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { createHost, replicate, switchable } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import { webSockets } from '@quorate/transport-ws'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { ManualHosts, VOTERS, counter } from '../support/manual-hosts.ts'
+
+const ALL: readonly string[] = [...VOTERS, 'd', 'e']
+
+let world: ManualHosts
+const add = (id: string) => world.run(world.counters[id]!.add(1))
+const pending = (id: string) => world.hosts[id]!.health().pendingGroups?.[0]
+const addMember = (via: string, id: string) =>
+  world.run(world.counters[via]!.addMember(id, `memory:${id}`))
+const removeMember = (via: string, id: string) => world.run(world.counters[via]!.removeMember(id))
+
+async function open(id: string, voters: readonly string[] | undefined): Promise<void> {
+  const options = { group: 'g', consensus: world.consensus, voters, ...counter }
+  world.counters[id] = await world.run(replicate(world.hosts[id]!, options))
+}
+
+/** Starts hosts that all list each other as peers. */
+async function start(ids: readonly string[], voters?: readonly string[]): Promise<void> {
+  for (const id of ids) await world.host(id, ALL)
+  for (const id of ids) await open(id, voters)
+}
+
+async function restartEmpty(ids: readonly string[], voters?: readonly string[]): Promise<void> {
+  await world.stop(ids)
+  world.wipe(ids)
+  await start(ids, voters)
+}
+
+describe.each([raft(), paxos()])('$name', (consensus) => {
+  afterEach(() => world.stop(Object.keys(world.hosts)))
+
+  describe('a group that has grown from host a to three hosts', () => {
+    beforeEach(async () => {
+      world = new ManualHosts(consensus)
+      await start(['a'], ['a'])
+      await add('a')
+      await start(['b', 'c'])
+      for (const id of ['b', 'c']) await addMember('a', id)
+    })
+
+    test('a removed initial voter that restarts empty names a peer and waits for addMember', async () => {
+      await removeMember('b', 'a')
+      await restartEmpty(['a'], ['a'])
+      await expect(add('a')).rejects.toThrow(/not a member.*according to host [bc].*addMember\('a'/)
+      await addMember('b', 'a')
+      expect(await add('a')).toBe(2)
+    })
+
+    test('a host that was added after the removal reports it, also after a restart', async () => {
+      await removeMember('b', 'a')
+      await world.run(world.counters[await world.leader()]!.replica.takeSnapshot())
+      await start(['d'])
+      await addMember('b', 'd')
+      await world.stop(['a', 'b', 'c', 'd'])
+      await start(['d'])
+      await restartEmpty(['a'], ['a'])
+      await expect(add('a')).rejects.toThrow('according to host d')
+      expect(world.hosts['d']!.stored?.()).not.toContain('quorate-members-host')
+    })
+
+    test('a wiped initial voter joins although its peers open their replicas late', async () => {
+      await world.stop(VOTERS)
+      for (const id of ['b', 'c']) await world.host(id, ALL)
+      await restartEmpty(['a'], ['a'])
+      await expect(add('a')).rejects.toThrow(/host [bc] knows that group/)
+      for (const id of ['b', 'c']) await open(id, undefined)
+      expect(await add('a')).toBe(2)
+    })
+
+    test('a wiped member joins although the only initial voter in its options has left', async () => {
+      await removeMember('b', 'a')
+      await start(['d'], ['a'])
+      await addMember('b', 'd')
+      await world.stop(['a'])
+      await restartEmpty(['d'], ['a'])
+      expect(await add('d')).toBe(2)
+    })
+
+    test.each([0, 3_000])(
+      'a second group stops once it connects to a peer that opens the real group after %i ms',
+      async (delayMs) => {
+        await removeMember('b', 'a')
+        await world.stop(VOTERS)
+        await restartEmpty(['a'], ['a'])
+        expect(await add('a')).toBe(1)
+        await world.host('b', ALL)
+        await world.clock.advance(delayMs)
+        await open('b', undefined)
+        await world.until(() => world.hosts['a']!.health().status === 'failed')
+        await expect(add('a')).rejects.toThrow('host b has a separate group')
+      },
+    )
+
+    test('a group that all hosts have dropped is new', async () => {
+      await removeMember('b', 'a')
+      for (const id of VOTERS) await world.run(world.hosts[id]!.dropReplica('g'))
+      for (const id of ['b', 'c']) await open(id, undefined)
+      await open('a', ['a'])
+      expect(await add('a')).toBe(1)
+    })
+
+    test.each(['running', 'closed'])(
+      'other hosts create a separate group of the same name while it is %s',
+      async (state) => {
+        await removeMember('b', 'a')
+        if (state === 'closed')
+          for (const id of VOTERS) await world.run(world.counters[id]!.close())
+        await start(['d', 'e'], ['d', 'e'])
+        expect(await add('d')).toBe(1)
+      },
+    )
+  })
+
+  test('each connected host runs its own group of one name, beside a closed one', async () => {
+    world = new ManualHosts(consensus)
+    for (const id of VOTERS) {
+      await start([id], [id])
+      expect(await add(id)).toBe(1)
+      if (id === 'a') await world.run(world.counters[id]!.close())
+    }
+    expect(VOTERS.map((id) => world.hosts[id]!.health().status)).toEqual(['ok', 'ok', 'ok'])
+  })
+
+  test('empty initial voters learn of their group from one that has heard of it', async () => {
+    world = new ManualHosts(consensus)
+    await start(VOTERS, VOTERS)
+    await start(['d', 'e'])
+    for (const id of ['d', 'e']) await addMember('c', id)
+    for (const id of VOTERS) await removeMember('d', id)
+    await world.stop(VOTERS)
+    await restartEmpty(['c'], VOTERS)
+    await world.until(() => pending('c')?.state === 'not-member')
+    await world.stop(['c', 'd', 'e'])
+    await start(['c'], VOTERS)
+    await restartEmpty(['a', 'b'], VOTERS)
+    await expect(add('a')).rejects.toThrow(/host [bc]\b.*addMember\('a'/)
+  })
+
+  test('a voter that has taken part is not advised to use isNew', async () => {
+    world = new ManualHosts(consensus)
+    await start(VOTERS, VOTERS)
+    await world.elect('a')
+    await add('c')
+    await world.stop(['b'])
+    await restartEmpty(['c'], VOTERS)
+    for (const id of ['a', 'c']) {
+      const failure = await add(id).catch((error: Error) => error.message)
+      expect(failure).toContain('did not finish')
+      expect(failure).not.toContain('isNew')
+    }
+  })
+})
+
+describe('a group that has changed its algorithm', () => {
+  async function changed(...algorithms: readonly string[]): Promise<void> {
+    world = new ManualHosts(switchable(raft(), paxos()))
+    onTestFinished(() => world.stop(Object.keys(world.hosts)))
+    await start(VOTERS, VOTERS)
+    for (const name of algorithms) await world.run(world.counters['a']!.changeConsensus(name))
+  }
+
+  test.each<[string[], ConsensusFactory, readonly string[] | undefined, string]>([
+    [['paxos'], raft(), VOTERS, 'switchable(raft(), paxos())'],
+    [['paxos'], raft(), undefined, 'switchable(raft(), paxos())'],
+    [['paxos'], switchable(paxos(), raft()), VOTERS, 'switchable(raft(), paxos())'],
+    [['paxos', 'raft'], raft(), VOTERS, 'switchable(raft(), …)'],
+  ])('to %j refuses an empty host that cannot follow (%#)', async (names, own, voters, remedy) => {
+    await changed(...names)
+    const { consensus } = world
+    world.consensus = own
+    await restartEmpty(['c'], voters)
+    await expect(world.run(world.hosts['c']!.ready())).rejects.toMatchObject({
+      code: 'NOT_SUPPORTED',
+      message: expect.stringContaining(remedy),
+    })
+    world.consensus = consensus
+    await world.stop(['c'])
+    await start(['c'], voters)
+    expect(await add('c')).toBe(1)
+  })
+
+  test('does not add a host without switchable', async () => {
+    await changed('paxos')
+    world.consensus = raft()
+    await start(['d'])
+    await expect(addMember('a', 'd')).rejects.toThrow('switchable(raft(), paxos())')
+  })
+
+  test('never, although it could, accepts an empty host without switchable', async () => {
+    await changed()
+    await add('a')
+    world.consensus = raft()
+    await restartEmpty(['c'], VOTERS)
+    expect(await add('c')).toBe(2)
+  })
+})
+
+test.each([VOTERS, undefined].map((voters) => ({ voters })))(
+  'a wiped member with the voters $voters accepts the dials of a member that it does not list',
+  async ({ voters }) => {
+    const run = async (id: string, initial?: readonly string[]) => {
+      const transport = webSockets({ listen: 0, secret: 'the secret of this test cluster 1' })
+      const host = await createHost({ id, storage: memoryStorage(), transport })
+      onTestFinished(() => host.close({ signal: AbortSignal.abort() }))
+      const options = { group: 'g', consensus: raft(), voters: initial, ...counter }
+      const group = await replicate(host, options)
+      return { host, group, address: `ws://127.0.0.1:${transport.port}` }
+    }
+    const [d, e, c] = [await run('d', ['d']), await run('e'), await run('c')]
+    for (const { host, address } of [e, c]) {
+      host.setPeer('d', d.address)
+      await d.group.addMember(host.id, address, { timeoutMs: 20_000 })
+    }
+    await c.group.add(1)
+    await c.host.close()
+    const wiped = await run('c', voters)
+    for (const { host } of [d, e]) host.setPeer('c', wiped.address)
+    await wiped.host.ready({ timeoutMs: 20_000 })
+    expect(await wiped.group.add(1)).toBe(2)
+  },
+)
