@@ -209,3 +209,4 @@ export { parseRecordRequest, recordActionOf } from './store/records/record-reque
 export { issuePath, validateSync } from './standard-schema.ts'
 export type { Validation } from './standard-schema.ts'
 export { isTokenRequest } from './store/remote/token-frames.ts'
+export { keepsOwnAddresses } from './reconcile/host-addresses.ts'

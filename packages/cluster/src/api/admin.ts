@@ -16,6 +16,18 @@ export interface OrderOptions extends CallOptions {
   readonly operation?: string | undefined
 }
 
+/** Options of {@link HostAdmin.join}. */
+export interface JoinOptions extends OrderOptions {
+  /**
+   * The address at which the other hosts reach the host, such as `ws://10.0.0.4:7001`.
+   *
+   * The host must be running. For a host of the cluster, the call changes its address.
+   *
+   * @defaultValue The address that the hosts were given with `setPeer` or in their `peers`.
+   */
+  readonly address?: string | undefined
+}
+
 /** Admin commands for hosts and replication, which apply to all shard sets. */
 export interface HostAdmin {
   /**
@@ -30,13 +42,20 @@ export interface HostAdmin {
   /**
    * Adds a host to the cluster, or lets a cordoned or drained host receive replicas again.
    *
+   * First start the new host with the cluster's options, and with the initial members as its peers.
+   * Then make the call on any one host. All hosts store the address, so they restart with unchanged
+   * options.
+   *
+   * @throws `TIMEOUT` if the host does not respond at `address`. The host is not added.
+   * @throws `NOT_SUPPORTED` if `address` is given while the leader of the shard map runs an earlier
+   *   release.
+   *
    * @example
    * ```ts
-   * host.setPeer('d', 'ws://10.0.0.4:7001') // on every host
-   * await cluster.admin.join('d') // on any one host
+   * await cluster.admin.join('d', { address: 'ws://10.0.0.4:7001' })
    * ```
    */
-  join(host: NodeId, options?: OrderOptions): Promise<void>
+  join(host: NodeId, options?: JoinOptions): Promise<void>
   /**
    * Keeps new replicas off a host.
    *

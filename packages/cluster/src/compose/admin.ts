@@ -1,7 +1,8 @@
 // Sends the commands of operators to the leader of the shard map, from a host or from a client.
 import { QuorateError, checkId, decodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Random } from '@quorate/core'
-import type { ClusterAdmin, OrderOptions } from '../api/admin.ts'
+import { checkAddress } from '@quorate/runtime/internal'
+import type { ClusterAdmin, JoinOptions, OrderOptions } from '../api/admin.ts'
 import type { Verification, VerifyOptions, VerifyResult } from '../api/status.ts'
 import { decodeShardMap } from '../map/map-machine.ts'
 import { encodeRequest } from '../protocol/admin.ts'
@@ -50,7 +51,12 @@ export class PlacementAdmin implements ClusterAdmin {
     return decodeShardMap(await this.#sender.ask({ op: 'placement' }, options))
   }
 
-  join(id: NodeId, options?: OrderOptions): Promise<void> {
+  async join(id: NodeId, { address, ...options }: JoinOptions = {}): Promise<void> {
+    if (address !== undefined) {
+      checkAddress(checkId(id, "a host's id"), address)
+      const request = { op: 'set-address', host: id, address } as const
+      await this.#sender.askNewer(request, options, 'cannot store the address of a joining host')
+    }
     const { self } = this.#context
     const zone = self?.id === id ? self.zone : undefined
     return this.#sender.change({ type: 'host', id, state: 'active', zone }, options)

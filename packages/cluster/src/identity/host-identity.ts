@@ -2,6 +2,8 @@
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, GroupId, NodeId, Replica, Timer } from '@quorate/core'
 import type { GuardHandle } from '@quorate/runtime'
+import { hostsInUse } from '../map/shards.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '@quorate/runtime/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { adoptsPeer, decideStart, hasOtherInitialMap, relationOf, sharesHistory } from './decide.ts'
@@ -102,6 +104,7 @@ export interface IdentityContext extends Pick<
   readonly sets: {
     owns(group: string): boolean
     hasCaughtUp(host: NodeId): boolean
+    readonly placement?: ShardMap
     readonly open: { readonly size: number }
   }
   /** The option `bootstrapDelayMs`. */
@@ -183,6 +186,7 @@ export class HostIdentity implements KvIdentity {
       onUnknownPeer: (peer, cluster) => this.#onUnknownPeer(peer, cluster),
       onUnlisted: (peer) => void this.#unlistedBy.add(peer),
       observe: (...replica) => this.#history.observe(...replica),
+      hosts: () => (context.sets.placement ? hostsInUse(context.sets.placement) : []),
       obstacle: () => this.#obstacle,
       failure: () => this.#storageFailure,
     })

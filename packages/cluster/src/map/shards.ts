@@ -107,6 +107,14 @@ export function holdersOf({ voters, move }: ShardPlacement): readonly NodeId[] {
   return move === undefined ? voters : [...new Set([...voters, ...move.to])]
 }
 
+/** The hosts that have replicas, or may receive some. */
+export const hostsInUse: (map: ShardMap) => readonly NodeId[] = memoized((map: ShardMap) => {
+  const states = Object.entries(map.hosts)
+  const active = states.flatMap(([id, state]) => (state === 'active' ? id : []))
+  if (active.length === states.length) return active
+  return [...new Set([...active, ...allShards(map).flatMap(([, held]) => holdersOf(held))])]
+})
+
 /** What the map records of a kind on a host. */
 export function registrationOf(
   { kinds }: ShardMap,

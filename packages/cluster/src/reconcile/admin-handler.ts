@@ -22,6 +22,7 @@ import { hostsForResizing } from '../map/map-group.ts'
 import { checkJoiningHost, consensusObjection, proposeConsensus } from './consensus-requests.ts'
 import type { ReconcilerContext, ReconcilerHooks } from './context.ts'
 import { notLeader } from './group-leader.ts'
+import { keepAddress, retireAddress, storeAddress } from './host-addresses.ts'
 import type { LocalReplicas } from './local-replicas.ts'
 import type { MapFollower } from './map-follower.ts'
 import { briefAnswer } from './map-reader.ts'
@@ -76,7 +77,19 @@ export class AdminHandler {
         const known = request.operation && this.#context.map()?.machine.outcome(request.operation)
         if (known) return encodeAnswerJson(known)
         await this.#checkChange(request.command, timeoutMs)
-        return hooks.propose(request, timeoutMs)
+        const result = await hooks.propose(request, timeoutMs)
+        const { command } = request
+        const map = this.#context.map()
+        const hasLeft = command.type === 'host' && command.state === 'gone'
+        if (hasLeft && map !== undefined) await retireAddress(map.replica, command.id)
+        return result
+      }
+      case 'set-address': {
+        const { replica } = mapReplica.require()
+        const { role, leader } = replica.consensus()
+        if (role !== 'leader') throw notLeader(replica.id, 'the shard map', leader)
+        // The caller must get the reason of a failure before its own attempt ends.
+        return encodeAnswerJson(await storeAddress(replica, request, Math.ceil(timeoutMs * 0.75)))
       }
       case 'set-replicas':
         return this.#setReplicas(request.replicas, request.operation, timeoutMs)
@@ -154,8 +167,11 @@ export class AdminHandler {
         `only the leader of the shard map proposes "${command.type}"`,
       )
     }
-    if (command.type === 'host' && command.state === 'active')
-      return checkJoiningHost(this.#context, this.#parts.follower.placement, command.id, timeoutMs)
+    if (command.type === 'host' && command.state === 'active') {
+      await checkJoiningHost(this.#context, this.#parts.follower.placement, command.id, timeoutMs)
+      const { replica } = this.#parts.mapReplica.require()
+      return keepAddress(this.#context.store.host, replica, command.id, Math.ceil(timeoutMs / 4))
+    }
     if (command.type !== 'host' || command.state !== 'gone') return
     const { store } = this.#context
     const { hosts } = this.#parts.mapReplica.require().machine.placement

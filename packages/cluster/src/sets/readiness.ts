@@ -96,7 +96,11 @@ export class ReadinessRule {
   /** The problems of the host, and of the replicas that it runs. */
   *#unavailable(): Generator<Obstacle> {
     const { host } = this.#store
-    const { reasons, progress } = host.health()
+    const { reasons, progress, missingAddresses } = host.health()
+    if (missingAddresses !== undefined) {
+      const message = `this host has no address of ${missingAddresses.join(', ')}: call admin.join with the option address`
+      yield { code: 'JOINING', group: `${this.#store.name}-map`, message }
+    }
     if (progress?.verdict === 'stalled')
       yield { code: 'STALLED', group: progress.group, message: progress.reason }
     for (const replica of host.replicas()) {

@@ -101,6 +101,7 @@ export const ADMINISTRATION: Readonly<
   outcome: 'admin',
   'set-replicas': 'admin',
   'set-consensus': 'admin',
+  'set-address': 'admin',
   transfer: 'admin',
   capture: 'admin',
   captured: 'admin',
@@ -290,6 +291,8 @@ export function demandOfAdmin(request: AdminRequest): Demand {
           isChange: true,
         }
       }
+      if (op === 'set-address')
+        return { operation: 'placement-address', needs: ALL, isNoted: true, subject: request.host }
       if (op === 'verify' || op === 'forget')
         return { operation: op, needs: ALL, isNoted: true, subject: request.name }
       if (op === 'section-open') {

@@ -233,6 +233,7 @@ describe('a request', () => {
       'root',
       'placement-consensus paxos',
     ],
+    [{ op: 'set-address', host: 'd', address: 'ws://d:7001' }, 'root', 'placement-address d'],
     [{ op: 'transfer', shard: 3, to: 'b' }, 'root', 'transfer 3'],
     [{ op: 'change', command: { type: 'merge', shard: 3, epoch: 1 } }, 'root', 'placement-merge 3'],
     [

@@ -1,5 +1,6 @@
 // The members of the cluster, on one host: admits new ones, reports them to the other hosts, and
 // passes their addresses to the transport.
+import { keepsOwnAddresses } from '@quorate/cluster/internal'
 import type { NodeId, Timer } from '@quorate/core'
 import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { KvAdmin } from '@quorate/kv'
@@ -122,6 +123,7 @@ class Directory implements HostDirectory {
     this.#plan = context.file.plan
     this.#hosts = context.file.hosts
     const { host } = context
+    keepsOwnAddresses(host)
     this.#topicHosts = new Set(context.file.topicHosts)
     this.#stopGuarding = guardLeave(host, (id) => this.#leaveObjection(id))
     host.serve(SERVICE, (request, { from }) => {
