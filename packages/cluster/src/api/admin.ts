@@ -23,7 +23,7 @@ export interface JoinOptions extends OrderOptions {
    *
    * The host must be running. For a host of the cluster, the call changes its address.
    *
-   * @defaultValue The address that the hosts were given with `setPeer` or in their `peers`.
+   * @defaultValue The address that every host was given with `setPeer`. Addresses in `peers` are not stored.
    */
   readonly address?: string | undefined
 }

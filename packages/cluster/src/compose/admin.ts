@@ -15,6 +15,8 @@ import type { AskLeader } from '../reconcile/map-reader.ts'
 import type { LeaderRouter } from '../routing/peer-channel.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
 
+const RETIRE_TIMEOUT_MS = 2_000
+
 /** What administration works with. */
 export interface PlacementAdminContext {
   readonly router: LeaderRouter
@@ -52,14 +54,22 @@ export class PlacementAdmin implements ClusterAdmin {
   }
 
   async join(id: NodeId, { address, ...options }: JoinOptions = {}): Promise<void> {
-    if (address !== undefined) {
-      checkAddress(checkId(id, "a host's id"), address)
-      const request = { op: 'set-address', host: id, address } as const
-      await this.#sender.askNewer(request, options, 'cannot store the address of a joining host')
-    }
     const { self } = this.#context
     const zone = self?.id === id ? self.zone : undefined
-    return this.#sender.change({ type: 'host', id, state: 'active', zone }, options)
+    const command = { type: 'host', id, state: 'active', zone } as const
+    if (address === undefined) return this.#sender.change(command, options)
+    checkAddress(checkId(id, "a host's id"), address)
+    const request = { op: 'set-address', host: id } as const
+    try {
+      const lack = 'cannot store the address of a joining host'
+      await this.#sender.askNewer({ ...request, address }, options, lack)
+      await this.#sender.change(command, options)
+    } catch (error) {
+      // Otherwise all hosts would keep dialing and accepting a host that is no member.
+      if (!isQuorateError(error, 'OUTCOME_UNKNOWN'))
+        this.#sender.ask(request, { timeoutMs: RETIRE_TIMEOUT_MS }).catch(() => {})
+      throw error
+    }
   }
 
   cordon(id: NodeId, options?: OrderOptions): Promise<void> {

@@ -111,8 +111,8 @@ export function holdersOf({ voters, move }: ShardPlacement): readonly NodeId[] {
 export const hostsInUse: (map: ShardMap) => readonly NodeId[] = memoized((map: ShardMap) => {
   const states = Object.entries(map.hosts)
   const active = states.flatMap(([id, state]) => (state === 'active' ? id : []))
-  if (active.length === states.length) return active
-  return [...new Set([...active, ...allShards(map).flatMap(([, held]) => holdersOf(held))])]
+  const holders = allShards(map).flatMap(([, held]) => holdersOf(held))
+  return [...new Set([...active, ...(map.map?.hosts ?? []), ...holders])]
 })
 
 /** What the map records of a kind on a host. */

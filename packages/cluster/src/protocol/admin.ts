@@ -27,8 +27,8 @@ export type PlacementRequest<Change = PlacementChange> =
   | { readonly op: 'set-replicas'; readonly replicas: number; readonly operation: string }
   | { readonly op: 'set-consensus'; readonly algorithm: string; readonly operation: string }
   | { readonly op: 'set-zone'; readonly host: NodeId; readonly zone: string }
-  /** Releases up to 0.5.0 refuse the request. */
-  | { readonly op: 'set-address'; readonly host: NodeId; readonly address: string }
+  /** Without `address`, it retires that of a host that is not in the map. Releases up to 0.5.0 refuse the request. */
+  | { readonly op: 'set-address'; readonly host: NodeId; readonly address?: string | undefined }
   | { readonly op: 'outcome'; readonly operation: string }
   /** The {@link ShardWeights} that it balances by, or `null`. Release 0.2.0 refuses the request. */
   | { readonly op: 'weights' }
@@ -218,7 +218,7 @@ export function decodeRequest(
     (op === 'set-consensus' && isAlgorithmName(value['algorithm']) && isId(operation)) ||
     (op === 'consensus-check' && isAlgorithmName(value['algorithm'])) ||
     (op === 'set-zone' && isId(value['host']) && isZone(value['zone'])) ||
-    (op === 'set-address' && isId(value['host']) && typeof value['address'] === 'string') ||
+    (op === 'set-address' && isId(value['host']) && typeof (value['address'] ?? '') === 'string') ||
     (op === 'leave-objections' && isId(value['host'])) ||
     (op === 'outcome' && isId(operation)) ||
     ((op === 'group' || op === 'prepare') && whole(shard)) ||

@@ -79,17 +79,22 @@ export class AdminHandler {
         await this.#checkChange(request.command, timeoutMs)
         const result = await hooks.propose(request, timeoutMs)
         const { command } = request
-        const map = this.#context.map()
-        const hasLeft = command.type === 'host' && command.state === 'gone'
-        if (hasLeft && map !== undefined) await retireAddress(map.replica, command.id)
+        if (command.type === 'host' && command.state === 'gone')
+          await retireAddress(this.#context.map(), command.id)
         return result
       }
       case 'set-address': {
         const { replica } = mapReplica.require()
         const { role, leader } = replica.consensus()
         if (role !== 'leader') throw notLeader(replica.id, 'the shard map', leader)
+        const { host, address } = request
+        if (address === undefined) {
+          await replica.readBarrier('quorum', { timeoutMs })
+          await retireAddress(this.#context.map(), host)
+        }
         // The caller must get the reason of a failure before its own attempt ends.
-        return encodeAnswerJson(await storeAddress(replica, request, Math.ceil(timeoutMs * 0.75)))
+        else await storeAddress(replica, host, address, Math.ceil(timeoutMs * 0.75))
+        return encodeAnswerJson(null)
       }
       case 'set-replicas':
         return this.#setReplicas(request.replicas, request.operation, timeoutMs)

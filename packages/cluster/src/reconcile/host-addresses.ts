@@ -6,6 +6,7 @@ import { sharedState } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import { checkAddress } from '@quorate/runtime/internal'
 import type { MemberChanges } from '@quorate/runtime/internal'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 const withOwnTable = sharedState('cluster/own-address-tables', () => new WeakSet<Host>())
 
@@ -17,7 +18,8 @@ export function keepsOwnAddresses(host: Host): void {
 /** Resolves once the host has responded at `address`, and a majority of the map's voters has stored that address. */
 export async function storeAddress(
   map: Replica,
-  { host, address }: { readonly host: NodeId; readonly address: string },
+  host: NodeId,
+  address: string,
   timeoutMs: number,
 ): Promise<void> {
   checkAddress(host, address)
@@ -39,9 +41,15 @@ export async function keepAddress(
   if (!withOwnTable.has(host)) await memberChangesOf(map)?.keepAddress(map, joining, { timeoutMs })
 }
 
-/** Gives up the stored address of a host that has left. */
-export async function retireAddress(map: Replica, left: NodeId): Promise<void> {
-  await memberChangesOf(map)?.retireAddress(map, left)
+/** Gives up the stored address of a host that has left, or has failed to join. */
+export async function retireAddress(
+  map:
+    | { readonly replica: Replica; readonly machine: { readonly placement: ShardMap } }
+    | undefined,
+  host: NodeId,
+): Promise<void> {
+  if (map === undefined || Object.hasOwn(map.machine.placement.hosts, host)) return
+  await memberChangesOf(map.replica)?.retireAddress(map.replica, host)
 }
 
 /** The replicas of a custom host have none. */

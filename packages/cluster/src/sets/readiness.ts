@@ -5,6 +5,7 @@ import type { HealthReason } from '@quorate/runtime'
 import type { Cluster } from '../api/cluster.ts'
 import { isAvailable, reachesQuorum } from '../hosts/availability.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
+import { hostsInUse } from '../map/shards.ts'
 import type { LocalSets } from './local-sets.ts'
 
 /** A full disk still serves reads. */
@@ -97,8 +98,9 @@ export class ReadinessRule {
   *#unavailable(): Generator<Obstacle> {
     const { host } = this.#store
     const { reasons, progress, missingAddresses } = host.health()
-    if (missingAddresses !== undefined) {
-      const message = `this host has no address of ${missingAddresses.join(', ')}: call admin.join with the option address`
+    const missing = missingAddresses?.filter((id) => hostsInUse(this.#sets.placement).includes(id))
+    if (missing !== undefined && missing.length > 0) {
+      const message = `this host has no address of ${missing.join(', ')}: call admin.join with the option address`
       yield { code: 'JOINING', group: `${this.#store.name}-map`, message }
     }
     if (progress?.verdict === 'stalled')

@@ -17,6 +17,7 @@ export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'
   readonly own: Incarnation
   /** The initial voters in the replica's options. */
   readonly voters: readonly NodeId[]
+  readonly learners: readonly NodeId[]
   readonly reports: readonly PeerReport[]
   /** The connected hosts that have not reported. */
   readonly silent: readonly NodeId[]
@@ -48,26 +49,29 @@ export type GroupDecision =
       /** Whether the group still has its initial members, and no host that was heard has ever had a message from this one. */
       readonly mayBeFirstStart: boolean
     }
-  | { readonly action: 'wait'; readonly awaited: string }
+  | {
+      readonly action: 'wait'
+      readonly awaited: string
+      /** The history of a changed group that a peer knows at first hand, for other empty hosts. */
+      readonly history?: readonly NodeId[] | undefined
+    }
 
 /** An empty replica may vote from the start only if nothing depends on a vote that its host has forgotten. */
 export function decideGroup(facts: GroupFacts): GroupDecision {
   const { own, voters } = facts
-  // A stored replica of unknown members may belong to any group.
-  const related = facts.reports.filter(
-    (report) =>
-      involves(report, [own.host, ...voters]) ||
-      (report.state === 'stored' && report.history === undefined),
+  const related = facts.reports.filter((report) =>
+    involves(report, [own.host, ...voters, ...facts.learners]),
   )
   const changed = related.filter((report) => showsOtherMembers(report, facts))
-  if (changed.length > 0) return join(facts, changed, false)
+  if (changed.length > 0) return decideChanged(facts, changed)
   const partner = related.find(
     (report) => !differs(report, facts) && hasCounted(report, own, 'run'),
   )
   if (partner !== undefined) return { action: 'bootstrap', counted: partner.counted ?? [] }
   const holders = related.filter(({ state }) => state === 'exists')
   if (holders.length > 0) return decideLate(facts, holders)
-  const closed = related.find(({ state }) => state === 'stored')
+  // Any other stored replica is probably of a separate group, but shows its members only once it is open.
+  const closed = (facts.isOverdue ? related : facts.reports).find(({ state }) => state === 'stored')
   if (closed !== undefined) return wait(`host ${closed.host} to open or drop its stored replica`)
   return decideNew(facts)
 }
@@ -76,6 +80,16 @@ export function decideGroup(facts: GroupFacts): GroupDecision {
 function showsOtherMembers(report: Report, facts: GroupFacts): boolean {
   const { state, history = [] } = report
   return history.length > 0 || ((state === 'exists' || state === 'begun') && differs(report, facts))
+}
+
+/** Joining is permanent, so it needs a running replica. A stored one may be about to be dropped. */
+function decideChanged(facts: GroupFacts, reports: readonly PeerReport[]): GroupDecision {
+  const running = reports.filter(({ state }) => state !== 'stored')
+  if (running.length > 0) return join(facts, running, false)
+  const firstHand = reports.find(({ isRelayed }) => isRelayed !== true)
+  const { host } = firstHand ?? (reports[0] as PeerReport)
+  const awaited = `a member to connect and open its replica, since host ${host} knows that group; if this host was removed, call addMember('${facts.own.host}', address) on a member`
+  return { action: 'wait', awaited, history: firstHand?.history }
 }
 
 /** The group exists. Followers exchange no messages, so only all other voters together know that this host never voted. */

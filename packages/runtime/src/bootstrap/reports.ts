@@ -26,11 +26,10 @@ export interface Report {
    */
   readonly state: 'empty' | 'lost' | 'begun' | 'exists' | 'stored' | 'legacy'
   readonly voters?: readonly NodeId[] | undefined
-  /**
-   * The present and former members of a group that has changed its members, and empty for any other group.
-   * Absent if the host cannot tell, as in release 0.5.0.
-   */
+  /** The present and former members of a group that has changed its members. Release 0.5.0 keeps none. */
   readonly history?: readonly NodeId[] | undefined
+  /** Whether `stored` only repeats the report of another host. It is not passed on again, or it would outlive that report. */
+  readonly isRelayed?: boolean | undefined
   /** The first and the current algorithm of a group that has changed its algorithm. */
   readonly algorithms?: readonly string[] | undefined
   /** Whether it is a candidate, which may hold a vote that the asking host has forgotten. */

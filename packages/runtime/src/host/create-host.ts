@@ -693,7 +693,7 @@ class RunningHost implements StartedHost {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
-    this.#starts.add(replica, options.members)
+    this.#starts.add(replica, options)
     this.#addresses.onMembers(replica)
     const onOpen = Reflect.get(options.stateMachine, ON_OPEN) as OpenHook | undefined
     onOpen?.(this, replica)

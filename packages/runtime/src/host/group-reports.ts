@@ -4,7 +4,6 @@ import type { GroupId, NodeId, Random } from '@quorate/core'
 import type { HostOptions } from '../api/host.ts'
 import { BOOTSTRAP_SERVICE, decodeGroups, encodeJson } from '../bootstrap/reports.ts'
 import type { Incarnation, Report } from '../bootstrap/reports.ts'
-import type { AddressBook } from '../members/address-book.ts'
 import { requiredAlgorithms } from '../members/algorithms.ts'
 import type { MemberHistory } from '../members/member-history.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
@@ -21,7 +20,6 @@ export interface ReportsContext {
   readonly calls: Pick<Calls, 'call' | 'serve'>
   readonly guards: Guards
   readonly history: MemberHistory
-  readonly addresses: AddressBook
   readonly replicas: ReadonlyMap<GroupId, HostedReplica>
 }
 
@@ -67,22 +65,20 @@ export class GroupReports {
   }
 
   #reportsFor(asker: NodeId, groups: readonly GroupId[]): readonly Report[] {
-    const { addresses, guards, history, replicas, options } = this.#context
+    const { guards, history, replicas, options } = this.#context
     const blank = guards.hasLostDisk || options.storage.mayLackGroups ? 'lost' : 'empty'
-    // Release 0.5.0 has added this host to some group, and kept no history.
-    const lacksHistory = history.isEmpty && addresses.get(options.id) !== undefined
     let stored: ReadonlySet<GroupId> | undefined
     return groups.map((group): Report => {
       const replica = replicas.get(group)
       if (replica?.status === 'open') {
         const core = replica.pendingCore
-        return core?.isWaiting
-          ? { state: blank, voters: core.initial.voters }
-          : reportOf(replica, asker, history.of(group))
+        if (core?.decision.action !== 'wait') return reportOf(replica, asker, history.of(group))
+        const heard = core.decision.history
+        if (heard !== undefined) return { state: 'stored', history: heard, isRelayed: true }
+        return { state: blank, voters: core.initial.voters }
       }
       stored ??= new Set(options.storage.groups().map(({ id }) => id))
-      if (!stored.has(group)) return { state: blank }
-      return { state: 'stored', history: lacksHistory ? undefined : history.of(group) }
+      return stored.has(group) ? { state: 'stored', history: history.of(group) } : { state: blank }
     })
   }
 }

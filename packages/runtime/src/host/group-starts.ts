@@ -1,12 +1,15 @@
 // Acts on what other hosts report about the groups that have no guard: starts the empty replicas, completes the member
 // histories, and detects a second group.
 import { QuorateError, membersOf } from '@quorate/core'
-import type { Membership, MembershipTarget, NodeId, Timer } from '@quorate/core'
+import type { Membership, NodeId, Timer } from '@quorate/core'
+import type { ReplicaOptions } from '../api/host.ts'
 import { decideGroup } from '../bootstrap/decide.ts'
 import type { PendingCore } from '../bootstrap/pending-core.ts'
 import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '../bootstrap/quorum.ts'
 import { BOOTSTRAP_SERVICE, involves } from '../bootstrap/reports.ts'
 import type { PeerReport } from '../bootstrap/reports.ts'
+import { SUPERVISED } from '../bootstrap/supervised.ts'
+import type { AddressBook } from '../members/address-book.ts'
 import { algorithmRefusal } from '../members/algorithms.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { GroupReports } from './group-reports.ts'
@@ -18,7 +21,9 @@ const ROUND_MS = 250
 /** A connected host that has not responded for so long counts as absent. A transport need not notice a frozen host. */
 const SILENCE_MAX_MS = 5_000
 
-type StartsContext = ReportsContext & RequestsContext
+interface StartsContext extends ReportsContext, RequestsContext {
+  readonly addresses: AddressBook
+}
 
 interface Waiting {
   readonly core: PendingCore
@@ -32,8 +37,10 @@ export class GroupStarts implements Asker {
   readonly reports: GroupReports
   readonly #context: StartsContext
   readonly #requests: ReportRequests
+  /** The replicas whose members no store or simulator manages. */
+  readonly #followed = new WeakSet<HostedReplica>()
   readonly #waiting = new Map<HostedReplica, Waiting>()
-  /** The sole voters that ask again, because a peer that may have their real group has not opened it yet. */
+  /** The sole voters that ask in the next round whether a peer has their real group. Thousands may open in a row. */
   readonly #inDoubt = new Set<HostedReplica>()
   /** For each peer, the rounds since it has connected or responded. A block of this host counts as one round. */
   readonly #silentRounds = new Map<NodeId, number>()
@@ -53,9 +60,13 @@ export class GroupStarts implements Asker {
     this.reports = new GroupReports(context)
   }
 
-  /** A replica has opened, with these initial members in its options. */
-  add(replica: HostedReplica, initial: MembershipTarget | undefined): void {
-    const core = replica.pendingCore
+  /** A replica has opened. */
+  add(replica: HostedReplica, options: ReplicaOptions): void {
+    const { pendingCore: core, group } = replica
+    const initial = options.members
+    const isGuarded = this.#context.guards.ownerOf(group) !== undefined
+    if (core === undefined && (isGuarded || SUPERVISED in options)) return
+    this.#followed.add(replica)
     if (core !== undefined) {
       const sinceMs = this.#context.clock.now()
       this.#waiting.set(replica, { core, sinceMs, reports: new Map() })
@@ -118,8 +129,7 @@ export class GroupStarts implements Asker {
 
   /** A replica with data of its initial members needs none, unless it is a sole voter. */
   needsReports(replica: HostedReplica): boolean {
-    const isGuarded = this.#context.guards.ownerOf(replica.group) !== undefined
-    if (this.#isClosed || isGuarded || replica.status !== 'open') return false
+    if (this.#isClosed || !this.#followed.has(replica) || replica.status !== 'open') return false
     if (replica.conflict !== undefined && replica.isAlone) return false
     return this.#isEmpty(replica) || replica.isAlone || replica.consensus().membership.version > 1
   }
@@ -131,7 +141,7 @@ export class GroupStarts implements Asker {
     if (this.#isEmpty(replica) && involves(report, [id, ...(pendingCore?.initial.voters ?? [])])) {
       const refusal = algorithmRefusal(replica, report.algorithms)
       if (refusal !== undefined) return replica.fail(refusal)
-      this.#context.history.add(group, history)
+      if (report.state !== 'stored') this.#context.history.add(group, history)
     }
     const waiting = this.#waiting.get(replica)
     if (waiting !== undefined) {
@@ -143,13 +153,16 @@ export class GroupStarts implements Asker {
       waiting.reports.set(host, { ...report, isElecting, wasEmpty })
       this.#decide(replica)
     } else if (!involves(report, [id])) return
-    else if (!replica.isSeparateFrom(host)) this.#context.history.add(group, history)
-    else if (report.state === 'exists' && report.voters?.includes(host))
+    else if (!replica.isSeparateFrom(host)) {
+      if (!this.#isEmpty(replica)) this.#context.history.add(group, history)
+    } else if (report.state === 'exists' && report.voters?.includes(host))
       this.#onConflict(replica, host)
-    else if (report.state === 'stored') {
-      this.#inDoubt.add(replica)
-      this.#scheduleRound()
-    }
+    else if (report.state === 'stored') this.#askInNextRound(replica)
+  }
+
+  #askInNextRound(replica: HostedReplica): void {
+    this.#inDoubt.add(replica)
+    this.#scheduleRound()
   }
 
   /** Whether it has no entries, and has not created its group. */
@@ -163,6 +176,8 @@ export class GroupStarts implements Asker {
   #remember(replica: HostedReplica, earlier: readonly NodeId[]): void {
     if (!this.needsReports(replica)) return
     const { history, peers } = this.#context
+    if (replica.isAlone && !this.#waiting.has(replica) && peers.size > 0)
+      return this.#askInNextRound(replica)
     const { membership } = replica.consensus()
     const members = membersOf(membership)
     const hasChanged = membership.version > 1
@@ -224,6 +239,7 @@ export class GroupStarts implements Asker {
     const decision = decideGroup({
       own: this.reports.own,
       voters: core.initial.voters,
+      learners: core.initial.learners,
       reports: [...reports.values()],
       silent: [...peers].filter((peer) => !reports.has(peer) && !this.#isFrozen(peer)),
       expected: [...(options.transport.configuredPeers?.() ?? []), ...this.#connecting],

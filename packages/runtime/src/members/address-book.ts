@@ -138,10 +138,10 @@ export class AddressBook {
     this.#introduced.delete(id)
   }
 
-  /** Stores the address that `setPeer` was given for a host that has no stored address. Resolves with whether it did. */
+  /** Stores the address that `setPeer` was given for a host since its entry last changed. Resolves with whether there was one. */
   async keepGiven(id: NodeId): Promise<boolean> {
     const address = this.#given.get(id)
-    if (!address || this.get(id) !== undefined) return false
+    if (!address || this.get(id) === address) return false
     await this.#merge([this.#nextEntry(id, address)])
     return true
   }
@@ -193,6 +193,7 @@ export class AddressBook {
     const news = entries.filter((entry) => supersedes(entry, this.#entries.get(entry.id)))
     for (const entry of news) {
       this.#entries.set(entry.id, entry)
+      if (this.#given.get(entry.id) !== undefined) this.#given.delete(entry.id)
       if (!entry.isRetired && this.#passed.has(entry.id)) this.#tryConnect(entry)
       else if (!entry.isRetired || this.#isNamed(entry.id)) this.#connectIfUnknown(entry)
     }
@@ -205,8 +206,9 @@ export class AddressBook {
   }
 
   async #save(): Promise<void> {
-    // A store recognises a new disk by its empty storage, so nothing is written before the first replica.
-    if (this.#context.replicas.size === 0 || this.#isClosed) return
+    // A store recognises a new disk by its empty storage, so nothing is written before a replica or store has started.
+    const { replicas, storeHosts } = this.#context
+    if ((replicas.size === 0 && storeHosts().length === 0) || this.#isClosed) return
     await (this.#saving ??= this.#context.record.write(this.#encode()).catch((error: unknown) => {
       this.#saving = undefined
       throw error

@@ -35,10 +35,6 @@ export class MemberHistory {
     this.#context = context
   }
 
-  get isEmpty(): boolean {
-    return this.#groups.size === 0
-  }
-
   /** Reads the histories of the stored groups. Other members have them too, so an unreadable record does not prevent a start. */
   async load(stored: ReadonlySet<GroupId>): Promise<void> {
     try {
@@ -47,6 +43,8 @@ export class MemberHistory {
       const { format, groups } = JSON.parse(decodeUtf8(bytes)) as HistoryRecord
       for (const [group, hosts] of format === 1 ? groups : [])
         if (stored.has(group)) this.#groups.set(group, hosts.filter(isId))
+      // A later group of a dropped group's name must not inherit its history.
+      if (format === 1 && this.#groups.size < groups.length) this.#save()
     } catch (error) {
       this.#context.logger.warn({ error }, 'the former members of groups could not be read')
     }
@@ -89,7 +87,9 @@ export class MemberHistory {
       this.#isQueued = false
       const record: HistoryRecord = { format: 1, groups: [...this.#groups] }
       try {
-        await this.#context.write(this.isEmpty ? undefined : encodeUtf8(JSON.stringify(record)))
+        await this.#context.write(
+          this.#groups.size === 0 ? undefined : encodeUtf8(JSON.stringify(record)),
+        )
       } catch (error) {
         this.#context.logger.warn({ error }, 'the former members of groups could not be stored')
       }

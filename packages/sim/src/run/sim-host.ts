@@ -16,6 +16,7 @@ import type {
 import { isQuorateError, noMetrics } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
+import { SUPERVISED } from '@quorate/runtime/internal'
 import type { SimDisk } from './disk.ts'
 import type { DiskImage } from './disk-image.ts'
 import type { HostOscillator, HostScope } from './host-clock.ts'
@@ -289,7 +290,7 @@ export class SimHost {
     }
     for (const group of groups) {
       const machine = this.#context.machineOf(group, files)
-      await host.createReplica({
+      const options = {
         group,
         consensus: this.#context.consensusOf(group),
         stateMachine: machine instanceof Promise ? await machine : machine,
@@ -297,7 +298,9 @@ export class SimHost {
         // The simulator knows which disks it has wiped, and gives those no members. Faults thus hit the first election too.
         isNew: storage.mayLackGroups !== true,
         snapshots,
-      })
+        [SUPERVISED]: true,
+      }
+      await host.createReplica(options)
     }
     await program?.(host, files)
     process.host = host

@@ -72,6 +72,23 @@ describe.each(Object.keys(forms))('%s', (form) => {
     expect(addressesOfD()).toEqual(['at:d', 'at:d', 'at:d'])
   })
 
+  test('join without an address replaces a stored address with a later one of setPeer', async () => {
+    await world.run(admin('a').join('d', { address: 'at:d' }))
+    for (const id of VOTERS) world.hosts[id]!.setPeer('d', 'moved:d')
+    await world.run(admin('a').join('d'))
+    await stop(VOTERS)
+    await start(VOTERS)
+    expect(addressesOfD()).toEqual(['moved:d', 'moved:d', 'moved:d'])
+  })
+
+  test('the address of a host that fails to join is forgotten', async () => {
+    await stop(['d'])
+    await expect(world.run(admin('a').join('d', { address: 'at:d' }))).rejects.toThrow(
+      'host d is not reachable',
+    )
+    await world.until(() => addressesOfD().every((address) => address === undefined))
+  })
+
   test('a member without an address is reported until join supplies one', async () => {
     await world.run(admin('a').join('d'))
     await world.until(() => world.hosts['b']!.health().missingAddresses !== undefined)

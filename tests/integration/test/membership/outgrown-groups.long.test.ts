@@ -107,6 +107,16 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       expect(await add('a')).toBe(1)
     })
 
+    test('a closed group is new once its hosts have dropped and opened it one by one', async () => {
+      for (const id of VOTERS) await world.run(world.counters[id]!.close())
+      for (const id of VOTERS) {
+        await world.run(world.hosts[id]!.dropReplica('g'))
+        await open(id, VOTERS)
+        await world.clock.advance(500)
+      }
+      expect(await add('a')).toBe(1)
+    })
+
     test.each(['running', 'closed'])(
       'other hosts create a separate group of the same name while it is %s',
       async (state) => {
@@ -142,6 +152,19 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     await start(['c'], VOTERS)
     await restartEmpty(['a', 'b'], VOTERS)
     await expect(add('a')).rejects.toThrow(/host [bc]\b.*addMember\('a'/)
+  })
+
+  test('an empty initial voter passes on that a peer stores their changed group', async () => {
+    world = new ManualHosts(consensus)
+    await start(VOTERS, VOTERS)
+    await start(['d'])
+    await addMember('c', 'd')
+    await world.stop([...VOTERS, 'd'])
+    await world.host('d', ['c'])
+    await restartEmpty(['c'], VOTERS)
+    await world.until(() => pending('c')?.message.includes('host d knows') === true)
+    await restartEmpty(['a', 'b'], VOTERS)
+    await expect(add('a')).rejects.toThrow('host c knows that group')
   })
 
   test('a voter that has taken part is not advised to use isNew', async () => {
