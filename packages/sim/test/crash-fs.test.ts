@@ -187,3 +187,40 @@ describe('the signature', () => {
     expect(fs.afterCrash(fs.effects).signature()).toBe(before)
   })
 })
+
+describe('windowsRules', () => {
+  const calls: Record<string, (fs: CrashFs) => unknown> = {
+    'renaming a directory with an open file': (fs) => fs.rename('/log', '/old'),
+    'replacing an open file': (fs) => fs.rename('/log/closed', '/log/open'),
+    'reusing the name of a deleted, open file': (fs) => {
+      if (fs.readdir('/log').includes('open')) fs.unlink('/log/open')
+      fs.open('/log/open', 'wx+')
+    },
+  }
+
+  function withOpenFile(fs: CrashFs = Object.assign(crashFs(), { windowsRules: true })) {
+    fs.mkdir('/log')
+    fs.open('/log/closed', 'wx+').close()
+    return { fs, file: fs.open('/log/open', 'wx+') }
+  }
+
+  it.each(Object.entries(calls))('refuses %s until it is closed', (_, call) => {
+    for (const end of ['close', 'endProcess']) {
+      const { fs, file } = withOpenFile()
+      expect(() => call(fs)).toThrow('EPERM')
+      if (end === 'close') file.close()
+      else fs.endProcess()
+      call(fs)
+    }
+    // The rules are off by default.
+    call(withOpenFile(crashFs()).fs)
+  })
+
+  it('allows renaming an open file, but not replacing a directory', () => {
+    const { fs, file } = withOpenFile()
+    fs.rename('/log/open', '/log/closed')
+    file.close()
+    fs.mkdir('/empty')
+    expect(() => fs.rename('/log', '/empty')).toThrow('EPERM')
+  })
+})

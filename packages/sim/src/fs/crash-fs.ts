@@ -7,6 +7,8 @@ import { Inode, SECTOR, applyNames, settleFile, treeAfter } from './inode.ts'
 import type { RotMode } from './rot.ts'
 import { rotSector } from './rot.ts'
 import { signatureOf } from './signature.ts'
+import type { Place } from './windows-rules.ts'
+import { OpenFiles } from './windows-rules.ts'
 
 const TOTAL_BYTES = 1e12
 
@@ -104,6 +106,15 @@ export interface CrashFs {
   freeBytes: number
   /** Whether effects are recorded, which is necessary to simulate crashes. */
   tracks: boolean
+  /**
+   * Whether calls that Windows refuses fail with `EPERM`.
+   *
+   * These are: renaming a directory that contains an open file, replacing an open file or any
+   * directory, and reusing the name of a deleted file that is still open.
+   *
+   * @defaultValue `false`
+   */
+  windowsRules?: boolean | undefined
   /** The number of the current process, which only grows; each sector records its writer. */
   process: number
   /** Number of open files, for detecting leaks. */
@@ -172,11 +183,13 @@ class MemoryFs implements CrashFs {
   hook: ((call: FsCall) => number | void) | undefined
   freeBytes = TOTAL_BYTES
   tracks = true
+  windowsRules: boolean | undefined = false
   process = 0
   openFiles = 0
   #root = new Inode(true)
   #effects: InodeEffect[] = []
   #locked = new Set<string>()
+  #open = new OpenFiles()
 
   get effects(): readonly InodeEffect[] {
     return this.#effects
@@ -185,6 +198,7 @@ class MemoryFs implements CrashFs {
   afterCrash(survived: readonly FsEffect[], garbage?: Random): MemoryFs {
     const fs = new MemoryFs()
     fs.#root = treeAfter(this.#root, survived as readonly InodeEffect[], garbage)
+    fs.windowsRules = this.windowsRules
     return fs
   }
 
@@ -215,6 +229,7 @@ class MemoryFs implements CrashFs {
 
   endProcess(): void {
     this.#locked = new Set()
+    this.#open = new OpenFiles()
     this.openFiles = 0
   }
 
@@ -227,13 +242,14 @@ class MemoryFs implements CrashFs {
     let inode = this.#find(path)
     if (flags === 'wx+') {
       if (inode !== undefined) throw failure('EEXIST', path)
-      const { directory, name } = this.#parent(path)
+      const { directory, name } = this.#newPlace(path)
       inode = new Inode(false)
       this.#names(directory, [{ name, target: inode }])
     }
     if (inode === undefined || inode.isDirectory) throw failure('ENOENT', path)
     this.openFiles++
-    return new MemoryFile(this, inode, path)
+    this.#open.opened(inode)
+    return new MemoryFile(this, inode, path, this.#open)
   }
 
   rename(from: string, to: string): void {
@@ -243,6 +259,7 @@ class MemoryFs implements CrashFs {
     const inode = source.directory.entries.get(source.name)
     if (inode === undefined) throw failure('ENOENT', from)
     if (source.directory !== target.directory) throw new Error('renames stay within a directory')
+    if (this.windowsRules && this.#open.refusesRename(inode, target)) throw failure('EPERM', from)
     this.#names(source.directory, [
       { name: source.name, target: undefined },
       { name: target.name, target: inode },
@@ -255,12 +272,13 @@ class MemoryFs implements CrashFs {
     const inode = directory.entries.get(name)
     if (inode === undefined) throw failure('ENOENT', path)
     this.freeBytes += inode.size
+    this.#open.unlinked(inode, { directory, name })
     this.#names(directory, [{ name, target: undefined }])
   }
 
   mkdir(path: string): void {
     this.hook?.({ name: 'mkdir', path })
-    const { directory, name } = this.#parent(path)
+    const { directory, name } = this.#newPlace(path)
     if (directory.entries.has(name)) throw failure('EEXIST', path)
     this.#names(directory, [{ name, target: new Inode(true) }])
   }
@@ -355,7 +373,13 @@ class MemoryFs implements CrashFs {
     return at
   }
 
-  #parent(path: string): { readonly directory: Inode; readonly name: string } {
+  #newPlace(path: string): Place {
+    const place = this.#parent(path)
+    if (this.windowsRules && this.#open.refusesName(place)) throw failure('EPERM', path)
+    return place
+  }
+
+  #parent(path: string): Place {
     const cut = path.lastIndexOf('/')
     const directory = this.#find(path.slice(0, cut))
     if (directory?.isDirectory !== true) throw failure('ENOENT', path)
@@ -386,9 +410,12 @@ class MemoryFile implements CrashFile {
   readonly #fs: MemoryFs
   readonly #inode: Inode
   readonly #path: string
+  /** The open files of the process that opened this one. */
+  readonly #ofProcess: OpenFiles
   #open = true
 
-  constructor(fs: MemoryFs, inode: Inode, path: string) {
+  constructor(fs: MemoryFs, inode: Inode, path: string, ofProcess: OpenFiles) {
+    this.#ofProcess = ofProcess
     this.#fs = fs
     this.#inode = inode
     this.#path = path
@@ -441,6 +468,7 @@ class MemoryFile implements CrashFile {
     if (!this.#open) throw failure('EBADF', this.#path)
     this.#open = false
     this.#fs.closed()
+    this.#ofProcess.closed(this.#inode)
     // A file is closed even if the call fails.
     this.#fs.hook?.({ name: 'close', path: this.#path })
   }

@@ -13,6 +13,7 @@ import {
   SEGMENT_HEADER_BYTES,
   SMALL_BALLAST_FILE,
   SNAPSHOT_DIRECTORY,
+  segmentName,
 } from '../format/layout.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from './kept-logs.ts'
@@ -207,9 +208,12 @@ function createLog(context: RecoveryContext): RecoveredLog {
   sizes.begin(fs, directory)
   const made = createSegment(fs, building, header, new Uint8Array(0), sizes.bytes)
   const log = `${directory}/${LOG_DIRECTORY}`
+  // Windows refuses to rename a directory that contains an open file.
+  made.file.close()
   fs.rename(building, log)
   fs.syncDir(directory)
-  const segment: Segment = { ...made, path: made.path.replace(building, log) }
+  const path = `${log}/${segmentName(header.seq)}`
+  const segment: Segment = { ...made, path, file: fs.open(path, 'r+') }
   const report: RecoveryReport = {
     tail: 'new',
     tailAmbiguous: false,

@@ -34,6 +34,7 @@ export interface RepairReport {
 export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): RepairReport {
   const folder = `${directory}/${LOG_DIRECTORY}`
   const segments = openSegments(fs, folder)
+  const open = new Set(segments.map(({ file }) => file))
   try {
     const target = segments.findLast(({ header }) => header.start <= truncateAt)
     if (target === undefined)
@@ -57,6 +58,9 @@ export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): Re
     const size = Math.max(target.file.size(), cut + 2 * FRAME_HEADER_BYTES)
     const image = new Uint8Array(size)
     image.set(content.bytes.subarray(0, cut))
+    // Windows refuses to replace an open file.
+    open.delete(target.file)
+    target.file.close()
     writeDurably(fs, folder, target.path, image)
     const { store } = content.header
     // A salvage would restore a later hard state, which may call entries committed that the log no longer has.
@@ -66,7 +70,7 @@ export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): Re
     replaceMeta(fs, directory, { store, durable: position, hardStates })
     return { position, removedBytes, kept }
   } finally {
-    for (const { file } of segments) file.close()
+    for (const file of open) file.close()
   }
 }
 

@@ -69,6 +69,9 @@ export function salvageStoreOn(
     throw new QuorateError('INVALID_ARGUMENT', `${directory} holds no store`)
   const [slot, older] = slotsOf(fs, directory)
   const files: FsFile[] = []
+  const closeOldLog = (): void => {
+    for (const file of files.splice(0)) file.close()
+  }
   try {
     const segments = openDamagedSegments(fs, directory, folder, slot, options, files)
     const meta = ownSlot(slot, (segments[0] as Segment).header.store)
@@ -82,11 +85,21 @@ export function salvageStoreOn(
     findSnapshots(fs, directory, segments, scan)
     const kept = options.dryRun
       ? undefined
-      : rewrite(fs, directory, folder, segments, scan, locate, meta, options.segmentBytes)
+      : rewrite(
+          fs,
+          directory,
+          folder,
+          segments,
+          scan,
+          locate,
+          closeOldLog,
+          meta,
+          options.segmentBytes,
+        )
     const { lost } = scan
     return { lost, groups: scan.describe(), namelessGroups: scan.nameless.length, kept }
   } finally {
-    for (const file of files) file.close()
+    closeOldLog()
   }
 }
 
@@ -325,6 +338,7 @@ function rewrite(
   segments: readonly Segment[],
   scan: SalvageScan,
   locate: Locate,
+  closeOldLog: () => void,
   meta: MetaSlot | undefined,
   segmentBytes: number = SEGMENT_BYTES,
 ): string {
@@ -370,6 +384,8 @@ function rewrite(
   // salvage would report that its end may be lost.
   if (meta !== undefined && slotsOf(fs, directory).length < 2) replaceMeta(fs, directory, meta)
   const kept = folder === log ? `${directory}/${keptName(keptLogs(fs, directory) + 1)}` : folder
+  // Windows refuses to rename a directory that contains an open file.
+  closeOldLog()
   if (kept !== folder) fs.rename(folder, kept)
   fs.syncDir(directory)
   fs.rename(building, log)

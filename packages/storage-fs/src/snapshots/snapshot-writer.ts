@@ -3,10 +3,11 @@
 import type { SnapshotMeta, SnapshotPosition, SnapshotWriter } from '@quorate/core'
 import { QuorateError, assert, crc32c, isQuorateError, snapshotId } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
-import { closeQuietly, isNoSpace, namesIn } from '../files/fs.ts'
+import { closeQuietly, isNoSpace, isRefused, namesIn } from '../files/fs.ts'
 import { noSpace } from '../allocation/journal-errors.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
+import { stepOf } from '../pipe/log-pipe.ts'
 import { discard } from '../allocation/segment-files.ts'
 import type { SnapshotFileOwner } from '../format/snapshot-file.ts'
 import {
@@ -20,6 +21,8 @@ import {
   writeFooter,
   writeSnapshotHeader,
 } from '../format/snapshot-file.ts'
+import { replaceOpenSnapshot } from './replace-open.ts'
+import { snapshotMayExist } from './snapshot-reader.ts'
 
 /** What a writer needs. */
 export interface SnapshotHome {
@@ -158,7 +161,14 @@ export class FsSnapshotWriter implements SnapshotWriter {
         { op: 'rename', from: this.#path, to: path },
         { op: 'syncDir', path: `${directory}/${SNAPSHOT_DIRECTORY}` },
       ])
-      await named.catch((error: unknown) => {
+      const replaced = named.catch((error: unknown) => {
+        const mayBeOpen = isRefused(error) && stepOf(error) === 'rename'
+        if (!mayBeOpen || !snapshotMayExist(fs, directory, owner.group, meta.id)) throw error
+        // The directory may be another process's by now.
+        this.#home.assertOpen()
+        replaceOpenSnapshot(fs, `${directory}/${SNAPSHOT_DIRECTORY}`, this.#path, path)
+      })
+      await replaced.catch((error: unknown) => {
         this.#home.failed(meta)
         throw error
       })

@@ -100,10 +100,6 @@ describe('collection', () => {
     const refusing = (path: string): void => {
       if (path === immutable) throw failure('EPERM')
     }
-    fs.open = (path, flags) => {
-      if (flags !== 'r') refusing(path)
-      return open.call(fs, path, flags)
-    }
     const watch = new Watch()
     const work = async (from: number): Promise<void> => {
       const storage = await opened(fs, watch)
@@ -122,6 +118,10 @@ describe('collection', () => {
       unlink.call(fs, path)
     }
     await work(1)
+    fs.open = (path, flags) => {
+      if (flags !== 'r') refusing(path)
+      return open.call(fs, path, flags)
+    }
     expect(segments(fs)[0]).toBe(1)
     expect(watch.lines.some(({ message }) => message.includes('cannot be removed'))).toBe(true)
     await work(61)

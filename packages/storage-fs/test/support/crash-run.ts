@@ -47,6 +47,8 @@ export function storageOver(
   pace: () => Promise<void> = () => Promise.resolve(),
   adapt: (pipe: LogPipe) => LogPipe = (pipe) => pipe,
 ): FsStorage {
+  // Also for the tools that a test later runs on these files.
+  fs.windowsRules = true
   return createFsStorage(
     DIRECTORY,
     {
