@@ -2,6 +2,7 @@
 // written separately, a crash could separate them.
 import type { ByteReader, ByteWriter, Codec, LogIndex, Membership } from '@quorate/core'
 import { QuorateError, membershipCodec } from '@quorate/core'
+import { refuseSwitchableMark } from '@quorate/core/algorithm'
 import type { Ballot } from '../wire/ballot.ts'
 import type { Floor } from '../wire/floor.ts'
 import { readFloor, writeFloor } from '../wire/floor.ts'
@@ -53,6 +54,7 @@ export const hardStateCodec: Codec<HardState> = {
   },
   read(reader) {
     const version = reader.uint8()
+    refuseSwitchableMark(version)
     if (version !== FORMAT) {
       throw new QuorateError(
         'MALFORMED',

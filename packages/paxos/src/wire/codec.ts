@@ -8,7 +8,7 @@ import {
   membershipCodec,
   snapshotMetaCodec,
 } from '@quorate/core'
-import { readEntries, writeEntries } from '@quorate/core/algorithm'
+import { readEntries, refuseSwitchableMark, writeEntries } from '@quorate/core/algorithm'
 import { readFloor, writeFloor } from './floor.ts'
 import type { HeartbeatReply, PaxosMessage, Promise1b, Pulled } from './messages.ts'
 
@@ -64,6 +64,7 @@ export const paxosCodec: Codec<PaxosMessage> = {
   },
   read(reader) {
     const version = reader.uint8()
+    refuseSwitchableMark(version)
     if (version !== WIRE_VERSION) throw malformed(`a message of version ${version}`)
     const kind = KINDS[reader.uint8()]
     if (kind === undefined) throw malformed('an unknown kind of message')

@@ -7,16 +7,19 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, describe, expect, it, vi } from 'vitest'
 import type { HostStorage, Replica, StateMachine } from '@quorate/core'
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import type { Host } from '@quorate/runtime'
-import { createHost } from '@quorate/runtime'
+import { createHost, offlineGroups, switchable } from '@quorate/runtime'
 import { crashFs } from '@quorate/sim'
 import { fsStorage } from '@quorate/storage-fs'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
+import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { repairStoreOn } from '../../../../packages/storage-fs/src/repair/cut.ts'
 import { dumpStoreOn } from '../../../../packages/storage-fs/src/repair/inspect.ts'
 import { salvageStoreOn } from '../../../../packages/storage-fs/src/repair/salvage.ts'
+import { ManualHosts } from '../support/manual-hosts.ts'
 
 interface Guide {
   opened(storage: HostStorage, cluster: string, host: string): Promise<HostStorage>
@@ -98,6 +101,41 @@ it('makes what is left of a group the group again', async () => {
     await rm(root, { recursive: true, force: true })
   }
 })
+
+it.each([[['paxos']], [['paxos', 'raft']]])(
+  'recovers a group from two survivors after changes to %j',
+  async (changes) => {
+    const { opened, recover } = await load()
+    const five = [...voters, 'd', 'e']
+    const world = new ManualHosts(switchable(raft(), paxos()))
+    const disks = Object.fromEntries(five.map((id) => [id, memoryDisk()]))
+    const storageOf = (id: string): HostStorage => memoryStorage({ disk: disks[id] })
+    const start = async (ids: readonly string[]): Promise<void> => {
+      for (const id of ids) {
+        world.options = { storage: storageOf(id) }
+        await world.start([id], five)
+      }
+    }
+    await start(five)
+    await world.run(world.counters['a']!.add(1))
+    for (const name of changes) await world.run(world.counters['a']!.changeConsensus!(name))
+    await world.run(world.counters['a']!.add(1))
+    await world.clock.advance(1_000)
+    await world.stop(five)
+
+    const left = new Map<string, HostStorage>()
+    for (const id of ['a', 'b']) left.set(id, await opened(storageOf(id), 'quorate', id))
+    await expect(offlineGroups('a', left.get('a')!, raft()).inspect('g')).rejects.toThrow(
+      'switchable',
+    )
+    using _logged = vi.spyOn(console, 'log').mockImplementation(() => {})
+    expect(await recover(left, 'g', false)).toBe('a')
+    for (const storage of left.values()) await storage.close()
+    await start(['a', 'b'])
+    await world.run(world.counters['a']!.addMember('b', 'at:b'))
+    expect(await world.run(world.counters['b']!.add(1))).toBe(3)
+  },
+)
 
 describe('a shard that was moved to a host, whose log is cut within its catching up', () => {
   const patient = { timeoutMs: 15_000 }

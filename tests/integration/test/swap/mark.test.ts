@@ -1,0 +1,20 @@
+// An algorithm that runs without `switchable` names it when it meets its bytes.
+import { decode } from '@quorate/core'
+import type { Codec } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { expect, test } from 'vitest'
+import { hardStateCodec as paxosState } from '../../../../packages/paxos/src/state/hard-state.ts'
+import { hardStateCodec as raftState } from '../../../../packages/raft/src/state/hard-state.ts'
+import { MARK } from '../../../../packages/runtime/src/switchable/era.ts'
+
+test.each<[string, Codec<unknown>]>([
+  ['Raft messages', raft().codec],
+  ['Paxos messages', paxos().codec],
+  ['the Raft hard state', raftState],
+  ['the Paxos hard state', paxosState],
+])('the decoder of %s refuses the mark with MALFORMED, and names switchable', (_, codec) => {
+  expect(() => decode(codec, MARK)).toThrow(
+    expect.objectContaining({ code: 'MALFORMED', message: expect.stringContaining('switchable') }),
+  )
+})
