@@ -106,6 +106,8 @@ export class QuorateError extends Error {
   }
 
   static {
+    // Bundlers rename the class, and Node prints an error with the name of its class.
+    Object.defineProperty(this, 'name', { value: 'QuorateError' })
     // `instanceof` also accepts the errors of other copies of this package. Subclasses keep the default.
     Object.defineProperty(this, Symbol.hasInstance, {
       value(this: unknown, value: unknown): boolean {

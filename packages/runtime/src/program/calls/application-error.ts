@@ -55,6 +55,8 @@ export class ApplicationError extends Error {
   }
 
   static {
+    // Bundlers rename the class, and Node prints an error with the name of its class.
+    Object.defineProperty(this, 'name', { value: 'ApplicationError' })
     // A store's module may import another copy of this package than its host does.
     Object.defineProperty(this, Symbol.hasInstance, {
       value(this: unknown, value: unknown): boolean {
