@@ -167,7 +167,12 @@ export { verifyBackup } from './backup/verify.ts'
 export type { BackupContents } from './backup/verify.ts'
 
 // Recovery: rewriting the host record and the shard map of a stopped host after quorum loss.
-export { beginRecovery, finishRecovery, recoveryState } from './identity/offline.ts'
+export {
+  beginRecovery,
+  finishRecovery,
+  recordedAlgorithms,
+  recoveryState,
+} from './identity/offline.ts'
 export { withRecoveredSets } from './map/recovered-sets.ts'
 
 // Custom stores: what the server and the CLI need to host and call them.

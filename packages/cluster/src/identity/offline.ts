@@ -43,6 +43,15 @@ export async function recoveryState(storage: HostStorage, name: string): Promise
   }
 }
 
+/** The algorithms that a store has used, beginning with its initial one; empty if it has never changed. */
+export async function recordedAlgorithms(
+  storage: HostStorage,
+  name: string,
+): Promise<readonly string[]> {
+  const bytes = await readHostRecord(storage, name)
+  return (bytes && decodeRecord(bytes).algorithms) ?? []
+}
+
 /** Separates the host from all peers with other `recoveries`, and blocks its start until {@link finishRecovery}. */
 export async function beginRecovery(
   storage: HostStorage,

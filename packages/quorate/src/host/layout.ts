@@ -1,6 +1,7 @@
 // The layout of the store and the addresses of its hosts: from the options, from the address table (ID.hosts.json), or
 // from the cluster that the host joins. Whether the host is new, returning or wiped is decided later, by `createKv`.
 import { join } from 'node:path'
+import { recordedAlgorithms } from '@quorate/cluster/internal'
 import { compareIds, isQuorateError, QuorateError } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -39,6 +40,8 @@ export interface Layout {
   readonly placing: 'wait' | 'background' | 'no'
   /** As recorded in the address table. */
   readonly topicHosts?: HostFile['topicHosts']
+  /** Set if the address table lacks the algorithm of the options; see {@link checkAlgorithm}. */
+  readonly algorithmRefusal?: QuorateError
 }
 
 type Found = Omit<Layout, 'placing'>
@@ -66,6 +69,7 @@ export async function layoutOf(options: StartOptions, tls?: Certificates): Promi
     canAsk && (isEmpty || table === undefined || !isInitialMember)
       ? await fromCluster(options, table, isEmpty, tls)
       : fromThisHost(options, table)
+  if (isEmpty && found.algorithmRefusal !== undefined) throw found.algorithmRefusal
   checkNotRemoved(options, found)
   checkRecoverable(options, found, isEmpty)
   const mustWait = canAsk && !isInitialMember && (isEmpty || table === undefined)
@@ -97,16 +101,35 @@ function fromTable(options: StartOptions, table: HostFile): Found {
   const plan = { ...table.plan, replicas: replicasOf(options, table) }
   const given = expectedOf(options)
   const name = differing(given, plan)
-  if (name === undefined) return { plan, hosts: withAddresses(table.hosts, peers), exists: true }
+  const found = { plan, hosts: withAddresses(table.hosts, peers), exists: true }
+  if (name === undefined) return found
   const remedies: Partial<Record<typeof name, string>> = {
     consensus: `use the algorithm that made it, or another directory. To change the algorithm and keep the data, start the store with ${plan.consensus}, and run "quorate consensus ${given.consensus}" or call kv.admin.setConsensus('${given.consensus}')`,
     replicas: 'omit the option, and change the replication factor with "quorate replicas"',
   }
-  throw new QuorateError(
+  const error = new QuorateError(
     wording.mismatchCodes[name] ?? 'INVALID_OPTIONS',
     `the store was created with ${wording.option(name, plan[name] ?? false)}, got ${wording.option(name, given[name])}; ${remedies[name] ?? 'omit the option, or use another directory'}`,
     { details: { mismatch: name } },
   )
+  if (differing({ ...given, consensus: undefined }, plan) !== undefined) throw error
+  return { ...found, algorithmRefusal: error }
+}
+
+/**
+ * Refuses an algorithm that the store has never used. The host record decides, because a crash just after a change
+ * leaves an outdated address table.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`, or `STORAGE_ALGORITHM_MISMATCH` for a command
+ */
+export async function checkAlgorithm(
+  storage: HostStorage,
+  options: StartOptions,
+  { algorithmRefusal }: Layout,
+): Promise<void> {
+  if (algorithmRefusal === undefined) return
+  const used = await recordedAlgorithms(storage, options.kv?.name ?? 'kv')
+  if (!used.some((name) => name === expectedOf(options).consensus)) throw algorithmRefusal
 }
 
 async function fromCluster(

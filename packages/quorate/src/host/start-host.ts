@@ -24,7 +24,14 @@ import { HostFailure } from './failure.ts'
 import { currentPlan, followPlan } from './follow-plan.ts'
 import type { HostParts } from './host-parts.ts'
 import type { Layout } from './layout.ts'
-import { checkAutoShards, checkNotEmptied, checkStored, layoutOf, tablePath } from './layout.ts'
+import {
+  checkAlgorithm,
+  checkAutoShards,
+  checkNotEmptied,
+  checkStored,
+  layoutOf,
+  tablePath,
+} from './layout.ts'
 import { checkDirectory, checkNewStore } from './new-store.ts'
 import { planStore } from './plan.ts'
 import type { Services } from './services.ts'
@@ -74,6 +81,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
       await checkPairing(plan.host.storage, options.data && join(options.data, host.id))
     checkNewStore(plan.host.storage, options, layout, host.logger)
     if (layout !== undefined) {
+      await checkAlgorithm(plan.host.storage, options, layout)
       checkNotEmptied(plan.host.storage, options, layout)
       checkStored(host, options, layout)
       await checkAutoShards(plan.host.storage, options, layout)
