@@ -16,8 +16,8 @@ const budgets = {
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 22 * kB,
-  'runtime/src/index.ts': 84 * kB,
-  'cluster/src/index.ts': 99 * kB,
+  'runtime/src/index.ts': 87 * kB,
+  'cluster/src/index.ts': 100 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 

@@ -56,6 +56,8 @@ export {
   reachedQuorum,
 } from './bootstrap/quorum.ts'
 export { BEFORE_DROP } from './snapshot/closing-snapshots.ts'
+export { defaultLogger } from './health/default-logger.ts'
+export { addHealthCheck, withPeerFaults } from './time/diagnostics.ts'
 export { drainBeforeSnapshots } from './host/early-drain.ts'
 export { replayNotice, replayNoticeIn, withReplayNotice } from './time/replay-notice.ts'
 export { checkAddress } from './members/member-changes.ts'

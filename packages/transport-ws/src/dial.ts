@@ -92,9 +92,14 @@ export function dial(options: DialOptions): WebSocket {
     options.onOpen(ws, socket as Socket)
   })
   // Stays for good: an error without a listener would end the process.
-  ws.on('error', (error) => fail(error.message))
+  ws.on('error', (error) => fail(messageOf(error)))
   ws.once('close', (code) => fail(`closed with code ${code}`))
   return ws
+}
+
+/** If a name has several addresses, Node reports their errors in an `AggregateError` without a message. */
+function messageOf(error: Error): string {
+  return error instanceof AggregateError ? error.errors.map(messageOf).join(', ') : error.message
 }
 
 function needsLookup(url: string): boolean {

@@ -155,6 +155,12 @@ export class Listening {
     return typeof address === 'object' ? (address?.port ?? undefined) : undefined
   }
 
+  /** The IP address that the server is bound to. */
+  get address(): string | undefined {
+    const address = this.#server.address() as AddressInfo | string | null
+    return typeof address === 'object' ? address?.address : undefined
+  }
+
   /**
    * Listens, unless it joined a server.
    *

@@ -4,6 +4,7 @@ import { ByteReader, QuorateError, abortError, checkId } from '@quorate/core'
 import type { CallOptions, MaybePromise, NodeId, Unsubscribe } from '@quorate/core'
 import { checkTimeout, requirePart, sleep } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
+import { withPeerFaults } from '@quorate/runtime/internal'
 import type { ClusterAdmin } from '../api/admin.ts'
 import type { Cluster, ClusterService, ClusterView } from '../api/cluster.ts'
 import { omittedGroups } from '../backup/omitted-groups.ts'
@@ -274,7 +275,10 @@ export class HostCluster implements Cluster {
       if (clock.now() >= untilMs)
         throw new QuorateError(
           'TIMEOUT',
-          `host ${id} is still waiting for its peers after ${timeoutMs} ms: start them`,
+          withPeerFaults(
+            clock,
+            `host ${id} is still waiting for its peers after ${timeoutMs} ms: start them`,
+          ),
         )
     }
   }

@@ -3,7 +3,7 @@
 import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Random, Timer } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
-import { replayNoticeIn, withReplayNotice } from '@quorate/runtime/internal'
+import { replayNoticeIn, withPeerFaults, withReplayNotice } from '@quorate/runtime/internal'
 import { errorOf } from '../protocol/reply.ts'
 import type { Reply, ReplyError } from '../protocol/reply.ts'
 import { KeysMovedError } from './call-spec.ts'
@@ -163,21 +163,21 @@ export class RoutedCall<T, Request> implements Expiring {
     const within = closed ? 'before the store was closed' : `within ${this.#timeoutMs} ms`
     if (this.#unknown()) {
       const message = `${this.#spec.what} had no answer ${within}; it may have been done`
-      this.#end(
-        new QuorateError('OUTCOME_UNKNOWN', withReplayNotice(message, this.#replayNotice), {
-          cause: error,
-        }),
-      )
+      this.#end(new QuorateError('OUTCOME_UNKNOWN', this.#explained(message), { cause: error }))
     } else {
       const { shard, members } = this.#spec.route
       const where = members[0] === '' ? '' : `; shard ${shard} is on ${members.join(', ')}`
       const why = error === undefined ? where : `: ${error.message}`
-      const message = withReplayNotice(
-        `${this.#spec.what} was not done ${within}${why}`,
-        this.#replayNotice,
-      )
+      const message = this.#explained(`${this.#spec.what} was not done ${within}${why}`)
       this.#end(new QuorateError(closed ? 'CLOSED' : 'TIMEOUT', message, { cause: error }))
     }
+  }
+
+  /** Adds a replay of the shard, and on a host, why it cannot reach the shard's replicas. */
+  #explained(message: string): string {
+    const members = this.#spec.route.members.filter((id) => id !== '')
+    const withReplay = withReplayNotice(message, this.#replayNotice)
+    return withPeerFaults(this.#context.clock, withReplay, members)
   }
 
   #onAbort(): void {

@@ -31,6 +31,10 @@ export function consensusProgress(
       const down = voters.find((id) => !reports.has(id))
       return down === undefined ? [] : `${groupName(map, shard)}: host ${down} is unreachable`
     }),
+    ...pending.slice(0, 1).map(([shard, { voters }]) => {
+      const lacking = voters.filter((id) => done.get(id)?.has(shard) !== true)
+      return `${groupName(map, shard)}: not yet running with ${algorithm} on ${lacking.join(', ')}; if its store was removed from the code, add the store again or run "quorate members forget"`
+    }),
   ]
   return {
     algorithm,

@@ -79,7 +79,11 @@ export class ReadinessRule {
     const added = [...this.#checks].flatMap((check) => check() ?? [])
     const leaving = added.findLast(({ code }) => code === 'REMOVED' || code === 'SHUTTING_DOWN')
     if (leaving !== undefined) return { ready: false, reasons: [leaving] }
-    const found = [...this.#unavailable(), ...this.#missing(), ...added]
+    // The host's health repeats the conflicts of custom stores, under another code.
+    const unavailable = [...this.#unavailable()].filter(
+      ({ message }) => !added.some((each) => each.message === message),
+    )
+    const found = [...unavailable, ...this.#missing(), ...added]
     const isOfStore = new RegExp(`^${name}-(\\d+|map)$`)
     const replicas = host.replicas().filter(({ group }) => isOfStore.test(group))
     // A new or drained host forwards all requests.

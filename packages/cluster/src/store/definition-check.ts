@@ -2,10 +2,11 @@
 // each replica.
 //
 // Only a shard map that a quorum has confirmed can refuse a start. The local copy may still list a store that was deleted, and
-// a host that refused to start would never learn of that. A conflict that arises after the start only fails readiness: a
+// a host that refused to start would never learn of that. A conflict that arises after the start only fails readiness and health: a
 // deployment may change a store that was never called, and its first call on one new host must not stop all old hosts.
 import { QuorateError } from '@quorate/core'
 import type { Unsubscribe } from '@quorate/core'
+import { addHealthCheck } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { ShardSet } from '../api/sets.ts'
 import { readinessRuleOf } from '../sets/readiness.ts'
@@ -48,12 +49,14 @@ export class DefinitionCheck {
   /** Follows the shard map until {@link DefinitionCheck.close}. */
   start(): void {
     const { cluster } = this.#context
+    const check = (): Obstacle | undefined => {
+      const conflict = this.#conflictWith(this.#context.stored())
+      return conflict && { code: 'DEFINITION_CONFLICT', message: conflict.message }
+    }
     this.#subscriptions = [
       cluster.onChange(() => this.#compare()),
-      readinessRuleOf(cluster)?.add(() => {
-        const conflict = this.#conflictWith(this.#context.stored())
-        return conflict && { code: 'DEFINITION_CONFLICT', message: conflict.message }
-      }),
+      readinessRuleOf(cluster)?.add(check),
+      this.#showInHealth(check),
     ]
     this.#compare()
   }
@@ -104,11 +107,25 @@ export class DefinitionCheck {
       }
       return obstacle
     }
-    const subscriptions = [replica.on('leadership', check), readinessRuleOf(cluster)?.add(check)]
+    const subscriptions = [
+      replica.on('leadership', check),
+      readinessRuleOf(cluster)?.add(check),
+      this.#showInHealth(() => obstacle),
+    ]
     check()
     return () => {
       for (const unsubscribe of subscriptions) unsubscribe?.()
     }
+  }
+
+  /** Programs may handle every code of `health()`, so a conflict gets the code of a refused store. */
+  #showInHealth(check: () => Obstacle | undefined): Unsubscribe {
+    return addHealthCheck(this.#context.cluster.host.clock, () => {
+      const obstacle = check()
+      return obstacle?.code === 'DEFINITION_CONFLICT'
+        ? { ...obstacle, code: 'NOT_OPEN' }
+        : undefined
+    })
   }
 
   #compare(): void {

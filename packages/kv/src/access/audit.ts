@@ -64,7 +64,7 @@ export class Audit {
     const more = this.#left === 0 ? {} : { notShown: this.#left }
     this.#left = 0
     this.#lines.add(line)
-    // The default logger of `openStore` prints only warnings that are alarms.
+    // The default logger prints only warnings that are alarms.
     const alarm = event.reason === undefined ? {} : { alarm: 'credential-expired' }
     this.#logger.warn({ audit: 'refused', ...fields, ...more, ...alarm }, 'audit')
   }

@@ -137,7 +137,7 @@ export class GroupConsumer extends Resource implements Consumer {
     if (this.#failure === undefined) return
     const { error } = this.#failure
     calls.context.logger.error({ topic: name, group, error }, 'a consumer has stopped')
-    // The default logger is silent.
+    // The logger may be silent.
     if (!this.#isObserved) {
       process.emitWarning(
         `a consumer of topic "${name}" in group "${group}" has stopped; await consumer.done, or set retries`,

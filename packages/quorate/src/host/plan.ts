@@ -13,7 +13,6 @@ import { boundTo, endpointOf, isLoopback, withScheme } from '../net/address.ts'
 import { idOf, invalid } from './checks.ts'
 import { withBothAlgorithms } from './consensus.ts'
 import type { LiveCredentials } from './credentials.ts'
-import { errorLogger } from './error-logger.ts'
 import type { Layout } from './layout.ts'
 import type { StartOptions } from './start-options.ts'
 
@@ -65,7 +64,6 @@ export function planStore(
       ...(hasDatabase && { limits: withDefaults(options.host?.limits, DATABASE_LIMITS) }),
       cluster: options.host?.cluster ?? layout?.plan.cluster,
       id: idOf(options),
-      logger: options.host?.logger ?? errorLogger(idOf(options)),
       storage: options.storage ?? storageOf(options, layout),
       transport: options.transport ?? transportOf(options, layout, credentials),
       rejoin,

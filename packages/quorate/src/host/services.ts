@@ -89,7 +89,7 @@ function warnOfRisks({ host, kv, credentials }: HostParts, options: StartOptions
       { bind },
       `any program that reaches this host can read and change its store: set ${wording.tls}, or bind to 127.0.0.1`,
     )
-  // The default logger of `openStore` prints only warnings with an `alarm`.
+  // The default logger prints only warnings with an `alarm`.
   if (tls !== undefined && transport !== undefined && transport.supports?.authenticated !== true)
     logger.warn({ alarm: 'tls' }, 'tls does not protect the given transport: set tls on it too')
   if (peers === undefined || transport !== undefined) return

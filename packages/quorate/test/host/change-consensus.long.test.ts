@@ -266,3 +266,23 @@ it('the other algorithm gets the same timeouts, unless it could not honour the o
   ])
     expect(withBothAlgorithms(given, given.name)).toBe(given)
 })
+
+it('a change that waits for the kept shards of a removed store names a shard and its hosts', async () => {
+  const kept = defineStore({
+    name: 'kept',
+    shards: 1,
+    initial: { n: 0 },
+    commands: { add: (state) => ++state.n },
+  })
+  const { run, on, start, set, clock, progress } = await started({ stores: [kept] })
+  await run(on('a').use(kept).shard(0).add())
+  for (const id of members) await start(id)
+  await set('paxos')
+  await clock.advance(10_000)
+  expect(await progress()).toMatchObject({
+    pending: 1,
+    waitingFor: expect.stringMatching(
+      /kept.*not yet running with paxos on a, b, c.*members forget/,
+    ),
+  })
+})

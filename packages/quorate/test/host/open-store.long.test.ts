@@ -93,6 +93,33 @@ describe('openStore', () => {
     expect((await again.kv.get('greeting'))?.text()).toBe('hello')
   })
 
+  it('accepts a new algorithm that a crash has kept out of the address table', async () => {
+    const data = await directory()
+    const first = await open({ data, shards: 1 })
+    await first.kv.put('greeting', 'hello')
+    const table = join(data, 'a.hosts.json')
+    const outdated = await readFile(table)
+    await first.kv.admin.setConsensus?.('paxos')
+    await expect
+      .poll(async () => (await first.kv.status()).consensus, { timeout: 30_000 })
+      .toMatchObject({ algorithm: 'paxos', pending: 0 })
+    await first.close()
+    await writeFile(table, outdated)
+    const again = await open({ data, consensus: paxos() })
+    expect((await again.kv.get('greeting'))?.text()).toBe('hello')
+  })
+
+  it('names the address and cause of an unreachable peer when ready() or a call times out', async () => {
+    const [one, two] = await freePorts(2)
+    const peers = { a: `ws://127.0.0.1:${one}`, b: `ws://127.0.0.1:${two}` }
+    await using store = await openStore({ data: await directory(), id: 'a', peers, shards: 1 })
+    await expect.poll(() => store.host.health().unreachablePeers, { timeout: 30_000 }).toBeDefined()
+    const cause = `a cannot reach b at ${peers.b}: nothing listens there`
+    await expect(store.ready({ timeoutMs: 50 })).rejects.toThrow(cause)
+    await expect(store.kv.get('key', { timeoutMs: 50 })).rejects.toThrow(cause)
+    await expect(store.kv.put('key', 'value', { timeoutMs: 50 })).rejects.toThrow(cause)
+  })
+
   it('starts no empty store where its record is left, or damaged', async () => {
     const data = await directory()
     await (await open({ data })).close()

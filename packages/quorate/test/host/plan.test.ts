@@ -2,6 +2,8 @@
 import { silentLogger } from '@quorate/core'
 import type { KvOptions } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
+import { createHost } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { planStore } from '../../src/host/plan.ts'
 
@@ -49,13 +51,14 @@ it.each([
   },
 )
 
-it('prints errors but not ordinary warnings, and nothing if the caller passes a logger', () => {
+it('prints errors but not ordinary warnings, and nothing if the caller passes a logger', async () => {
   const print = vi.spyOn(console, 'error').mockReturnValue()
   onTestFinished(() => print.mockRestore())
   for (const host of [undefined, { logger: silentLogger }]) {
-    const { logger } = planStore({ ...common, host }, undefined).host
-    logger?.warn({}, 'slow')
-    logger?.error({ group: 'kv-0' }, 'failed')
+    const options = { ...common, host, storage: memoryStorage() }
+    await using started = await createHost(planStore(options, undefined).host)
+    started.logger.warn({}, 'slow')
+    started.logger.error({ group: 'kv-0' }, 'failed')
   }
   expect(print.mock.calls).toEqual([[expect.any(String), 'a', 'failed', { group: 'kv-0' }]])
 })

@@ -112,6 +112,9 @@ test('old hosts become unready but keep running if a new host creates the store 
   await run(on('a').kv.put('key', 'value'))
   const { ready, reasons } = readinessOf(on('a').kv).evaluate()
   expect([ready, reasons[0]?.code]).toEqual([false, 'DEFINITION_CONFLICT'])
+  const health = on('a').host.health()
+  expect(health.status).toBe('degraded')
+  expect(health.reasons[0]).toEqual({ code: 'NOT_OPEN', message: reasons[0]?.message })
 })
 
 test('an empty host with an outdated version forwards calls, but stops a rolling restart', async () => {
@@ -119,6 +122,7 @@ test('an empty host with an outdated version forwards calls, but stops a rolling
   disks.delete('c')
   const store = await start('c', { stores: [release()] })
   await expect(run(store.ready({ timeoutMs: 8_000 }))).rejects.toThrow('cannot be rolled back')
+  expect(store.host.health().reasons[0]?.message).toContain('cannot be rolled back')
   expect(await vote('c')).toBe(2)
 })
 

@@ -73,8 +73,6 @@ it('only the output modules write to the standard streams', () => {
   expect(writers.map((file) => file.replaceAll(sep, '/')).toSorted()).toEqual([
     // Hands the terminal to its screen, which escapes each line.
     'cli/top/top.ts',
-    // The default logger of openStore, which commands replace.
-    'host/error-logger.ts',
     'output/log.ts',
     'output/progress.ts',
     'output/report.ts',

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { Command } from 'commander'
+import { defaultLogger } from '@quorate/runtime/internal'
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { webSocketDialer } from '@quorate/transport-ws'
 import type { RunningHost } from '../../src/cli/host/run-host.ts'
@@ -14,7 +15,6 @@ import { servedHost, withServe } from '../../src/cli/host/serve.ts'
 import { withConnection } from '../../src/cli/options/options.ts'
 import { STORES_PATH } from '../../src/client/addresses.ts'
 import type { NodeOptions } from '../../src/config/host-options.ts'
-import { errorLogger } from '../../src/host/error-logger.ts'
 import { connect, connectStore, defineStore } from '../../src/index.ts'
 import { askHost } from '../../src/membership/ask-host.ts'
 import { hashPassword } from '../../src/server/auth/passwords.ts'
@@ -56,7 +56,7 @@ beforeAll(async () => {
     .exitOverride()
     .parse([...flags, '--data', data], { from: 'user' })
   // The default logger of `openStore` prints the least.
-  host = await runHost(servedHost(command.opts<NodeOptions>()), errorLogger('a'))
+  host = await runHost(servedHost(command.opts<NodeOptions>()), defaultLogger('a', performance))
   const password = await hashPassword('correct horse')
   await host.kv.admin.changeUsers({ type: 'add', name: 'ada', admin: true, password })
 })

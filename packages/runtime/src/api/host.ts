@@ -90,7 +90,9 @@ export interface HostOptions {
   /**
    * Structured logger, such as a pino instance.
    *
-   * @defaultValue `silentLogger`
+   * Pass `silentLogger` to print nothing.
+   *
+   * @defaultValue Prints errors and alarms, such as a peer that stays unreachable, to standard error.
    */
   readonly logger?: Logger | undefined
   /**
@@ -252,8 +254,8 @@ export interface HealthReason {
   /**
    * The kind of problem.
    *
-   * - `NOT_OPEN`: the host is opening, closing or closed, or a store is waiting for peers or was
-   *   refused.
+   * - `NOT_OPEN`: the host is opening, closing or closed, or a store is waiting for peers, was
+   *   refused, or has a definition that conflicts with its data.
    * - `REPLICA_FAILED`: a replica has stopped permanently.
    * - `DISK_FULL`: writes are refused.
    * - `SPACE_LOW`: the disk is nearly full.
@@ -306,6 +308,14 @@ export interface PendingGroup {
   readonly message: string
 }
 
+/** A peer to which a host has no connection. */
+export interface UnreachablePeer {
+  /** The ID of the peer. */
+  readonly peer: NodeId
+  /** Human-readable address and last cause, such as an unknown name or a wrong secret. */
+  readonly message: string
+}
+
 /** The result of {@link Host.health}. */
 export interface HostHealth {
   /**
@@ -328,6 +338,12 @@ export interface HostHealth {
    * list the hosts among the transport's peers.
    */
   readonly missingAddresses?: readonly NodeId[] | undefined
+  /**
+   * Set while the transport knows why it has no connection to some peers.
+   *
+   * Unreachable peers alone leave the status `ok`, because the groups may still have their quorums.
+   */
+  readonly unreachablePeers?: readonly UnreachablePeer[] | undefined
 }
 
 /**

@@ -30,7 +30,6 @@ import {
   randomSeed,
   resolveLimits,
   readableErrors,
-  silentLogger,
   systemClock,
 } from '@quorate/core'
 import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
@@ -46,15 +45,24 @@ import type { Readiness } from '../replica/successor.ts'
 import { answerLeaderless, LEADERLESS_SERVICE } from '../snapshot/leaderless.ts'
 import { answerReadiness, SUCCESSOR_SERVICE } from '../replica/successor.ts'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
+import { defaultLogger } from '../health/default-logger.ts'
+import { registerDiagnostics } from '../time/diagnostics.ts'
+import { ADMISSION_SERVICE, answerAdmission } from '../health/joining-voters.ts'
 import { Liveness } from '../health/liveness.ts'
+import { PeerFaults } from '../health/peer-faults.ts'
 import { ProgressMonitor } from '../health/progress-monitor.ts'
-import { Refusals } from '../health/refusals.ts'
 import { slowRequestLog } from '../health/slow-requests.ts'
 import { HISTORY_GROUP, historyRecord, HostRecords } from './record-storage.ts'
 import { Guards } from './guards.ts'
-import { healthOf, withMissingAddresses, withPendingGroups } from './health.ts'
+import {
+  healthOf,
+  withMissingAddresses,
+  withPendingGroups,
+  withUnreachablePeers,
+} from './health.ts'
 import type {
   CallHandler,
+  HealthReason,
   Host,
   HostEvents,
   HostHealth,
@@ -192,7 +200,8 @@ class RunningHost implements StartedHost {
   readonly #starts: GroupStarts
   readonly #addresses: AddressBook
   readonly #history: MemberHistory
-  readonly #refusals: Refusals
+  readonly #faults: PeerFaults
+  readonly #stoppedStores: () => readonly HealthReason[]
   readonly #monitor: ProgressMonitor
   readonly #ticker: Ticker
   readonly #snapshots: SnapshotServer
@@ -228,7 +237,7 @@ class RunningHost implements StartedHost {
     const turns = createTurns(options.clock ?? systemClock())
     this.clock = turns.clock
     this.random = options.random ?? createRandom(randomSeed())
-    this.logger = readableErrors(options.logger ?? silentLogger)
+    this.logger = readableErrors(options.logger ?? defaultLogger(this.id, this.clock))
     this.metrics = options.metrics ?? noMetrics
     const { id, clock, limits, logger, random } = this
     // A restart with the same seed must not repeat identities. A replica recognizes its proposals
@@ -292,7 +301,8 @@ class RunningHost implements StartedHost {
       addresses: this.#addresses,
       random: start.fork(`run/${id}`),
     })
-    this.#refusals = new Refusals(peers, logger)
+    this.#faults = new PeerFaults(forMembers, !options.logger)
+    this.#stoppedStores = registerDiagnostics(clock, this.#faults)
     const closeTimeoutMs = duration(options.closeTimeoutMs, 'closeTimeoutMs', CLOSE_TIMEOUT_MS)
     this.#context = {
       id,
@@ -312,7 +322,7 @@ class RunningHost implements StartedHost {
       compactor,
       peerSpace,
       monitor: this.#monitor,
-      refusals: this.#refusals,
+      faults: this.#faults,
       liveness: new Liveness({ clock, calls, peers, replicas }),
       reportSlowRequest: slowRequestLog(clock, logger),
       storage: options.storage,
@@ -377,6 +387,9 @@ class RunningHost implements StartedHost {
     this.#calls.serve(LEADERLESS_SERVICE, (request) =>
       answerLeaderless(request, (group) => this.#lacksLeader(group)),
     )
+    this.#calls.serve(ADMISSION_SERVICE, (request) =>
+      answerAdmission(request, (group) => this.#replicas.get(group)?.admission),
+    )
     this.#calls.serve(SPACE_SERVICE, (notice, { from }) =>
       this.#context.peerSpace.receive(from, notice),
     )
@@ -417,7 +430,8 @@ class RunningHost implements StartedHost {
         onFrame: (from, frame) => this.clock.defer(() => this.#onFrame(from, frame)),
         onPeer: (peer, state) => this.clock.defer(() => this.#onPeer(peer, state)),
         onNotice: (from, notice) => noticesOf(clock).onNotice?.(from, notice),
-        onRefused: (peer, reason) => this.clock.defer(() => this.#refusals.onRefused(peer, reason)),
+        onRefused: (peer, reason) => this.clock.defer(() => this.#faults.onRefused(peer, reason)),
+        onDialFailed: (peer, why) => this.clock.defer(() => this.#faults.onDialFailed(peer, why)),
         onUnlisted: (peer) => this.clock.defer(() => this.#onUnlisted(peer)),
         onUnknownPeer: (peer, stores) => this.clock.defer(() => this.#onUnknownPeer(peer, stores)),
       },
@@ -497,7 +511,7 @@ class RunningHost implements StartedHost {
     if (this.#replicas.get(replica.group) !== replica) return
     this.#replicas.delete(replica.group)
     this.#guards.leave(replica.group)
-    this.#refusals.onClosed(replica.group)
+    this.#faults.onClosed(replica.group)
   }
 
   reachable(peer: NodeId): boolean {
@@ -560,12 +574,13 @@ class RunningHost implements StartedHost {
       draining,
       spaceLow,
       this.#replicas.values(),
-      this.#guards.obstacles(),
+      [...this.#guards.obstacles(), ...this.#stoppedStores()],
       this.#monitor.progress,
     )
     const missing = [...this.#replicas.values()].flatMap((replica) => replica.missingAddresses)
     missing.push(...this.#addresses.unknownAmong(this.#guards.hosts()))
-    return withMissingAddresses(withPendingGroups(health, this.#replicas.values()), missing)
+    const withPeers = withUnreachablePeers(health, this.#faults.unreachable())
+    return withMissingAddresses(withPendingGroups(withPeers, this.#replicas.values()), missing)
   }
 
   ready(options: CallOptions = {}): Promise<void> {
@@ -609,6 +624,7 @@ class RunningHost implements StartedHost {
     this.#context.compactor.close()
     this.#monitor.close()
     this.#starts.close()
+    this.#faults.close()
     if (wasOpen) await this.drain(options)
     const until = this.clock.now() + this.#context.closeTimeoutMs
     const snapshots = this.replicas().flatMap((each) => each.snapshotBeforeClose(options) ?? [])
@@ -694,6 +710,7 @@ class RunningHost implements StartedHost {
     }
     this.#replicas.set(group, replica)
     this.#starts.add(replica, options)
+    this.#faults.onOpened(replica)
     this.#addresses.onMembers(replica)
     const onOpen = Reflect.get(options.stateMachine, ON_OPEN) as OpenHook | undefined
     onOpen?.(this, replica)
@@ -730,7 +747,7 @@ class RunningHost implements StartedHost {
     if (!this.#listening) return
     if (state === 'reachable') this.#reachable.add(peer)
     else this.#reachable.delete(peer)
-    if (state === 'reachable') this.#refusals.onConnected(peer)
+    this.#faults.onPeer(peer, state)
     // Pending calls also fail when the peer becomes reachable. They were sent on the connection
     // that this one replaces, or without any, and would otherwise wait until their deadlines.
     this.#calls.peerLost(peer)
@@ -764,10 +781,10 @@ class RunningHost implements StartedHost {
     if (replica === undefined) return this.#meters.strays.add()
     // The tag names the algorithm. Another algorithm's bytes might decode as a valid message.
     if (replica.tag !== record.tag) {
-      this.#refusals.onOtherAlgorithm(record.group, from, replica.consensusFactory)
+      this.#faults.onOtherAlgorithm(record.group, from, replica.consensusFactory)
       return this.#meters.strays.add()
     }
-    this.#refusals.onSameAlgorithm(record.group, from)
+    this.#faults.onSameAlgorithm(record.group, from)
     if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
     if (replica.isSeparateFrom(from)) {
       this.#starts.onSeparate(replica, from)

@@ -1,6 +1,12 @@
 // The health of a host, for a probe: one word, and the reasons for operators.
 import type { Lifecycle, NodeId } from '@quorate/core'
-import type { HealthReason, HostHealth, HostProgress, PendingGroup } from '../api/host.ts'
+import type {
+  HealthReason,
+  HostHealth,
+  HostProgress,
+  PendingGroup,
+  UnreachablePeer,
+} from '../api/host.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 
 const REASONS_MAX = 100
@@ -46,6 +52,14 @@ export function withMissingAddresses(health: HostHealth, voters: readonly NodeId
   if (voters.length === 0) return health
   const status = health.status === 'failed' ? 'failed' : 'degraded'
   return { ...health, status, missingAddresses: [...new Set(voters)].sort() }
+}
+
+/** Adds the unreachable peers. The status stays, so that one failed host does not fail the probes of the others. */
+export function withUnreachablePeers(
+  health: HostHealth,
+  peers: readonly UnreachablePeer[],
+): HostHealth {
+  return peers.length === 0 ? health : { ...health, unreachablePeers: peers }
 }
 
 /** Adds the groups in which the host does not count. Like missing addresses, they have no reason code. */

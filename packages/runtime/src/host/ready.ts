@@ -3,6 +3,7 @@ import { QuorateError, abortError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { checkSignal, checkTimeout, rejectUnknownOptions, sleep } from '@quorate/core/internal'
 import type { Host } from '../api/host.ts'
+import { withPeerFaults } from '../time/diagnostics.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { replayNoticeIn } from '../time/replay-notice.ts'
 
@@ -44,7 +45,7 @@ export async function untilReady(
     if (clock.now() >= deadline)
       throw new QuorateError(
         'TIMEOUT',
-        `host ${id} was not ready within ${timeoutMs} ms: ${reason}`,
+        withPeerFaults(clock, `host ${id} was not ready within ${timeoutMs} ms: ${reason}`),
       )
     await sleep(
       clock,

@@ -41,7 +41,7 @@ import type { Suspensions } from '../time/suspensions.ts'
 import type { Ticker } from '../time/ticker.ts'
 import type { PendingGroup } from '../api/host.ts'
 import type { PendingCore } from '../bootstrap/pending-core.ts'
-import type { Refusals } from '../health/refusals.ts'
+import type { PeerFaults } from '../health/peer-faults.ts'
 import type { ConsensusChanges } from '../members/consensus-changes.ts'
 
 /** What a host lends to its replicas; one object for all of them. */
@@ -49,7 +49,7 @@ export interface ReplicaContext {
   readonly id: NodeId
   /** The option `bootstrap`. */
   readonly mayBootstrap: boolean
-  readonly refusals: Refusals
+  readonly faults: PeerFaults
   readonly clock: Clock
   /** When the machine was suspended. */
   readonly suspensions: Suspensions
@@ -158,7 +158,7 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   readonly pendingCore: PendingCore | undefined
   /** Why it does not count in its group; `undefined` if it does. */
   readonly admission: PendingGroup | undefined
-  /** Why its calls may fail although a majority runs: the refusals of its peers, its pending admission, or a replay. */
+  /** Why its calls may fail: unreachable or refusing peers, a pending admission, or a replay. */
   readonly obstacle: string | undefined
   changeConsensus(algorithm: string, options?: CallOptions): Promise<void>
   /** As `ConsensusCore.changeAlgorithm`. */

@@ -44,6 +44,7 @@ import { algorithmTag } from '../rpc/frame.ts'
 import type { Readiness } from './successor.ts'
 import { applyBacklogOf } from '../lanes/apply-backlog.ts'
 import { readinessOf } from './successor.ts'
+import { JoiningVoters } from '../health/joining-voters.ts'
 import type { Stage } from '../health/slow-requests.ts'
 import type { HostProgress, PendingGroup, ReplicaOptions } from '../api/host.ts'
 import type { ReplicaContext, ReplicaStart } from './hosted-replica.ts'
@@ -104,6 +105,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #pendingRefills = 0
   #role: Role
   #leader: NodeId | undefined
+  /** Set only while no leader is known. */
+  #joiningVoters: JoiningVoters | undefined
   #epoch: number
   #membership: Membership
   /** Set while the core has no timer: the hosts whose silence it would not notice. */
@@ -157,7 +160,14 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { admission } = this
     if (this.#leader !== undefined || admission?.state === 'not-member')
       return admission?.message ?? this.replayNotice
-    return this.#context.refusals.describe(this.group, this.#membership) ?? admission?.message
+    const { faults } = this.#context
+    // The remedy of a pending admission would not help a host that its peers refuse.
+    const own = faults.isRefused(this.group, this.#membership) ? undefined : admission?.message
+    const reasons = [
+      ...(own === undefined ? (this.#joiningVoters?.describe() ?? []) : [own]),
+      ...faults.causes(membersOf(this.#membership), this.group),
+    ]
+    return reasons.length === 0 ? undefined : reasons.join('; ')
   }
 
   get replayNotice(): string | undefined {
@@ -269,6 +279,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   receive(from: NodeId, message: unknown): void {
     this.#driver.drive({ type: 'receive', from, message })
+    // A store reports its joining replicas in its own status.
+    if (this.#leader !== undefined || this.#isGuarded) this.#joiningVoters = undefined
+    else if (this.#membership.voters.includes(from))
+      (this.#joiningVoters ??= new JoiningVoters(this.#context, this.group)).onMessage(from)
   }
 
   peer(peer: NodeId, state: 'reachable' | 'unreachable'): void {

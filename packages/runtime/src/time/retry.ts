@@ -2,6 +2,7 @@
 import { QuorateError, abortError, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
 import { backoffMs, sleep } from '@quorate/core/internal'
+import { withPeerFaults } from './diagnostics.ts'
 import { replayNoticeIn } from './replay-notice.ts'
 import { timeoutOf } from './waiting.ts'
 
@@ -52,7 +53,7 @@ export async function retry<T, Options extends CallOptions>(
           'check that a majority of the voters is running and connected'
         const failure = `${what} did not finish within ${timeoutOf(options)} ms (${reason})`
         const message = reason.includes(advice) ? failure : `${failure}; ${advice}`
-        throw new QuorateError('TIMEOUT', message, { cause })
+        throw new QuorateError('TIMEOUT', withPeerFaults(clock, message), { cause })
       }
     }
     // Time beyond the attempt's limit is a block of this host, and says nothing about the group.

@@ -9,7 +9,7 @@ import { createWires } from '@quorate/test-support/runtime/wires'
 import { watch } from '@quorate/test-support/runtime/world'
 import { describe, expect, it } from 'vitest'
 import type { HostStorage, LogStorage } from '@quorate/core'
-import { decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { decodeUtf8, encodeUtf8, silentLogger } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
@@ -23,7 +23,13 @@ async function pair(wrap: (storage: HostStorage) => HostStorage = (storage) => s
     const storage = scriptedStorage()
     const machine = listMachine()
     const transport = wires.transport(id)
-    const host = await createHost({ id, clock, storage: wrap(storage), transport })
+    const host = await createHost({
+      id,
+      clock,
+      storage: wrap(storage),
+      transport,
+      logger: silentLogger,
+    })
     const replica = (await host.createReplica({
       group: 'g',
       consensus,

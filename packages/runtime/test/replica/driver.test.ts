@@ -7,7 +7,7 @@ import { scriptedStorage } from '@quorate/test-support/runtime/scripted-storage'
 import { createWires } from '@quorate/test-support/runtime/wires'
 import { describe, expect, it } from 'vitest'
 import type { Entry, Input, WriteBatch } from '@quorate/core'
-import { decodeUtf8, encodeUtf8, membershipOf, QuorateError } from '@quorate/core'
+import { decodeUtf8, encodeUtf8, membershipOf, QuorateError, silentLogger } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
 import type { HostedReplica } from '../../src/replica/hosted-replica.ts'
 import { expectRejection } from '../support/expect-rejection.ts'
@@ -19,7 +19,13 @@ async function setUp(prepare: (storage: ReturnType<typeof scriptedStorage>) => v
   prepare(storage)
   const consensus = scriptedConsensus()
   const machine = listMachine()
-  const host = await createHost({ id: 'a', clock, storage, transport: wires.transport('a') })
+  const host = await createHost({
+    id: 'a',
+    clock,
+    storage,
+    transport: wires.transport('a'),
+    logger: silentLogger,
+  })
   const other = wires.transport('b')
   await other.start({} as never, { onFrame() {}, onPeer() {} })
   const replica = (await host.createReplica({

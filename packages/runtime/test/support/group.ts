@@ -1,6 +1,6 @@
 // A group of scripted cores on hosts of their own, of which the first leads, over wires that a test
 // can look at and cut.
-import type { NodeId } from '@quorate/core'
+import { silentLogger, type NodeId } from '@quorate/core'
 import { createHost, type Host } from '@quorate/runtime'
 import { listMachine, type ListMachine } from '@quorate/test-support/runtime/list-machine'
 import { settlingClock, type SettlingClock } from '@quorate/test-support/time/settling-clock'
@@ -44,7 +44,13 @@ export async function scriptedGroup(...ids: readonly NodeId[]): Promise<Scripted
   for (const id of ids) {
     const storage = scriptedStorage()
     const machine = listMachine()
-    const host = await createHost({ id, clock, storage, transport: wires.transport(id) })
+    const host = await createHost({
+      id,
+      clock,
+      storage,
+      transport: wires.transport(id),
+      logger: silentLogger,
+    })
     const replica = (await host.createReplica({
       group: 'g',
       consensus,

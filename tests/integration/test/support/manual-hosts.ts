@@ -1,6 +1,6 @@
 // Hosts in one process on a manual clock. As over WebSockets, two hosts connect only if each has the other's address,
 // and a host can fall silent while its connections stay open.
-import { createRandom } from '@quorate/core'
+import { createRandom, silentLogger } from '@quorate/core'
 import type { ConsensusFactory, HostStorage, Transport } from '@quorate/core'
 import { createHost, replicate } from '@quorate/runtime'
 import type { Host, HostOptions, ReplicatedGroup, StartedHost } from '@quorate/runtime'
@@ -56,7 +56,15 @@ export class ManualHosts {
     const [transport, random] = [this.#transport(id, peers), createRandom(SEED).fork(id)]
     const { clock } = this
     return (this.hosts[id] = await this.run(
-      this.release.createHost({ id, clock, random, storage, transport, ...this.options }),
+      this.release.createHost({
+        id,
+        clock,
+        random,
+        storage,
+        transport,
+        logger: silentLogger,
+        ...this.options,
+      }),
     ))
   }
 

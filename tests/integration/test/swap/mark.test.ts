@@ -6,7 +6,9 @@ import { raft } from '@quorate/raft'
 import { expect, test } from 'vitest'
 import { hardStateCodec as paxosState } from '../../../../packages/paxos/src/state/hard-state.ts'
 import { hardStateCodec as raftState } from '../../../../packages/raft/src/state/hard-state.ts'
-import { MARK } from '../../../../packages/runtime/src/switchable/era.ts'
+
+/** The stored and sent mark of `switchable`, which no release may change. */
+const MARK = Uint8Array.of(0xff, 0x71, 0x73, 0x77, 0x01)
 
 test.each<[string, Codec<unknown>]>([
   ['Raft messages', raft().codec],

@@ -1,5 +1,5 @@
 // Real hosts with in-memory storage and transport, on a manual clock.
-import { createRandom } from '../../../../packages/core/src/index.ts'
+import { createRandom, silentLogger } from '../../../../packages/core/src/index.ts'
 import type { Clock, Transport } from '../../../../packages/core/src/index.ts'
 import { createHost, prometheusMetrics } from '../../../../packages/runtime/src/index.ts'
 import type { Host, PrometheusMetrics } from '../../../../packages/runtime/src/index.ts'
@@ -49,7 +49,7 @@ export class ManualHosts {
       fault: ({ type }) => (type.endsWith('write') && this.full.has(id) ? 'NO_SPACE' : undefined),
       syncMs: () => (this.hanging.has(id) ? 3_600_000 : 0),
     })
-    const parts = { storage, transport: this.#transport(), metrics }
+    const parts = { storage, transport: this.#transport(), metrics, logger: silentLogger }
     const random = createRandom(1).fork(id)
     const host = await this.run(createHost({ id, clock: this.#clockOf(id), random, ...parts }))
     for (const other of this.ids) if (other !== id) host.setPeer(other, `memory:${other}`)

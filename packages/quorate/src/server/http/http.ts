@@ -17,6 +17,7 @@ import { requestBudget } from '@quorate/core/internal'
 import type { EmbeddedKv, KvUserStore, ServiceAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import { send, sendError, sendJson, sendSignIn } from './answer.ts'
+import { withoutAddresses } from '../monitor/readiness.ts'
 import type { Api } from './api.ts'
 import { createApi } from './api.ts'
 import { Bodies } from './body.ts'
@@ -149,7 +150,12 @@ class HttpSide {
     const reads = request.method === 'GET' || request.method === 'HEAD'
     // Probes have no certificates, and learn nothing that was stored.
     if (reads && path === '/livez') return sendLiveness(response, monitor.failure?.())
-    if (reads && path === '/readyz') return this.#sendReadiness(response, query)
+    if (reads && path === '/readyz')
+      return this.#sendReadiness(
+        response,
+        query,
+        signIn.isNeeded || access.callerOf(request) === undefined,
+      )
     if (access.callerOf(request) === undefined) {
       signIn.rejectExpiredCertificate(request)
       throw refused()
@@ -210,9 +216,10 @@ class HttpSide {
     sendJson(response, 404, { error: { code: 'NOT_FOUND', message: 'there is nothing here' } })
   }
 
-  #sendReadiness(response: ServerResponse, query: Call['query']): void {
+  #sendReadiness(response: ServerResponse, query: Call['query'], isProtected: boolean): void {
     const readiness = this.#context.monitor.readiness()
-    const { reasons } = readiness
+    // Probes do not authenticate, so a protected host does not tell them where its peers are.
+    const reasons = isProtected ? readiness.reasons.map(withoutAddresses) : readiness.reasons
     this.#hasJoined ||= hasJoined(readiness)
     const failsStrict = query.flag('strict') && !isStrictlyReady(readiness)
     const failsJoined = query.flag('joined') && !this.#hasJoined

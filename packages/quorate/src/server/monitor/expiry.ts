@@ -47,7 +47,7 @@ export function watchCertificates(
   const log = (level: 'warn' | 'error', message: string, intervalMs: number): void => {
     if (message === logged.message && clock.now() - logged.atMs < intervalMs) return
     logged = { message, atMs: clock.now() }
-    // The default logger of `openStore` prints only warnings that are alarms.
+    // The default logger prints only warnings that are alarms.
     logger[level]({ alarm: 'certificate' }, message)
   }
   const check = (): void => {

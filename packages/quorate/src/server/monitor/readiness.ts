@@ -1,5 +1,5 @@
 // The readiness of a started host, for probes, metrics and `store.ready()`. The rule itself is in the cluster layer.
-import type { Readiness, ReadinessRule } from '@quorate/cluster/internal'
+import type { Obstacle, Readiness, ReadinessRule } from '@quorate/cluster/internal'
 import { isStrictlyReady, readinessRuleOf } from '@quorate/cluster/internal'
 import type { CallOptions, Clock } from '@quorate/core'
 import { QuorateError, abortError, defined } from '@quorate/core'
@@ -11,9 +11,11 @@ import {
   sleep,
 } from '@quorate/core/internal'
 import type { EmbeddedKv } from '@quorate/kv'
+import { withPeerFaults } from '@quorate/runtime/internal'
 
 const POLL_MS = 50
 const REASONS_SHOWN = 3
+const ADDRESSES = / \(\S+ is at \S+\)| at wss?:\/\/[^;]*|, but its address is \S+(?=: )/g
 
 /** The rule of a host's store. */
 export function readinessOf({ cluster }: Pick<EmbeddedKv, 'cluster'>): ReadinessRule {
@@ -23,6 +25,11 @@ export function readinessOf({ cluster }: Pick<EmbeddedKv, 'cluster'>): Readiness
 /** Makes a host that was asked to stop fail every readiness check. */
 export function markShuttingDown(kv: Pick<EmbeddedKv, 'cluster'>): void {
   readinessOf(kv).add(() => ({ code: 'SHUTTING_DOWN', message: 'this host is about to stop' }))
+}
+
+/** Removes the addresses from the transport's causes, and with them the system errors that repeat an address. */
+export function withoutAddresses(obstacle: Obstacle): Obstacle {
+  return { ...obstacle, message: obstacle.message.replaceAll(ADDRESSES, '') }
 }
 
 /** Waits for the strict check; see `RunningStore.ready`. */
@@ -44,15 +51,21 @@ export async function untilReady(
     const readiness = readinessOf(kv).evaluate()
     if (isStrictlyReady(readiness)) return
     const leftMs = untilMs - clock.now()
-    if (leftMs <= 0) throw notReady(kv.host, timeoutMs, readiness)
+    if (leftMs <= 0) throw notReady(kv.host, clock, timeoutMs, readiness)
     await sleep(clock, Math.min(POLL_MS, leftMs), signal)
   }
 }
 
-function notReady(host: string, timeoutMs: number, { reasons }: Readiness): QuorateError {
+function notReady(
+  host: string,
+  clock: Clock,
+  timeoutMs: number,
+  { reasons }: Readiness,
+): QuorateError {
   const shown = reasons
     .slice(0, REASONS_SHOWN)
     .map(({ group, message }) => (group === undefined ? message : `${group}: ${message}`))
-  const message = `host ${host} is not ready after ${timeoutMs} ms (${shown.join('; ')}); do not stop another host yet`
+  const why = withPeerFaults(clock, shown.join('; '))
+  const message = `host ${host} is not ready after ${timeoutMs} ms (${why}); do not stop another host yet`
   return new QuorateError('TIMEOUT', message)
 }

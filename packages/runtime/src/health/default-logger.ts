@@ -1,0 +1,58 @@
+// The logger of a host that was given none: a failure in the background must not go unnoticed.
+import { silentLogger } from '@quorate/core'
+import type { Clock, Logger, NodeId } from '@quorate/core'
+
+declare const console: { error(format: string, ...values: readonly unknown[]): void }
+
+/** One disk failure stops every replica, and a faulty listener throws at every event. */
+const REPEATS = { max: 5, windowMs: 10_000 }
+const CAUSES_MAX = 5
+/** Characters that could forge a line, move the cursor or change the direction of text. */
+const CONTROLS = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
+
+/** Prints errors, and warnings with the field `alarm` (peers, quota, disk space, credentials), to standard error. */
+export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now'>): Logger {
+  const counts = new Map<string, number>()
+  let windowEndsMs = -Infinity
+  let suppressed = 0
+  const print: Logger['error'] = (fields, message) => {
+    if (clock.now() >= windowEndsMs) {
+      windowEndsMs = clock.now() + REPEATS.windowMs
+      counts.clear()
+    }
+    const count = counts.get(message) ?? 0
+    if (count === REPEATS.max) return void suppressed++
+    counts.set(message, count + 1)
+    const shown = Object.entries(fields).map(([name, value]) => [name, harmless(value)])
+    if (suppressed > 0) shown.push(['suppressed', suppressed])
+    suppressed = 0
+    // Unlike a write to the stream, the console survives a closed pipe.
+    console.error('quorate: host %s: %s %O', host, escaped(message), Object.fromEntries(shown))
+  }
+  return {
+    ...silentLogger,
+    warn(fields, message) {
+      if ('alarm' in fields) print(fields, message)
+    },
+    error: print,
+  }
+}
+
+/** Replaces control characters with escape sequences. */
+export function escaped(text: string): string {
+  return text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
+
+/** The console escapes strings, but not the message of an error, which may quote a user's data. */
+function harmless(value: unknown, causesLeft: number = CAUSES_MAX): unknown {
+  if (!(value instanceof Error)) return value
+  const cause = causesLeft > 0 ? harmless(value.cause, causesLeft - 1) : undefined
+  const message = escaped(value.message)
+  if (message === value.message && cause === value.cause) return value
+  const frames = value.stack?.split(value.message).at(-1) ?? ''
+  const stack = `${value.name}: ${message}${frames.split('\n').map(escaped).join('\n')}`
+  return Object.assign(new Error(message, cause === undefined ? {} : { cause }), {
+    stack,
+    code: (value as { readonly code?: unknown }).code,
+  })
+}

@@ -1,0 +1,47 @@
+// What a host prints if it was given no logger.
+import { format } from 'node:util'
+import { QuorateError } from '@quorate/core'
+import { beforeEach, expect, test, vi } from 'vitest'
+import { defaultLogger } from '../../src/health/default-logger.ts'
+
+let printed: string[] = []
+beforeEach(() => {
+  printed = []
+  const spy = vi
+    .spyOn(console, 'error')
+    .mockImplementation((...all) => printed.push(format(...all)))
+  return () => spy.mockRestore()
+})
+
+test('the default logger prints errors and alarms, but no other warnings', () => {
+  const logger = defaultLogger('a', { now: () => 0 })
+  logger.info({}, 'started')
+  logger.warn({}, 'slow request')
+  logger.warn({ alarm: 'disk' }, 'nearly full')
+  logger.error({ group: 'g' }, 'stopped')
+  expect(printed).toEqual([
+    "quorate: host a: nearly full { alarm: 'disk' }",
+    "quorate: host a: stopped { group: 'g' }",
+  ])
+})
+
+test('the default logger limits repeats of a message, and counts the suppressed lines', () => {
+  let now = 0
+  const logger = defaultLogger('a', { now: () => now })
+  for (let group = 0; group < 1_000; group++) logger.error({ group }, 'stopped')
+  expect(printed).toHaveLength(5)
+  logger.error({}, 'another error')
+  expect(printed.at(-1)).toContain('another error { suppressed: 995 }')
+  now = 10_000
+  logger.error({}, 'stopped')
+  expect(printed).toHaveLength(7)
+})
+
+test('the default logger escapes control characters in messages, errors and causes, and keeps stacks', () => {
+  const text = 'key \u001b[2J\nforged %s'
+  const error = new QuorateError('STATE_MACHINE_FAILED', 'failed', { cause: new Error(text) })
+  defaultLogger('a', { now: () => 0 }).error({ error, key: text }, text)
+  expect(printed[0]).not.toContain('\u001b')
+  expect(printed[0]).not.toMatch(/^\s*forged/m)
+  expect(printed[0]).toMatch(/QuorateError.*failed[^]*default-logger\.test[^]*STATE_MACHINE_FAILED/)
+})

@@ -1,0 +1,29 @@
+// How the transport words a missing connection.
+import { describe, expect, test } from 'vitest'
+import { dialFailure, loopbackHint } from '../src/peer-causes.ts'
+
+test('a failed dial names the address without credentials, and escapes the reason', () => {
+  const url = 'ws://ada:password@b.example:7001/peers?token=secret'
+  expect(dialFailure('a', 'b', url, 'getaddrinfo ENOTFOUND b.example\u001b')).toBe(
+    'a cannot reach b at ws://b.example:7001/peers: the name does not resolve (getaddrinfo ENOTFOUND b.example\\u001b)',
+  )
+})
+
+describe('the loopback hint', () => {
+  test.each([
+    ['127.0.0.1', 'ws://a:7001/', '', 'but its address is ws://a:7001'],
+    ['::1', undefined, 'ws://10.0.0.2:7001/', 'which other machines cannot reach'],
+  ])('is given for a listener on %s with the address %s', (bound, own, peer, expected) => {
+    expect(loopbackHint('a', bound, own, peer)).toContain(expected)
+  })
+
+  test.each([
+    ['0.0.0.0', 'ws://a:7001/', 'ws://b:7001/'],
+    ['127.0.0.1', 'ws://localhost:7001/', 'ws://b:7001/'],
+    ['127.0.0.1', undefined, 'ws://[::1]:7002/'],
+    ['127.0.0.1', '', 'ws://b:7001/'],
+    [undefined, 'ws://a:7001/', 'ws://b:7001/'],
+  ])('is not given for a listener on %s with the address %s', (bound, own, peer) => {
+    expect(loopbackHint('a', bound, own, peer)).toBeUndefined()
+  })
+})
