@@ -16,9 +16,9 @@ import { ClassicLevel } from 'classic-level'
 import { openStore } from 'quorate'
 import { closedLoop } from './durable-puts/load.ts'
 import { record, round } from './record.ts'
-import { patient, withCluster } from './state-on-disk/cluster.ts'
-import { runHost } from './state-on-disk/hosts.ts'
-import type { HostSetup } from './state-on-disk/hosts.ts'
+import { patient, withCluster } from './disk-writes/cluster.ts'
+import { runHost } from './disk-writes/hosts.ts'
+import type { HostSetup } from './disk-writes/hosts.ts'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

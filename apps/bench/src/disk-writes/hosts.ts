@@ -12,7 +12,7 @@ const CLIENT_PORT = 25_210
 /** What a host on disk may allocate. */
 const MEMORY_BYTES_MAX = 1_000_000_000
 /** Whether the system can enforce that. */
-export const isLimited: boolean = spawnSync('prlimit', ['--version']).status === 0
+const isLimited: boolean = spawnSync('prlimit', ['--version']).status === 0
 
 const address = (port: number): string => `ws://127.0.0.1:${port}`
 export const addresses: readonly string[] = members.map((_, at) => address(CLIENT_PORT + at))
@@ -23,17 +23,10 @@ export interface HostSetup {
   readonly directory: string
   readonly state: 'memory' | 'disk'
   readonly cacheBytes?: number | undefined
-  readonly rejoin?: boolean
 }
 
 /** Runs a host. It answers each message with its peak memory in MB, once all its replicas are up to date voters. */
-export async function runHost({
-  id,
-  directory,
-  state,
-  cacheBytes,
-  rejoin,
-}: HostSetup): Promise<void> {
+export async function runHost({ id, directory, state, cacheBytes }: HostSetup): Promise<void> {
   let peakBytes = 0
   setInterval(() => (peakBytes = Math.max(peakBytes, allocatedBytes())), 100)
   const place = members.indexOf(id)
@@ -45,7 +38,6 @@ export async function runHost({
     clients: CLIENT_PORT + place,
     shards: SHARDS,
     state,
-    rejoin,
     kv: { databaseCacheBytes: cacheBytes },
   })
   host.on('replicaFailed', ({ error }) => {

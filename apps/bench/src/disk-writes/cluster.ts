@@ -14,8 +14,6 @@ export const patient: { readonly timeoutMs: number } = { timeoutMs: 600_000 }
 export interface Cluster {
   readonly kv: KvClient
   readonly hosts: Map<string, HostProcess>
-  start(id: string, rejoin?: boolean): Promise<void>
-  directoryOf(id: string): string
 }
 
 /** Starts the hosts below `setup.directory`, and deletes their data after the job. */
@@ -25,15 +23,14 @@ export async function withCluster<T>(
 ): Promise<T> {
   const root = await mkdtemp(join(setup.directory, 'quorate-bench-'))
   const hosts = new Map<string, HostProcess>()
-  const directoryOf = (id: string): string => join(root, id)
-  const start = async (id: string, rejoin = false): Promise<void> => {
-    hosts.set(id, await startHost({ ...setup, id, directory: directoryOf(id), rejoin }))
+  const start = async (id: string): Promise<void> => {
+    hosts.set(id, await startHost({ ...setup, id, directory: join(root, id) }))
   }
   try {
     await Promise.all(members.map((id) => start(id)))
     await using kv = await connect({ addresses, dialer: webSocketDialer(), ...patient })
     await Promise.all([...hosts.values()].map((host) => host.caughtUp()))
-    return await job({ kv, hosts, start, directoryOf })
+    return await job({ kv, hosts })
   } finally {
     await Promise.all([...hosts.values()].map((host) => host.kill()))
     await rm(root, { recursive: true, force: true })
