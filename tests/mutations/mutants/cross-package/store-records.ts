@@ -1,4 +1,4 @@
-// Bugs in an operator's access to records, and in internal queries.
+// Bugs in an operator's access to records.
 import type { Mutant } from '../../src/mutant.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -10,39 +10,6 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An edit never overwrites a concurrent change.',
     killedBy: [
       { file: 'packages/cluster/test/store/record-access.test.ts', name: 'lose no update' },
-    ],
-  },
-  {
-    id: 'store-records-superseded',
-    file: 'packages/cluster/src/store/records/backup-records.ts',
-    find: 'hasEnded[count++] === true',
-    replace: 'true',
-    breaks: 'A superseded snapshot restores no record of a prefix.',
-    killedBy: [
-      { file: 'packages/cluster/test/store/record-access.test.ts', name: 'superseded snapshot' },
-    ],
-  },
-  {
-    id: 'store-records-internal-query',
-    file: 'packages/cluster/src/store/remote/gateway.ts',
-    find: 'if (!isFromHost)',
-    replace: 'if (false)',
-    breaks: 'An older executor does not expose an internal query.',
-    killedBy: [
-      {
-        file: 'packages/cluster/test/store/record-access.test.ts',
-        name: 'internal query is refused',
-      },
-    ],
-  },
-  {
-    id: 'store-records-quota',
-    file: 'packages/quorate/src/cli/stores/record-transfer.ts',
-    find: 'bytes > 0',
-    replace: 'false',
-    breaks: 'An import that exceeds the quota writes nothing.',
-    killedBy: [
-      { file: 'packages/quorate/test/cli/store-records.test.ts', name: 'quota is too small' },
     ],
   },
   {

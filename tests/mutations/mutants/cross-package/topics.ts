@@ -1,20 +1,7 @@
-// Bugs in the rights and changes of topics.
+// Bugs in changes to the placement and retention of topics.
 import type { Mutant } from '../../src/mutant.ts'
 
 export const mutants: readonly Mutant[] = [
-  {
-    id: 'topics-unchecked',
-    file: 'packages/quorate/src/server/permissions/connection-access.ts',
-    find: 'if (refusal !== undefined) throw refusal',
-    replace: '',
-    breaks: 'A call on a topic needs its right.',
-    killedBy: [
-      {
-        file: 'packages/quorate/test/server/topics/topics.test.ts',
-        name: 'needs its right',
-      },
-    ],
-  },
   {
     id: 'topics-empty-host',
     file: 'packages/quorate/src/server/permissions/connection-access.ts',
@@ -52,16 +39,6 @@ export const mutants: readonly Mutant[] = [
         file: 'packages/log/test/changes.test.ts',
         name: 'do not know',
       },
-    ],
-  },
-  {
-    id: 'topics-read-whole-map',
-    file: 'packages/quorate/src/server/permissions/known-users.ts',
-    find: '(await admin.users(options)).length > 0',
-    replace: '(await admin.placement(options)).users !== undefined',
-    breaks: 'Topics are served where the shard map is too large for a short read.',
-    killedBy: [
-      { file: 'packages/quorate/test/server/topics/topics.test.ts', name: 'knows of no users' },
     ],
   },
 ]

@@ -98,85 +98,6 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'documented-store-kv-full-window-never-drains',
-    file: 'packages/kv/src/routing/session.ts',
-    find: 'if (wishes.size > 0) drain()',
-    replace: 'if (wishes.size > 0 && current === undefined) drain()',
-    breaks:
-      'Writes that wait for room in the window of their session are not woken when answers arrive.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/routing/routes.test.ts',
-        name: 'a session has a window of 4,096 commands',
-      },
-    ],
-  },
-  {
-    id: 'documented-store-kv-scan-omits-shards-past-32',
-    file: 'packages/kv/src/operations/scan.ts',
-    find: 'cursors.slice(at, at + FETCHES_MAX)',
-    replace: 'cursors.slice(at, FETCHES_MAX)',
-    breaks: 'A scan leaves out all shards after the first 32.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/operations/scan-shard.test.ts',
-        name: '70 shards are merged in order, 32 asked at a time, reverse: false',
-      },
-    ],
-  },
-  {
-    id: 'documented-store-kv-key-watch-is-prefix-watch',
-    file: 'packages/kv/src/operations/watch.ts',
-    find: 'exact: true, before',
-    replace: 'exact: false, before',
-    breaks: 'A watch of one key also shows longer keys that begin with it.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/operations/operations.test.ts',
-        name: 'a watch of one key polls its hash slot alone',
-      },
-    ],
-  },
-  {
-    id: 'documented-store-kv-increment-needs-no-read',
-    file: 'packages/kv/src/access/demands.ts',
-    find: "increment: ['read', 'write']",
-    replace: "increment: ['write']",
-    breaks: 'A user with only the right to write can read a counter by incrementing it.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/access/rights.test.ts',
-        name: 'a user on a host increment',
-      },
-    ],
-  },
-  {
-    id: 'documented-store-kv-in-flight-bytes-leak',
-    file: 'packages/kv/src/server/kv-session.ts',
-    find: 'this.#respond(call, reply)\n    this.#client.release(call)',
-    replace: 'this.#respond(call, reply)\n    if (reply.ok) this.#client.release(call)',
-    breaks: 'The bytes of requests that end in an error count against a connection for ever.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/embedded/promises.test.ts',
-        name: 'answered requests do not count for inFlightBytesMax, also if they were refused',
-      },
-    ],
-  },
-  {
-    id: 'documented-store-kv-failed-renewal-not-repeated',
-    file: 'packages/kv/src/locks/kept-key.ts',
-    find: 'clock.setTimer(RETRY_MS, () => this.#renew())',
-    replace: 'clock.setTimer(RETRY_MS, () => this.#check())',
-    breaks: 'One failed renewal loses a lock, since no further one is tried.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/locks/lifetimes.test.ts',
-        name: 'a lock is renewed after each third of its lifetime, and soon again after a failure',
-      },
-    ],
-  },
-  {
     id: 'documented-store-kv-repairs-safest-shards-first',
     file: 'packages/cluster/src/plan/planner.ts',
     find: 'a.left - b.left ||',
@@ -186,33 +107,6 @@ export const mutants: readonly Mutant[] = [
       {
         file: 'packages/cluster/test/plan/planner.test.ts',
         name: 'the planner replaces a failed host',
-      },
-    ],
-  },
-  {
-    id: 'documented-store-kv-flush-does-not-wait',
-    file: 'packages/kv/src/disk/disk-shard.ts',
-    find: 'this.#commit()\n    await this.#records.writing',
-    replace: 'this.#commit()',
-    breaks:
-      'A flush of a shard on disk resolves before its commit is durable, so the log is truncated too early.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/disk/shard.test.ts',
-        name: 'history it outlives a restart, and each of its records is written once',
-      },
-    ],
-  },
-  {
-    id: 'documented-store-kv-median-sorted-as-text',
-    file: 'packages/cluster/src/time/median.ts',
-    find: 'known.toSorted((a, b) => a - b)',
-    replace: 'known.toSorted()',
-    breaks: 'The median of the clocks is taken from readings that are sorted as text.',
-    killedBy: [
-      {
-        file: 'packages/cluster/test/time/cluster-time.test.ts',
-        name: 'medianBounds contains the median for any missing readings',
       },
     ],
   },

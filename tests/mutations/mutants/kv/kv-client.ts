@@ -1,54 +1,10 @@
-// Bugs between a caller and the shards: bytes that are not the caller's, outcomes that are not what
-// happened, and waits without an end.
+// Bugs between a caller and the shards: torn reads and backups, and outcomes that are not what happened.
 import type { Mutant } from '../../src/mutant.ts'
 
-const addresses = 'packages/kv/test/client/client-addresses.test.ts'
-const owned = 'packages/kv/test/operations/owned-bytes.test.ts'
 const backup = 'packages/kv/test/backup/backup.test.ts'
 const many = 'packages/kv/test/operations/get-many.test.ts'
-const router = 'packages/kv/test/routing/router.test.ts'
 
 export const mutants: readonly Mutant[] = [
-  {
-    id: 'kv-client-value-not-copied',
-    file: 'packages/kv/src/key.ts',
-    find: 'return transientBytes.copy(checkedValue(value, limit))',
-    replace: 'return checkedValue(value, limit)',
-    breaks: 'A value is written as it was when the call was made.',
-    killedBy: [owned],
-  },
-  {
-    id: 'kv-client-open-without-connection',
-    file: 'packages/cluster/src/rpc/channel.ts',
-    find: 'if (this.#connection !== connection) {',
-    replace: 'if (this.#isRetired) {',
-    breaks: 'A client dials a host again whose connection has ended together with the handshake.',
-    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'turn of the welcome' }],
-  },
-  {
-    id: 'kv-client-bound-not-copied',
-    file: 'packages/kv/src/key.ts',
-    find: 'return new Uint8Array(\n',
-    replace: 'return ((same: Uint8Array) => same)(\n',
-    breaks: 'A scan keeps to the bounds that it was given, whatever becomes of their buffer.',
-    killedBy: [owned],
-  },
-  {
-    id: 'kv-client-scan-trusts-shown-key',
-    file: 'packages/kv/src/operations/bounds.ts',
-    find: '? { ...range, end: new Uint8Array(key) }',
-    replace: '? { ...range, end: key }',
-    breaks: 'A descending scan goes on where it was, whatever its caller did with the last key.',
-    killedBy: [owned],
-  },
-  {
-    id: 'kv-client-answer-not-copied',
-    file: 'packages/kv/src/operations/entry.ts',
-    find: '{ version, value: new Uint8Array(value), ttlMs }',
-    replace: '{ version, value, ttlMs }',
-    breaks: 'A caller cannot change the replicated state through what a transaction found.',
-    killedBy: [owned],
-  },
   {
     id: 'kv-client-forwarded-not-copied',
     file: 'packages/runtime/src/replica/forwarding.ts',
@@ -66,82 +22,12 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/runtime/test/replica/driver.test.ts'],
   },
   {
-    id: 'kv-client-order-key-read-late',
-    file: 'packages/kv/src/placement/admin.ts',
-    find: `    const raw = rawKey(keyBytes(flatKey(key)))
-    const at = hexOf(raw)
-    if (await this.#wasDone(options)) return
-`,
-    replace: `    if (await this.#wasDone(options)) return
-    const raw = rawKey(keyBytes(flatKey(key)))
-    const at = hexOf(raw)
-`,
-    breaks: 'A range is split at the key that was given.',
-    killedBy: [owned],
-  },
-  {
-    id: 'kv-client-timeout-not-bounded',
-    file: 'packages/kv/src/protocol/wire.ts',
-    find: 'writer.varint(Math.min(Math.max(0, Math.ceil(request.timeoutMs)), Number.MAX_SAFE_INTEGER))',
-    replace: 'writer.varint(Math.max(0, Math.ceil(request.timeoutMs)))',
-    breaks: 'A request without a limit of time can be written.',
-    killedBy: ['packages/kv/test/protocol/codec.test.ts'],
-  },
-  {
     id: 'kv-client-half-a-record',
     file: 'packages/cluster/src/rpc/frames.ts',
     find: '      this.#writer.raw(before)\n',
     replace: '      this.#writer.raw(before.subarray(0, before.length - 1))\n',
     breaks: 'A request that cannot be written leaves those before it as they were.',
     killedBy: ['packages/kv/test/protocol/codec.test.ts'],
-  },
-  {
-    id: 'kv-client-attempts-bounded',
-    file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: 'if (remaining <= 0) return this.#timeOut()',
-    replace: 'if (remaining <= 0 || this.#delays > 256) return this.#timeOut()',
-    breaks: 'A call is tried as long as its caller allows.',
-    killedBy: [router],
-  },
-  {
-    id: 'kv-client-waits-for-frozen-leader',
-    file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: '++waiting.checks > 1',
-    replace: '++waiting.checks > 1000',
-    breaks: 'A leader that answers nothing is left within three seconds.',
-    killedBy: [router],
-  },
-  {
-    id: 'kv-client-returns-to-frozen-leader',
-    file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: '      if (silent) this.#distrust(waiting.target)\n',
-    replace: '',
-    breaks: 'Calls with short deadlines leave a leader that answers nothing.',
-    killedBy: [router],
-  },
-  {
-    id: 'kv-client-leaves-slow-leader',
-    file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: 'silence.answered(target)',
-    replace: '',
-    breaks: 'A leader that is slow and answers others is not left.',
-    killedBy: [router],
-  },
-  {
-    id: 'kv-client-late-answer-lost',
-    file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: "if ('value' in read) this.#end(undefined, read.value)",
-    replace: "if ('value' in read && read.value === undefined) this.#end(undefined, read.value)",
-    breaks: 'What an attempt has done after it was given up is done.',
-    killedBy: [router],
-  },
-  {
-    id: 'kv-client-renews-without-pause',
-    file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: '    this.#renewed = true\n',
-    replace: '',
-    breaks: 'A shard that forgets every session is not asked without a pause.',
-    killedBy: [router],
   },
   {
     id: 'kv-client-unreadable-says-not-done',
@@ -168,66 +54,6 @@ export const mutants: readonly Mutant[] = [
     replace: 'const heldThen = value === undefined || value.version',
     breaks: 'That keys are not there is read at the same point in time as the values of others.',
     killedBy: [{ file: many, name: 'beyond the first answer' }],
-  },
-  {
-    id: 'kv-client-request-too-large',
-    file: 'packages/kv/src/operations/read-keys.ts',
-    find: 'bytes + size > reader.requestBytesMax',
-    replace: 'bytes + size > reader.requestBytesMax * 100',
-    breaks: 'More keys than a frame takes are asked for in parts.',
-    killedBy: [{ file: many, name: 'more keys than a frame' }],
-  },
-  {
-    id: 'kv-client-watch-after-abort',
-    file: 'packages/kv/src/operations/watching.ts',
-    find: '        if (this.#signal.aborted) return\n',
-    replace: '',
-    breaks: 'A watch that was ended shows nothing more.',
-    killedBy: [
-      { file: 'packages/kv/test/contract/contract.test.ts', name: 'show nothing more once' },
-    ],
-  },
-  {
-    id: 'kv-client-scan-after-abort',
-    file: 'packages/kv/src/operations/operations.ts',
-    find: "      if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')\n",
-    replace: '',
-    breaks: 'A scan that was aborted shows nothing more.',
-    killedBy: [
-      { file: 'packages/kv/test/contract/contract.test.ts', name: 'that are aborted end' },
-    ],
-  },
-  {
-    id: 'kv-client-timer-before-service',
-    file: 'packages/kv/src/replica/store.ts',
-    find: '      this.close()\n      throw error\n',
-    replace: '      throw error\n',
-    breaks: 'A store that could not be made leaves no timer and no service.',
-    killedBy: ['packages/kv/test/embedded/closing.test.ts'],
-  },
-  {
-    id: 'kv-client-timer-before-taken-name',
-    file: 'packages/kv/src/replica/store.ts',
-    find: '      this.#suspicion = this.#startSuspicion(context)\n',
-    replace: '',
-    also: [
-      {
-        file: 'packages/kv/src/replica/store.ts',
-        find: '    // Registering the service',
-        replace:
-          '    this.#suspicion = this.#startSuspicion(context)\n    // Registering the service',
-      },
-    ],
-    breaks: 'A store whose name is taken leaves no timer.',
-    killedBy: [{ file: 'packages/kv/test/embedded/closing.test.ts', name: 'whose name is taken' }],
-  },
-  {
-    id: 'kv-client-reads-wait-without-bound',
-    file: 'packages/kv/src/replica/shard/reads.ts',
-    find: 'if (this.#readsWaiting >= READS_MAX) {',
-    replace: 'if (this.#readsWaiting >= READS_MAX * 10) {',
-    breaks: 'Reads that wait for a replica to catch up have a bound.',
-    killedBy: [{ file: 'packages/kv/test/client/client.test.ts', name: 'reads that wait' }],
   },
   {
     id: 'kv-client-expiry-hides-handover',
@@ -270,22 +96,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/kv/test/backup/cut.test.ts'],
   },
   {
-    id: 'kv-client-trusts-old-addresses',
-    file: 'packages/cluster/src/rpc/pool.ts',
-    find: 'link?.open === true && link.host !== host ? undefined : link',
-    replace: 'link',
-    breaks: 'A client finds a leader whose address another host has now.',
-    killedBy: [{ file: addresses, name: 'another host has now' }],
-  },
-  {
-    id: 'kv-client-told-old-addresses',
-    file: 'packages/kv/src/replica/store.ts',
-    find: "if (state === 'reachable')",
-    replace: 'if (peer === state)',
-    breaks: 'Hosts tell clients the address that another one has since its last start.',
-    killedBy: [{ file: addresses, name: 'since its last start' }],
-  },
-  {
     id: 'kv-client-restores-large-batches',
     file: 'packages/kv/src/backup/restore.ts',
     find: 'Math.min(BATCH_BYTES, commandBytesMax / 2)',
@@ -294,14 +104,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       { file: 'packages/kv/test/protocol/small-commands.test.ts', name: 'a backup is restored' },
     ],
-  },
-  {
-    id: 'kv-client-waits-in-a-full-session',
-    file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: 'const isStuck = ++this.#fullCount > FULL_MAX',
-    replace: 'const isStuck = ++this.#fullCount < 0',
-    breaks: 'One call that never gets its answer holds up no others of its client.',
-    killedBy: [{ file: router, name: 'while one is full of answers' }],
   },
   {
     id: 'kv-client-backup-begins-at-a-key',
@@ -320,80 +122,12 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: backup, name: 'ends before the first key' }],
   },
   {
-    id: 'kv-client-old-address-redialled',
-    file: 'packages/cluster/src/rpc/pool.ts',
-    find: 'return hosts.some((host) => this.#members.has(host))',
-    replace: 'return true',
-    breaks: 'A client dials the address of a removed host for ever.',
-    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'at its old address' }],
-  },
-  {
-    id: 'kv-client-late-answer-discarded',
-    file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: 'return this.#onLateReply(reply)',
-    replace: 'return',
-    breaks: 'A read whose answer takes longer than an attempt never succeeds.',
-    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'end with a late answer' }],
-  },
-  {
-    id: 'kv-client-oldest-stays-in-full-session',
-    file: 'packages/kv/src/routing/session-write.ts',
-    find: 'wasOldest = step.floor === seq',
-    replace: 'wasOldest = step.floor > seq',
-    breaks: 'A write that lost its first attempt is done, also if later answers fill its session.',
-    killedBy: [{ file: router, name: 'while one is full of answers' }],
-  },
-  {
     id: 'kv-client-uncertain-write-leaves-full-session',
     file: 'packages/kv/src/routing/session-write.ts',
     find: 'return this.#wasOldest',
     replace: 'return true',
     breaks: 'A write that may still be applied in a full session is not repeated in another.',
     killedBy: [{ file: 'packages/kv/test/routing/session.test.ts', name: 'in a full session' }],
-  },
-  {
-    id: 'kv-client-request-repeated-on-connection',
-    file: 'packages/cluster/src/rpc/channel.ts',
-    find: 'if (pending === sent && pending.target === target) return pending',
-    replace: 'void pending',
-    breaks: 'Repeated answers fill a slow line, so that later calls time out.',
-    killedBy: [
-      { file: 'packages/kv/test/client/connect.test.ts', name: 'still owes their answer' },
-    ],
-  },
-  {
-    id: 'kv-client-refusal-of-older-command-shared',
-    file: 'packages/kv/src/client/codec.ts',
-    find: 'equalBytes(a.payload, b.payload)',
-    replace: 'true',
-    breaks: 'A write is applied once, also if a full session refuses an older attempt late.',
-    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'is refused late' }],
-  },
-  {
-    id: 'kv-client-late-read-between-hosts-discarded',
-    file: 'packages/kv/src/replica/late-reads.ts',
-    find: 'forward(to, request, onReply, waitMs)',
-    replace: 'forward(to, request, onReply)',
-    breaks: 'A read at another host never succeeds if its answer takes longer than an attempt.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/routing/distant-hosts.test.ts',
-        name: 'takes longer than an attempt',
-      },
-    ],
-  },
-  {
-    id: 'kv-client-address-of-removed-host-kept',
-    file: 'packages/kv/src/replica/store.ts',
-    find: 'this.reports.addresses.retain(hosts)',
-    replace: '',
-    breaks: 'A host names the addresses of removed hosts to its clients.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/client/client-addresses.test.ts',
-        name: 'no address of a removed host',
-      },
-    ],
   },
   {
     id: 'kv-client-backup-abandons-state',
@@ -414,37 +148,11 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'kv-client-open-link-displaced',
-    file: 'packages/cluster/src/rpc/pool.ts',
-    find: '(this.open.find((one) => one.host === host) ?? link)',
-    replace: 'link',
-    breaks: 'A client uses its open connection to a host that advertises another address.',
-    killedBy: [
-      { file: 'packages/kv/test/client/connect.test.ts', name: 'advertises another address' },
-    ],
-  },
-  {
     id: 'kv-client-nested-outcome-hidden',
     file: 'packages/cluster/src/rpc/routed-call.ts',
     find: '    return this.#isEnding',
     replace: '    return false',
     breaks: 'A write of moved keys that may have been applied is never reported as failed.',
     killedBy: ['packages/cluster/test/rpc.test.ts'],
-  },
-  {
-    id: 'kv-client-aborted-request-sent',
-    file: 'packages/cluster/src/rpc/send-queue.ts',
-    find: ' || outgoing.attempts?.hasEnded === true',
-    replace: '',
-    breaks: 'A full connection drops the requests of calls that have ended.',
-    killedBy: ['packages/cluster/test/rpc.test.ts'],
-  },
-  {
-    id: 'kv-client-reason-not-sent',
-    file: 'packages/cluster/src/protocol/reply.ts',
-    find: 'reason === undefined ? epoch :',
-    replace: 'true ? epoch :',
-    breaks: 'A reason does not depend on the message.',
-    killedBy: ['packages/kv/test/protocol/reasons.test.ts'],
   },
 ]

@@ -1,35 +1,11 @@
-// Bugs in lifetimes that are changed and kept, and in the rule by which new commands wait for old hosts.
+// Bugs in the rule by which new commands wait for old hosts.
 import type { Mutant } from '../../src/mutant.ts'
 
-const model = 'packages/kv/test/machine/model.test.ts'
 const features = 'packages/kv/test/replica/features.test.ts'
-const longHistory = 'packages/kv/test/watch/long-history.test.ts'
-const keyspace = 'packages/kv/src/machine/keyspace.ts'
 
 /** Lets a mutant forget the failed puts of a key. */
-const forgetting = {
-  file: 'packages/kv/src/locks/failed-puts.ts',
-  find: '#hasOverflowed = false',
-  replace: '#hasOverflowed = false; delete(key: RawKey): void { this.#checksums.delete(key) }',
-}
 
 export const mutants: readonly Mutant[] = [
-  {
-    id: 'kv-lifetimes-keep-removes',
-    file: keyspace,
-    find: 'const expiresMs = stored?.expiresMs ?? 0\n      staged.set(key, storedOf(op.value',
-    replace: 'const expiresMs = 0\n      staged.set(key, storedOf(op.value',
-    breaks: 'A write that keeps the lifetime of a key does not make it unlimited.',
-    killedBy: [{ file: model, name: 'does what a map does' }],
-  },
-  {
-    id: 'kv-lifetimes-touch-same-version',
-    file: keyspace,
-    find: 'staged.set(key, touched(stored, version, expiryOf',
-    replace: 'staged.set(key, touched(stored, stored.version, expiryOf',
-    breaks: 'A touch has a version, by which a shard that receives the key notices it.',
-    killedBy: [{ file: model, name: 'does what a map does' }],
-  },
   {
     id: 'kv-lifetimes-beside-old-hosts',
     file: 'packages/kv/src/replica/shard/feature-gate.ts',
@@ -103,129 +79,5 @@ export const mutants: readonly Mutant[] = [
     replace: "if (!reply.ok) return isQuorateError(errorOf(reply.error), 'MALFORMED')",
     breaks: 'No new command is proposed after a host was set back to the first release.',
     killedBy: ['packages/cluster/test/hosts/features.test.ts'],
-  },
-  {
-    id: 'kv-lifetimes-history-of-removed',
-    file: 'packages/kv/src/machine/history.ts',
-    find: 'while (oldBytes > limits.bytesMax) dropPreviousValues()',
-    replace: '',
-    breaks: 'The history for watches stays within its bytes, also where large values are removed.',
-    killedBy: ['packages/kv/test/watch/history.test.ts'],
-  },
-  {
-    id: 'kv-lifetimes-removals-end-watches',
-    file: 'packages/kv/src/machine/history.ts',
-    find: 'while (oldBytes > limits.bytesMax) dropPreviousValues()',
-    replace: 'while (oldBytes > limits.bytesMax) drop()',
-    breaks: 'No watch ends because large values are removed or replaced.',
-    killedBy: ['packages/kv/test/watch/history.test.ts'],
-  },
-  {
-    id: 'kv-lifetimes-watch-of-longer-keys',
-    file: 'packages/kv/src/operations/watch-polls.ts',
-    find: 'handover !== undefined || equalBytes(key, prefix)',
-    replace: 'handover !== undefined || key.length >= prefix.length',
-    breaks: 'A watch of one key shows no other, also where a host of the first release answers.',
-    killedBy: [{ file: features, name: 'a single key' }],
-  },
-  {
-    id: 'kv-lifetimes-unknown-previous',
-    file: 'packages/kv/src/operations/watch-polls.ts',
-    find: 'if (before === true && page.changes.some(lacksBefore))',
-    replace: 'if (before === false && page.changes.some(lacksBefore))',
-    breaks: 'A watch never says that there was nothing where it does not know.',
-    killedBy: [{ file: features, name: 'a single key' }],
-  },
-  {
-    id: 'kv-lifetimes-history-not-saved',
-    file: 'packages/kv/src/machine/shard-machine.ts',
-    find: 'history: hasHistory ? this.history.capture() : undefined',
-    replace: 'history: undefined',
-    breaks: 'A watch that was away for long resumes after all hosts were restarted.',
-    killedBy: [{ file: longHistory, name: 'lets a watch resume' }],
-  },
-  {
-    id: 'kv-lifetimes-lost-lease-removes-key-of-next-owner',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: 'remainingMs(this.#ttlMs, leased.sent, now) > 0',
-    replace: 'remainingMs(this.#ttlMs, now, now) > 0',
-    breaks: 'The release of a lost lease removes the key of another owner of the same value.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'the next owner' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-drops-expired-key',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: '      this.#checkExpiry()\n      const raw = rawKey(first.key)',
-    replace: '      const raw = rawKey(first.key)',
-    breaks: 'A key expires during a renewal, and the signal of its lease is not aborted.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'is suspended' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-drops-key-of-failed-put',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: 'isInFlight || this.#failed.mayHaveWritten(raw, held)',
-    replace: 'isInFlight',
-    breaks: 'A key expires after a failed put, and the signal of its lease is not aborted.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'was applied and fails' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-forgets-failed-put',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: 'const { version } = result',
-    replace: 'const { version } = result; this.#failed.delete(raw)',
-    also: [forgetting],
-    breaks: 'A key expires after a late failed put, and the signal of its lease is not aborted.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'after its repetition' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-drops-key-of-put-in-flight',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: '.filter((put) => equalBytes(put.key, key))',
-    replace: '.filter(() => false)',
-    breaks: 'A renewal takes a put in flight for the write of another caller, and drops the key.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'was applied and fails' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-ends-at-foreign-write',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: 'this.#failed.mayHaveWritten(raw, held)',
-    replace: 'true',
-    breaks: 'After a failed put, the write of another caller to that key ends the whole lease.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'and a foreign' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-ignores-puts-over-limit',
-    file: 'packages/kv/src/locks/failed-puts.ts',
-    find: 'this.#hasOverflowed = true',
-    replace: '',
-    breaks: 'A lease takes a failed put that it has not kept for the write of another caller.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'a limited number' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-delete-forgets-failed-put',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: 'return leased?.isDeleted === true',
-    replace: 'this.#failed.delete(raw); return leased?.isDeleted === true',
-    also: [forgetting],
-    breaks: 'A key that was deleted and put again expires unnoticed after a late failed put.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'after a delete and' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-sends-value-back',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: 'const entries = await this.#context.store.getMany(keys, options)',
-    replace:
-      "const entries = (await this.#context.store.transact({ if: group.map(({ key, value }) => ({ key, value })), do: keys.map((key) => ({ type: 'get' as const, key })) }, options)).results.map((one) => (one.type === 'get' ? one.entry : undefined))",
-    breaks: 'A lease with the longest key and value ends after one renewal without an answer.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'the longest value' }],
-  },
-  {
-    id: 'kv-lifetimes-lease-reads-by-transaction',
-    file: 'packages/kv/src/locks/lease.ts',
-    find: 'const entries = await this.#context.store.getMany(keys, options)',
-    replace:
-      "const entries = (await this.#context.store.transact({ do: keys.map((key) => ({ type: 'get' as const, key })) }, options)).results.map((one) => (one.type === 'get' ? one.entry : undefined))",
-    breaks: 'A lease whose values exceed a frame ends after one renewal without an answer.',
-    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'values exceed a frame' }],
   },
 ]

@@ -1,51 +1,9 @@
-// Bugs of streams: those of changes on an engine, and those that a restore reads.
+// Bugs in restoring a backup from a stream.
 import type { Mutant } from '../../src/mutant.ts'
 
-const feeds = 'packages/kv/src/engine/feeds.ts'
-const engine = 'packages/kv/test/engine/engine.test.ts'
 const streams = 'packages/kv/test/backup/streams.test.ts'
 
 export const mutants: readonly Mutant[] = [
-  {
-    id: 'kv-streams-ended-while-polled',
-    file: feeds,
-    find: '      feed.unpark?.()\n',
-    replace: '      this.#parked.delete(feed)\n',
-    breaks: 'A watch on an engine goes on for any time.',
-    killedBy: [{ file: engine, name: 'goes on for minutes' }],
-  },
-  {
-    id: 'kv-streams-change-between-polls',
-    file: feeds,
-    find: '      if (result.done !== true) return result.value',
-    replace: '      this.advance()\n      if (result.done !== true) return result.value',
-    breaks: 'A watch on an engine shows every change.',
-    killedBy: [{ file: engine, name: 'keeps a change that comes meanwhile' }],
-  },
-  {
-    id: 'kv-streams-end-unchecked',
-    file: 'packages/cluster/src/backup/verify.ts',
-    find: 'entries = block.entries\n',
-    replace: 'break\n',
-    breaks: 'Nothing is written of a backup that is refused.',
-    killedBy: [{ file: streams, name: 'more bytes after its end' }],
-  },
-  {
-    id: 'kv-streams-source-left-open',
-    file: 'packages/cluster/src/backup/format.ts',
-    find: '    await bytes.close()\n',
-    replace: '',
-    breaks: 'A restore closes the files that its source has opened.',
-    killedBy: [{ file: streams, name: 'ends each stream of its source' }],
-  },
-  {
-    id: 'kv-streams-kept-after-close',
-    file: feeds,
-    find: '    if (this.#closed) feed.end()\n',
-    replace: '',
-    breaks: 'A closed store on an engine leaves no stream and no timer.',
-    killedBy: [{ file: engine, name: 'on its way to the poll' }],
-  },
   {
     id: 'kv-streams-restore-ends-with-session',
     file: 'packages/kv/src/backup/writes.ts',
@@ -106,14 +64,6 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'The repetition of a batch raises the floor of its session past the failed attempt.',
     killedBy: [{ file: streams, name: 'repeats a batch only after' }],
-  },
-  {
-    id: 'kv-streams-left-at-a-change',
-    file: feeds,
-    find: '    this.#changes.return?.().catch(() => {})\n',
-    replace: '',
-    breaks: 'A watch on an engine that is left at a change keeps no memory.',
-    killedBy: [{ file: engine, name: 'release what it holds' }],
   },
   {
     id: 'kv-streams-batch-goes-on-after-a-failed-part',

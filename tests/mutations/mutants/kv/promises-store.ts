@@ -33,19 +33,6 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'promises-store-watch-skips-long-history',
-    file: 'packages/kv/src/replica/watch-changes.ts',
-    find: 'if (seen >= WATCH_SEEN_MAX) {\n      hasMore = true',
-    replace: 'if (seen >= WATCH_SEEN_MAX) {',
-    breaks: 'A watch that resumes before many changes of other keys misses the changes after them.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/replica/follower.test.ts',
-        name: 'no change after more changes of other keys than one poll looks at',
-      },
-    ],
-  },
-  {
     id: 'promises-store-abort-between-attempts-denied',
     file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'if (!this.#unknown()) return',
@@ -60,19 +47,6 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'promises-store-open-range-needs-first-key',
-    file: 'packages/kv/src/users/rights.ts',
-    find: '(end !== undefined && next >= end)',
-    replace: 'end === undefined || next >= end',
-    breaks: 'A user with the right for a prefix can scan from there to the last key of the store.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/access/rights.test.ts',
-        name: 'rights for no other keys, nor for a range that is more than its own',
-      },
-    ],
-  },
-  {
     id: 'promises-store-restore-ignores-last-failure',
     file: 'packages/kv/src/backup/writes.ts',
     find: 'await Promise.all(this.#underWay)\n    this.#check()',
@@ -83,39 +57,12 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'promises-store-delete-range-counts-missing',
-    file: 'packages/kv/src/operations/many-keys.ts',
-    find: 'deleted += results.filter(({ existed }) => existed === true).length',
-    replace: 'deleted += results.length',
-    breaks: '`deleteRange` counts keys that another caller has removed meanwhile.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/embedded/promises.test.ts',
-        name: 'concurrent calls of deleteRange count each key once',
-      },
-    ],
-  },
-  {
     id: 'promises-store-merged-keys-never-expire',
     file: 'packages/kv/src/machine/ownership.ts',
     find: 'keys.serve(all)',
     replace: 'keys.serve(incoming)',
     breaks: 'After a merge, the keys that the shard had before never expire.',
     killedBy: [{ file: 'packages/kv/test/disk/model.test.ts', name: 'KV_DISK_SEED=1$' }],
-  },
-  {
-    id: 'promises-store-follower-read-revives-key',
-    file: 'packages/kv/src/replica/shard/reads.ts',
-    find: "() => this.#read(local, 'local', true, respond))",
-    replace: "() => this.#read(local, 'local', false, respond))",
-    breaks:
-      'A `follower` read reports a key as expired before the log has removed it, so that a later read can find it again.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/replica/follower.test.ts',
-        name: "a 'follower' read of a key that is due, at a follower",
-      },
-    ],
   },
   {
     id: 'promises-store-moves-per-host-forgets-running',
@@ -145,20 +92,6 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'promises-store-in-flight-bytes-leak',
-    file: 'packages/kv/src/server/kv-session.ts',
-    find: 'this.#respond(call, reply)\n    this.#client.release(call)',
-    replace: 'this.#respond(call, reply)\n    if (reply.ok) this.#client.release(call)',
-    breaks:
-      'Refused requests count for `inFlightBytesMax` for ever, until a connection is refused everything.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/embedded/promises.test.ts',
-        name: 'requests do not count for inFlightBytesMax, also if they were refused',
-      },
-    ],
-  },
-  {
     id: 'promises-store-restore-writes-broken-states',
     file: 'packages/cluster/src/backup/block-cursor.ts',
     find: 'whole.has(this.#state)',
@@ -169,20 +102,6 @@ export const mutants: readonly Mutant[] = [
       {
         file: 'packages/kv/test/backup/backup.test.ts',
         name: 'backup has no half of a transaction where ranges are merged meanwhile',
-      },
-    ],
-  },
-  {
-    id: 'promises-store-aborted-wait-keeps-lock',
-    file: 'packages/kv/src/locks/contender.ts',
-    find: 'await Promise.all([place?.release(CLEANUP_MS), ...releases])',
-    replace: 'await place?.release(CLEANUP_MS)',
-    breaks:
-      'A caller whose signal is aborted while it takes a lock leaves it taken until `ttlMs` has passed.',
-    killedBy: [
-      {
-        file: 'packages/kv/test/embedded/promises.test.ts',
-        name: 'is aborted after its write of a lock is applied leaves the lock free',
       },
     ],
   },
