@@ -10,6 +10,7 @@ import { declarationFile, declarationsOf, findParts } from '../build/declaration
 import {
   RELEASES,
   V0_4_0,
+  V0_5_0,
   extractRelease,
   hasReleases,
   releasedFile,
@@ -21,19 +22,18 @@ const GROWING = ['Fault']
 // Since 0.4.0, TypeScript cannot relate even two identical copies of these generic functions. The check compiles the
 // released programs that call them instead.
 const UNRELATABLE = ['defineStore', 'withTasks', 'testStore']
+const EXAMPLES = [
+  'examples/chat/host.ts',
+  'examples/chat/rooms.ts',
+  'examples/orders/host.ts',
+  'examples/orders/orders.ts',
+  'examples/orders/stock.ts',
+  'examples/test/orders.test.ts',
+  'packages/create-quorate/templates/store/src/seats.ts',
+  'packages/create-quorate/templates/store/test/seats.test.ts',
+]
 /** @type {Record<string, string[]>} */
-const PROGRAMS = {
-  [V0_4_0]: [
-    'examples/chat/host.ts',
-    'examples/chat/rooms.ts',
-    'examples/orders/host.ts',
-    'examples/orders/orders.ts',
-    'examples/orders/stock.ts',
-    'examples/test/orders.test.ts',
-    'packages/create-quorate/templates/store/src/seats.ts',
-    'packages/create-quorate/templates/store/test/seats.test.ts',
-  ],
-}
+const PROGRAMS = { [V0_5_0]: EXAMPLES, [V0_4_0]: EXAMPLES }
 // What the cached declarations of a release depend on, besides its commit.
 const RECIPE = [
   'scripts/checks/api-compatible.mjs',

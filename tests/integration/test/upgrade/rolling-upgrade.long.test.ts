@@ -11,6 +11,7 @@ import {
   V0_2_0,
   V0_3_0,
   V0_4_0,
+  V0_5_0,
 } from '../../../../scripts/release/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
@@ -26,8 +27,9 @@ const WORKERS = 4
 const PAUSE_MS = 60
 /** CI upgrades from the latest release with both algorithms, and from earlier versions with one each. */
 const IN_CI = [
+  `raft ${V0_5_0}`,
+  `paxos ${V0_5_0}`,
   `raft ${V0_4_0}`,
-  `paxos ${V0_4_0}`,
   `paxos ${V0_3_0}`,
   `raft ${V0_2_0}`,
   `paxos ${V0_1_0}`,
