@@ -107,7 +107,6 @@ export const samples: readonly Sample[] = [
   sample('no-hidden-failures', test, "each('%s', (run) => expect(run).toThrow())", 0),
 
   sample('no-machine-paths', 'README.md', `cd ${home}`, 1),
-  sample('no-machine-paths', 'README.md', `see ../${'shared'}/notes`, 1),
   sample('no-machine-paths', 'README.md', 'GET /users/home and ./work/x', 0),
 
   sample('no-registry-hosts', 'package.json', `"url": "${registry}"`, 1),

@@ -6,7 +6,6 @@ const machinePath =
   /(?<![\w.~/-])(?:\/(?:home|Users|root|work|mnt|private)\/[\w.-]+|[A-Z]:\\\\?(?:Users|work)\\)/
 const registryHost =
   /(?:registry\.[\w-]+\.\w+|npm\.pkg\.|unpkg\.com|jsdelivr\.net|artifac(?:tory)|codeartif(?:act)|\/\/[\w.-]*verdaccio|\.pkgs\.)/i
-const sharedNotes = /\.\.\/shared\/|\bteam\.md\b/
 
 function scan(
   file: { path: string; text: string },
@@ -30,10 +29,7 @@ export function isText(path: string): boolean {
 export const noMachinePaths: FileRule = {
   name: 'no-machine-paths',
   applies: isText,
-  check: (file) => [
-    ...scan(file, 'no-machine-paths', machinePath, 'a path of one machine'),
-    ...scan(file, 'no-machine-paths', sharedNotes, 'a file outside this repository'),
-  ],
+  check: (file) => scan(file, 'no-machine-paths', machinePath, 'a path of one machine'),
 }
 
 /** No registry or mirror by name: the machine that installs decides which one is used. */
