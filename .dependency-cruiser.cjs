@@ -105,7 +105,7 @@ function allowList(folder, { packages, npm }) {
     to: {
       dependencyTypesNot: ['core'],
       pathNot: [
-        `^packages/${folder}/src/`,
+        `^packages/${folder}/(?:src/|package\\.json$)`,
         ...packages.map((name) => `^packages/${name === '*' ? '[^/]+' : name}/src/`),
         ...npm.map((name) => `node_modules/${escape(name)}/`),
       ],

@@ -2,12 +2,12 @@
 // the address of the repository, the build, the packed files and their checks. With `--dry-run` it happens in a
 // copy of the last commit, and nothing stays.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { withRelease } from './changelog.mjs'
 import { tarballOf } from '../packaging/pack.mjs'
+import { allPackages } from '../packaging/workspace.mjs'
 import { addressesOf } from './repository.mjs'
 import { main, root, setup } from '../setup.mjs'
 
@@ -25,16 +25,6 @@ function run(folder, command, ...args) {
   console.log(`$ ${command} ${args.join(' ')}`)
   const { status, error } = spawnSync(command, args, { cwd: folder, stdio: 'inherit' })
   if (status !== 0) throw error ?? new Error(`${command} ${args.join(' ')} failed`)
-}
-
-/**
- * Changes a text file.
- * @param {string} file relative to the root
- * @param {(text: string) => string} change
- */
-function editText(file, change) {
-  const path = join(root, file)
-  writeFileSync(path, change(readFileSync(path, 'utf8')))
 }
 
 /**
@@ -67,34 +57,20 @@ function repositoryAddress(given) {
 
 /** @param {string} address */
 function prepare(address) {
-  // Read first: `changeset version` deletes them.
-  const changesets = readdirSync(join(root, '.changeset'))
-    .filter((file) => file.endsWith('.md') && file !== 'README.md')
-    .map((file) => readFileSync(join(root, '.changeset', file), 'utf8'))
-  if (changesets.length > 0) run(root, 'npx', '--no-install', 'changeset', 'version')
-  const folders = readdirSync(join(root, 'packages'))
-  const manifests = folders.map((folder) =>
+  run(root, 'npx', '--no-install', 'changeset', 'version')
+  const manifests = allPackages().map(({ folder }) =>
     edit(`packages/${folder}/package.json`, (manifest) =>
       Object.assign(manifest, addressesOf(address, folder)),
     ),
   )
-  // Who installs from git sees the root's manifest.
-  const { version } = manifests[0]
-  edit('package.json', (manifest) => Object.assign(manifest, { version, repository: address }))
-  edit('package-lock.json', (lock) => {
-    lock.version = version
-    lock.packages[''].version = version
-  })
-  editText('CHANGELOG.md', (text) => withRelease(text, version, changesets))
-  editText('packages/quorate/src/cli.ts', (text) =>
-    text.replace(/\.version\('.*'\)/, `.version('${version}')`),
+  const { version } = edit('package.json', (manifest) =>
+    Object.assign(manifest, { repository: address }),
   )
-  editText('packages/cluster/src/version.ts', (text) => text.replace(/'.*'/, `'${version}'`))
   run(root, 'npx', '--no-install', 'oxfmt', 'package.json', 'packages/*/package.json')
-  run(root, 'npx', '--no-install', 'vitest', 'run', 'scripts/test', '--reporter=dot')
+  run(root, 'npx', '--no-install', 'vitest', 'run', '--mode=all', 'scripts/test', '--reporter=dot')
   run(root, 'npm', 'run', '--silent', 'pack', '--', '--for-registry')
   run(root, 'npm', 'run', '--silent', 'pack-check')
-  console.log(`\nWould be published with \`npm publish ./FILE\`, from ${join(root, 'packed')}:`)
+  console.log(`\n\`npm run publish-packed\` would publish these files of ${join(root, 'packed')}:`)
   for (const { name } of manifests) {
     const file = tarballOf(name)
     const { size } = statSync(join(root, 'packed', file))

@@ -1,30 +1,60 @@
-// A release adds one section to the root changelog, and every copy of the version agrees.
-import { readFileSync } from 'node:fs'
-import { expect, it } from 'vitest'
+// `changeset version` gives the packages and the root one new version, and writes their changelogs.
+import { execFileSync } from 'node:child_process'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { allPackages } from '../packaging/workspace.mjs'
 import { withRelease } from '../release/changelog.mjs'
+import { root } from '../setup.mjs'
 
-const BEFORE = '# Changelog\n\n## 0.1.0\n\nFirst.\n'
-const changeset = (body: string): string => `---\n'quorate': minor\n---\n\n${body}\n`
-const read = (path: string): string =>
-  readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
+const read = (folder: string, path: string): string => readFileSync(join(folder, path), 'utf8')
+const versionIn = (text: string): string => (JSON.parse(text) as { version: string }).version
 
-it('withRelease lists changesets above earlier releases', () => {
-  const changesets = [
-    changeset('One\nfeature.').replaceAll('\n', '\r\n'),
-    changeset('- Two.\n- Three.'),
-  ]
-  expect(withRelease(BEFORE, '0.2.0', changesets)).toBe(
+it('withRelease lists summaries above earlier releases', () => {
+  const before = '# Changelog\n\n## 0.1.0\n\nFirst.\n'
+  expect(withRelease(before, '0.2.0', ['One\r\nfeature.', '- Two.\n- Three.'])).toBe(
     '# Changelog\n\n## 0.2.0\n\n- One\n  feature.\n- Two.\n- Three.\n\n## 0.1.0\n\nFirst.\n',
   )
 })
 
-it('withRelease adds no section for empty changesets', () => {
-  expect(withRelease(BEFORE, '0.1.0', ['---\n---\n'])).toBe(BEFORE)
+it('the changelog names the version of the packages', () => {
+  const version = versionIn(read(root, 'packages/quorate/package.json'))
+  expect(/^## (.*)$/m.exec(read(root, 'CHANGELOG.md'))?.[1]).toBe(version)
 })
 
-it('the changelog and the CLI name the version of the packages', () => {
-  const { version } = JSON.parse(read('packages/quorate/package.json')) as { version: string }
-  expect(/^## (.*)$/m.exec(read('CHANGELOG.md'))?.[1]).toBe(version)
-  expect(read('packages/cluster/src/version.ts')).toContain(`VERSION = '${version}'`)
-  expect(read('packages/quorate/src/cli.ts')).toContain(`.version('${version}')`)
+it('changeset version updates every manifest and the changelogs, and a second run changes nothing', () => {
+  const copy = mkdtempSync(join(tmpdir(), 'quorate-version-'))
+  onTestFinished(() => rmSync(copy, { recursive: true }))
+  const manifests = [
+    'package.json',
+    'package-lock.json',
+    ...allPackages().map(({ folder }) => `packages/${folder}/package.json`),
+  ]
+  const others = [
+    '.changeset/config.json',
+    'CHANGELOG.md',
+    'pnpm-workspace.yaml',
+    'scripts/release/changelog.mjs',
+    'tests/support/package.json',
+  ]
+  for (const file of [...manifests, ...others]) cpSync(join(root, file), join(copy, file))
+  symlinkSync(join(root, 'node_modules'), join(copy, 'node_modules'), 'junction')
+  const changeset = "---\n'@quorate/raft': minor\n'@quorate/ring': patch\n---\n\nA new option.\n"
+  writeFileSync(join(copy, '.changeset/option.md'), changeset)
+
+  const command = [join(root, 'node_modules/@changesets/cli/bin.js'), 'version']
+  for (let run = 0; run < 2; run++)
+    execFileSync(process.execPath, command, { cwd: copy, stdio: 'pipe' })
+
+  const [major, minor] = versionIn(read(root, 'package.json')).split('.')
+  const next = `${major}.${Number(minor) + 1}.0`
+  expect(manifests.filter((file) => versionIn(read(copy, file)) !== next)).toEqual([])
+  expect(JSON.parse(read(copy, 'package-lock.json'))).toMatchObject({
+    packages: { '': { version: next } },
+  })
+  expect(read(copy, 'CHANGELOG.md')).toBe(
+    read(root, 'CHANGELOG.md').replace(/^## /m, `## ${next}\n\n- A new option.\n\n## `),
+  )
+  expect(read(copy, 'packages/raft/CHANGELOG.md')).toContain('- A new option.')
 })

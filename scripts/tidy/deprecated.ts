@@ -9,9 +9,8 @@ const compound = /[a-z][A-Z]/
 const codeBlock = /```[^]*?```/g
 const commentOrString = /\/\*[^]*?\*\/|\/\/.*|'[^'\n]*'|"[^"\n]*"|`[^`\n]*`/g
 const template = /^packages\/create-quorate\/templates\//
-/** These describe old programs, or report the misuse of a deprecated function. */
+/** Like the changelogs, these describe old programs, or report the misuse of a deprecated function. */
 const exempt: ReadonlySet<string> = new Set([
-  'CHANGELOG.md',
   'docs/operate/upgrades.md',
   'packages/cluster/src/store/sharded-store.ts',
   'packages/runtime/src/program/calls/session-client.ts',
@@ -36,7 +35,9 @@ export function noDeprecatedAdvice(files: readonly SourceFile[]): FileRule {
   return {
     name: rule,
     applies: (path) =>
-      !exempt.has(path) && (isPackageSource(path) || template.test(path) || path.endsWith('.md')),
+      !exempt.has(path) &&
+      !path.endsWith('CHANGELOG.md') &&
+      (isPackageSource(path) || template.test(path) || path.endsWith('.md')),
     check: (file) =>
       adviceIn(file).flatMap((advice) => {
         const name = advice.match(/\w+/g)?.find((word) => deprecated.has(word))

@@ -1,2 +1,4 @@
-// The version that this host reports to its peers. The release script updates it.
-export const VERSION = '0.5.0'
+// The version that this host reports to its peers, from the manifest of the package.
+import manifest from '../package.json' with { type: 'json' }
+
+export const VERSION: string = manifest.version

@@ -1,5 +1,6 @@
 // The `quorate` command: parses, runs one command, and ends with the exit code of what happened.
 import { Command, CommanderError, Help } from 'commander'
+import manifest from '../package.json' with { type: 'json' }
 import { commandGroups, hasCommand, listCommands } from './cli/command-groups.ts'
 import { CommandEnd, exitCodes, exitOf } from './process/exit-codes.ts'
 import { unwritable } from './output/output-error.ts'
@@ -56,7 +57,7 @@ async function addCommands(program: Command, args: readonly string[]): Promise<v
 async function createProgram(args: readonly string[], json: boolean): Promise<Command> {
   const program = new Command('quorate')
     .description('A sharded, replicated key-value store: run a cluster, use it, manage it.')
-    .version('0.5.0')
+    .version(manifest.version)
     .showSuggestionAfterError()
     .enablePositionalOptions()
     .configureHelp({ visibleCommands })
