@@ -1,14 +1,26 @@
-// One vitest run over every package; workspace imports resolve to `src`, so tests need no build.
+// The configuration of every package's tests. Vitest finds it from any folder, and runs the tests below that folder.
+// Workspace imports resolve to `src`, so only tests that start the command need a build.
+import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { defineConfig } from 'vitest/config'
-import { BaseSequencer } from 'vitest/node'
+import { BaseSequencer, parseCLI } from 'vitest/node'
 import type { TestSpecification } from 'vitest/node'
-import { sampleSizes, seedVariables, testFiles } from './scripts/tiers.mjs'
+import { root } from './scripts/setup.mjs'
+import { sampleSizes, seedVariables, selectTests } from './scripts/tiers.mjs'
 
+const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
+  allowUnknownOptions: true,
+})
+/** In a tier, sweeps have the size of a sample. Without a tier, they have their full size. */
+const { tier, include } = selectTests({
+  mode: options.mode ?? 'test',
+  filters: filter,
+  cwd: process.cwd(),
+})
 const mutant = process.env.QUORATE_MUTANT
-/** `quick`, `long` or `all`, with sweeps at the size of a sample. Without a tier, sweeps have their full size. */
-const tier = process.env.QUORATE_TESTS
 const seed = process.env.SOAK_SEED
 
 // Node parses these certificates at every start, and tests start thousands of processes that need none of them.
@@ -38,7 +50,7 @@ const compilerFlags: Readonly<Record<string, string[]>> = {
  * Vitest turns each use of an import into a call, which slows simulations down. Node therefore loads the sources
  * itself, except in watch mode and for mutants, which need Vitest's module graph and plugins.
  */
-const isNative = process.argv.includes('run') && mutant === undefined
+const isNative = options.run === true && mutant === undefined
 const nativeModules = [
   /\/(?:packages|tests)\/[^/]+\/(?:src|test)\/.*(?<!\.test)\.ts$/,
   /\/register-hooks\.mjs$/,
@@ -53,6 +65,11 @@ class ScriptsLast extends BaseSequencer {
     return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b))
   }
 }
+
+/** Vitest empties its cache after an installation, and then fails to write to it. Each installation therefore has its own cache. */
+const installation = createHash('sha256')
+  .update(readFileSync(join(root, 'node_modules/.pnpm/lock.yaml')))
+  .digest('hex')
 
 const redisForSuite = fileURLToPath(
   new URL('packages/resp/test/support/connect-redis-server.ts', import.meta.url),
@@ -71,7 +88,9 @@ export default defineConfig({
   },
   ssr: { resolve: { conditions: ['@quorate/source'] } },
   test: {
-    include: testFiles(tier),
+    root,
+    include,
+    globalSetup: 'scripts/vitest/build-command.mjs',
     env: Object.fromEntries(defaults.map(([name, value]) => [name, process.env[name] ?? value])),
     // For the slowest tests of a file that otherwise runs in CI.
     tags: [{ name: 'soak', skip: tier === 'quick' || tier === 'long' }],
@@ -92,7 +111,10 @@ export default defineConfig({
     sequence: { sequencer: ScriptsLast },
     execArgv: [...collectorFlags, ...(compilerFlags[tier ?? ''] ?? [])],
     // Saves the transformation of every source at each start. A mutant must not enter the cache.
-    experimental: { fsModuleCache: mutant === undefined },
+    experimental: {
+      fsModuleCache: mutant === undefined,
+      fsModuleCachePath: join(root, 'node_modules/.experimental-vitest-cache', installation),
+    },
     // Ends a test that hangs; no test may depend on the speed of the machine.
     testTimeout: 600_000,
     hookTimeout: 600_000,

@@ -115,7 +115,7 @@ export function setup() {
   if (isInstalled(wanted)) return
   console.log('Installing dependencies (only when the lockfile has changed) …')
   install([])
-  // Vitest would clear its outdated cache during the next run, and then fail to write to it.
+  // The caches of earlier installations are never read again.
   rmSync(join(root, 'node_modules/.experimental-vitest-cache'), { recursive: true, force: true })
   writeFileSync(stamp, wanted)
 }

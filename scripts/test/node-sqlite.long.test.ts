@@ -17,11 +17,10 @@ function testOn(major: number, context: TestContext): string {
   if (node === undefined) return context.skip(`needs Node ${major}`)
   const { status, stdout, stderr } = spawnSync(
     node,
-    ['node_modules/vitest/vitest.mjs', 'run', '--maxWorkers=1', ...FILES],
+    ['node_modules/vitest/vitest.mjs', 'run', '--mode=all', '--maxWorkers=1', ...FILES],
     {
       cwd: root,
       encoding: 'utf8',
-      env: { ...process.env, QUORATE_TESTS: 'all' },
       timeout: 500_000,
     },
   )

@@ -1,6 +1,7 @@
 // `npm run mutants`: runs mutants against their killers, and reports survivors and stale mutants.
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
+import { bundle } from '../../../scripts/build/bundle.mjs'
 import { shuffled } from '../../../scripts/soak/shuffled.mjs'
 import { killerName, killersOf, readLists, staleReason } from './lists.mjs'
 import { tryKiller } from './trial.mjs'
@@ -112,6 +113,8 @@ async function main() {
     for (const { mutant, killer } of jobs) console.log(`${mutant.id}  ${killerName(killer)}`)
     return undefined
   }
+  // Otherwise, several trials would build the command at once.
+  await bundle()
   await runAll(jobs, {
     width: Number(values.jobs ?? availableParallelism()),
     secondsMax: Number(values.seconds ?? 180),
