@@ -32,7 +32,7 @@ jobs:
           fetch-depth: 0
       # Git refuses a checkout that another user owns.
       - run: chown -R root:root .
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

@@ -1,4 +1,5 @@
-# Publishes the packages of a release tag, with provenance. CONTRIBUTING.md lists the steps that come first.
+# Publishes the packages of a release tag, with provenance, as their trusted publisher: npm needs no token.
+# After a failure, start it again on the same tag. CONTRIBUTING.md lists the steps that come first.
 name: Publish
 
 on: workflow_dispatch
@@ -20,15 +21,10 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
+          # Trusted publishing needs npm 11.5.1 or later.
           node-version: 24
           package-manager-cache: false
       - run: npm run setup
       - run: npm run pack -- --for-registry
       - run: QUORATE_PACKED="$PWD/packed" npm run pack-check
-      - name: Publish
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-        run: |
-          registry=$(npm config get registry)
-          npm config set "${registry#https:}:_authToken" "$NPM_TOKEN"
-          for file in packed/*.tgz; do npm publish "./$file"; done
+      - run: npm run publish-packed
