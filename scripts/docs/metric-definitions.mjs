@@ -2,8 +2,7 @@
 // would miss the metrics that are registered only after a fault.
 import { readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { manifestOf } from '../build/declarations.mjs'
-import { root } from '../setup.mjs'
+import { allPackages } from '../packaging/workspace.mjs'
 
 /** @typedef {{ name: string, type: string, help: string }} Metric */
 
@@ -29,10 +28,9 @@ export function metricsIn(source) {
 
 /** The metrics of all packages. */
 export function metricDefinitions() {
-  const sources = readdirSync(join(root, 'packages'))
-    .map((name) => join(root, 'packages', name))
-    .filter((folder) => 'exports' in manifestOf(folder))
-    .flatMap((folder) =>
+  const sources = allPackages()
+    .filter(({ manifest }) => 'exports' in manifest)
+    .flatMap(({ path: folder }) =>
       readdirSync(join(folder, 'src'), { recursive: true, encoding: 'utf8' })
         .filter((file) => file.endsWith('.ts'))
         .map((file) => readFileSync(join(folder, 'src', file), 'utf8')),

@@ -13,6 +13,7 @@ import {
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { allPackages } from '../packaging/workspace.mjs'
 import { main, root } from '../setup.mjs'
 
 /** How long an example may take before it counts as one that never ends, in milliseconds. */
@@ -150,6 +151,8 @@ export function documents() {
     'CHANGELOG.md',
     'ARCHITECTURE.md',
     'CONTRIBUTING.md',
+    'packages/README.md',
+    'scripts/README.md',
     ...nested,
     ...pages,
   ].filter((file) => existsSync(join(root, file)))
@@ -161,14 +164,13 @@ export function documents() {
  * @param {string} folder
  */
 export function linkLibraries(folder) {
-  for (const name of readdirSync(join(root, 'packages'))) {
-    const manifest = join(root, 'packages', name, 'package.json')
-    const { dependencies, devDependencies } = JSON.parse(readFileSync(manifest, 'utf8'))
+  for (const { path, manifest } of allPackages()) {
+    const { dependencies, devDependencies } = manifest
     for (const library of Object.keys({ ...dependencies, ...devDependencies })) {
       const link = join(folder, 'node_modules', library)
       if (/^@?quorate\b/.test(library) || existsSync(link)) continue
       mkdirSync(dirname(link), { recursive: true })
-      symlinkSync(join(root, 'packages', name, 'node_modules', library), link, 'junction')
+      symlinkSync(join(path, 'node_modules', library), link, 'junction')
     }
   }
 }
@@ -177,9 +179,7 @@ export function linkLibraries(folder) {
 function paths() {
   /** @type {Record<string, string[]>} */
   const found = {}
-  for (const name of readdirSync(join(root, 'packages'))) {
-    const folder = join(root, 'packages', name)
-    const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+  for (const { path: folder, manifest } of allPackages()) {
     for (const [key, target] of Object.entries(manifest.exports ?? {})) {
       const source = target['@quorate/source']
       if (source === undefined) continue

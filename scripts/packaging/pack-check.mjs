@@ -1,7 +1,7 @@
 // Packs every package and looks at the tarball, not at the folder:
 // publint for the manifest, attw for whether the types resolve, and a project that uses all of them.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { publint } from 'publint'
@@ -9,6 +9,7 @@ import { formatMessage } from 'publint/utils'
 import { consumerProblems } from './pack-consumer.mjs'
 import { packForCheck, tarballOf } from './pack.mjs'
 import { main, root } from '../setup.mjs'
+import { allPackages } from './workspace.mjs'
 
 const bin = join(root, 'node_modules', '.bin')
 
@@ -86,12 +87,10 @@ await main(async () => {
   const tarballs = new Map()
   try {
     packForCheck(folder)
-    for (const name of readdirSync(join(root, 'packages'))) {
-      const source = join(root, 'packages', name)
-      const manifestFile = readFileSync(join(source, 'package.json'), 'utf8')
-      const tarball = join(folder, tarballOf(JSON.parse(manifestFile).name))
+    for (const { folder: name, manifest: source } of allPackages()) {
+      const tarball = join(folder, tarballOf(source.name))
       // Nothing imports the other ones.
-      const isImported = 'exports' in JSON.parse(manifestFile)
+      const isImported = 'exports' in source
       if (isImported) tarballs.set(name, tarball)
       const contents = spawnSync('tar', ['-tzf', tarball], { encoding: 'utf8' }).stdout
       for (const file of [
@@ -124,7 +123,7 @@ await main(async () => {
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
-  const count = readdirSync(join(root, 'packages')).length
+  const count = allPackages().length
   if (failures.length > 0) throw new Error(failures.join('\n\n'))
   console.log(`${count} tarballs, checked by ${asked.join(', ')}`)
 })

@@ -1,8 +1,9 @@
 // Every published package names its types in each of the ways that TypeScript looks for them: by
 // `exports`, and for `moduleResolution: node10`, which knows no `exports`, beside them.
-import { readdirSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
+import { allPackages } from '../packaging/workspace.mjs'
 
 type Types = string | { readonly default: string }
 interface Entry {
@@ -20,8 +21,8 @@ interface Manifest {
 }
 
 const packages = fileURLToPath(new URL('../../packages/', import.meta.url))
-const published = readdirSync(packages)
-  .map((name) => JSON.parse(readFileSync(`${packages}${name}/package.json`, 'utf8')) as Manifest)
+const published = allPackages()
+  .map(({ manifest }) => manifest as Manifest)
   .filter((manifest) => manifest.private !== true && 'exports' in manifest)
 
 /** The declarations for programs that import the package. */

@@ -1,9 +1,10 @@
 // The generated reference tables match the code, and packed READMEs link only to what they ship with.
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { posix } from 'node:path'
 import { expect, it } from 'vitest'
 import { metricsIn } from '../docs/metric-definitions.mjs'
 import { packedManual } from '../packaging/packed-manual.mjs'
+import { allPackages } from '../packaging/workspace.mjs'
 import { loadDefinitions, outdatedPages } from '../docs/reference.mjs'
 
 const packages = new URL('../../packages/', import.meta.url)
@@ -22,20 +23,23 @@ it('a metric whose help text cannot be read is refused instead of omitted', () =
   expect(() => metricsIn(`metrics.gauge('kv_waiting', help)`)).toThrow('kv_waiting')
 })
 
-it.each(readdirSync(packages))('every link in the packed manual of %s resolves', (folder) => {
-  const files = packedManual(folder, undefined)
-  const targets = [...files].flatMap(([file, text]) =>
-    typeof text === 'string'
-      ? [...text.replaceAll(/^```.*?^```/gms, '').matchAll(/\]\(([^):#\s]+)[#)]/g)].map(
-          ([, path = '']) => posix.join(posix.dirname(file), path),
-        )
-      : [],
-  )
-  const isSource = (path: string): boolean =>
-    path.startsWith('src/') && existsSync(new URL(`${folder}/${path}`, packages))
-  expect(targets).not.toEqual([])
-  expect(targets.filter((path) => !files.has(path) && !isSource(path))).toEqual([])
-})
+it.each(allPackages().map(({ folder }) => folder))(
+  'every link in the packed manual of %s resolves',
+  (folder) => {
+    const files = packedManual(folder, undefined)
+    const targets = [...files].flatMap(([file, text]) =>
+      typeof text === 'string'
+        ? [...text.replaceAll(/^```.*?^```/gms, '').matchAll(/\]\(([^):#\s]+)[#)]/g)].map(
+            ([, path = '']) => posix.join(posix.dirname(file), path),
+          )
+        : [],
+    )
+    const isSource = (path: string): boolean =>
+      path.startsWith('src/') && existsSync(new URL(`${folder}/${path}`, packages))
+    expect(targets).not.toEqual([])
+    expect(targets.filter((path) => !files.has(path) && !isSource(path))).toEqual([])
+  },
+)
 
 it('a packed README links to the repository if its URL is known', () => {
   const files = packedManual('kv', 'https://example.com/owner/name')

@@ -294,15 +294,13 @@ describe('documented codes', () => {
   })
 })
 
-it('ARCHITECTURE.md maps the source folders of each package', () => {
-  const rows = readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8').split('\n')
+it('the src/README.md of each package maps its source folders', () => {
   const mapped = new Set<string>()
-  let owners: readonly string[] = []
-  for (const [, packages = '', folders = ''] of rows.map((row) => row.split('|'))) {
-    const names = [...packages.matchAll(/`([^`]+)`/g)].map(([, name = '']) => name)
-    if (names.length > 0) owners = names
-    for (const [, folder] of folders.matchAll(/`([^`]+)\/`/g))
-      for (const owner of owners) mapped.add(`${owner}/${folder}`)
+  for (const { folder, files } of readPackages(root)) {
+    if (!files.has('src/README.md')) continue
+    const rows = readFileSync(join(root, 'packages', folder, 'src/README.md'), 'utf8').split('\n')
+    for (const [, folders = ''] of rows.map((row) => row.split('|')))
+      for (const [, inner] of folders.matchAll(/`([^`]+)\/`/g)) mapped.add(`${folder}/${inner}`)
   }
   const found = readPackages(root).flatMap(({ folder, files }) =>
     [...files].flatMap((file) => {

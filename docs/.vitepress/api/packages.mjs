@@ -16,7 +16,9 @@ import { fileURLToPath } from 'node:url'
 export const packagesPath = fileURLToPath(new URL('../../../packages/', import.meta.url))
 
 /** @type {Package[]} */
-export const packages = readdirSync(packagesPath).map(readPackage)
+export const packages = readdirSync(packagesPath)
+  .filter((folder) => existsSync(join(packagesPath, folder, 'package.json')))
+  .map(readPackage)
 
 const listed = {
   'Key-value store': ['quorate', 'kv', 'log', 'blobs'],
