@@ -18,7 +18,13 @@ const turbo = join(root, 'node_modules/turbo/bin/turbo')
 const plan = execFileSync(
   process.execPath,
   [turbo, 'run', 'test', 'typecheck', 'lint', '--dry=json'],
-  { cwd: root, encoding: 'utf8', maxBuffer: 1 << 28, stdio: 'pipe' },
+  {
+    cwd: root,
+    env: { ...process.env, TURBO_TELEMETRY_DISABLED: '1' },
+    encoding: 'utf8',
+    maxBuffer: 1 << 28,
+    stdio: 'pipe',
+  },
 )
 const tasks = (JSON.parse(plan) as { tasks: Task[] }).tasks.map((task) => ({
   ...task,
