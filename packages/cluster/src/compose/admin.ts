@@ -15,7 +15,7 @@ import type { AskLeader } from '../reconcile/map-reader.ts'
 import type { LeaderRouter } from '../routing/peer-channel.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
 
-const RETIRE_TIMEOUT_MS = 2_000
+const FOLLOW_UP_MS = 2_000
 
 /** What administration works with. */
 export interface PlacementAdminContext {
@@ -60,16 +60,18 @@ export class PlacementAdmin implements ClusterAdmin {
     if (address === undefined) return this.#sender.change(command, options)
     checkAddress(checkId(id, "a host's id"), address)
     const request = { op: 'set-address', host: id } as const
+    const lack = 'cannot store the address of a joining host'
     try {
-      const lack = 'cannot store the address of a joining host'
       await this.#sender.askNewer({ ...request, address }, options, lack)
       await this.#sender.change(command, options)
     } catch (error) {
       // Otherwise all hosts would keep dialing and accepting a host that is no member.
       if (!isQuorateError(error, 'OUTCOME_UNKNOWN'))
-        this.#sender.ask(request, { timeoutMs: RETIRE_TIMEOUT_MS }).catch(() => {})
+        this.#sender.ask(request, { timeoutMs: FOLLOW_UP_MS }).catch(() => {})
       throw error
     }
+    // The cleanup of an earlier call may have arrived between the two steps. It no longer applies to a member.
+    await this.#sender.ask({ ...request, address }, { timeoutMs: FOLLOW_UP_MS }).catch(() => {})
   }
 
   cordon(id: NodeId, options?: OrderOptions): Promise<void> {

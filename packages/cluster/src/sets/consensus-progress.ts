@@ -1,15 +1,22 @@
 // Counts the groups that have yet to change their consensus algorithm, from the reports of the hosts that respond.
 import type { ConsensusFactory, NodeId } from '@quorate/core'
 import type { ConsensusProgress } from '../api/status.ts'
+import { setOf } from '../map/shards.ts'
 import type { ConsensusReport } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { groupName, placedGroups } from './jobs.ts'
+
+interface HostReport {
+  readonly consensus?: ConsensusReport | undefined
+  /** The kinds that the host runs. */
+  readonly kinds?: readonly string[] | undefined
+}
 
 /** `undefined` on a host that cannot change its algorithm. */
 export function consensusProgress(
   map: ShardMap,
   consensus: ConsensusFactory,
-  reports: ReadonlyMap<NodeId, { readonly consensus?: ConsensusReport | undefined } | undefined>,
+  reports: ReadonlyMap<NodeId, HostReport | undefined>,
 ): ConsensusProgress | undefined {
   if (consensus.algorithms === undefined) return undefined
   const groups = placedGroups(map).filter(([, { voters }]) => voters.length > 0)
@@ -33,7 +40,13 @@ export function consensusProgress(
     }),
     ...pending.slice(0, 1).map(([shard, { voters }]) => {
       const lacking = voters.filter((id) => done.get(id)?.has(shard) !== true)
-      return `${groupName(map, shard)}: not yet running with ${algorithm} on ${lacking.join(', ')}; if its store was removed from the code, add the store again or run "quorate members forget"`
+      const kind = setOf(map, shard)?.kind
+      const isRun =
+        kind === undefined || voters.some((id) => reports.get(id)?.kinds?.includes(kind))
+      const remedy = isRun
+        ? ''
+        : '; no host runs its store: add the store again, or delete it with "quorate members forget"'
+      return `${groupName(map, shard)}: not yet running with ${algorithm} on ${lacking.join(', ')}${remedy}`
     }),
   ]
   return {

@@ -110,7 +110,7 @@ export class DefinitionCheck {
     const subscriptions = [
       replica.on('leadership', check),
       readinessRuleOf(cluster)?.add(check),
-      this.#showInHealth(() => obstacle),
+      this.#showInHealth(check),
     ]
     check()
     return () => {

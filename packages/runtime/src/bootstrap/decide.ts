@@ -52,7 +52,7 @@ export type GroupDecision =
   | {
       readonly action: 'wait'
       readonly awaited: string
-      /** The history of a changed group that a peer knows at first hand, for other empty hosts. */
+      /** Set if a peer knows that the group has changed: its history, or nothing if that peer has only heard of it. */
       readonly history?: readonly NodeId[] | undefined
     }
 
@@ -63,7 +63,7 @@ export function decideGroup(facts: GroupFacts): GroupDecision {
     involves(report, [own.host, ...voters, ...facts.learners]),
   )
   const changed = related.filter((report) => showsOtherMembers(report, facts))
-  if (changed.length > 0) return decideChanged(facts, changed)
+  if (changed.length > 0) return decideChanged(facts, changed, related)
   const partner = related.find(
     (report) => !differs(report, facts) && hasCounted(report, own, 'run'),
   )
@@ -83,13 +83,19 @@ function showsOtherMembers(report: Report, facts: GroupFacts): boolean {
 }
 
 /** Joining is permanent, so it needs a running replica. A stored one may be about to be dropped. */
-function decideChanged(facts: GroupFacts, reports: readonly PeerReport[]): GroupDecision {
-  const running = reports.filter(({ state }) => state !== 'stored')
+function decideChanged(
+  facts: GroupFacts,
+  reports: readonly PeerReport[],
+  related: readonly PeerReport[],
+): GroupDecision {
+  const running = related.filter(
+    (report) => report.state === 'exists' || (report.state === 'begun' && reports.includes(report)),
+  )
   if (running.length > 0) return join(facts, running, false)
   const firstHand = reports.find(({ isRelayed }) => isRelayed !== true)
   const { host } = firstHand ?? (reports[0] as PeerReport)
   const awaited = `a member to connect and open its replica, since host ${host} knows that group; if this host was removed, call addMember('${facts.own.host}', address) on a member`
-  return { action: 'wait', awaited, history: firstHand?.history }
+  return { action: 'wait', awaited, history: firstHand?.history ?? [] }
 }
 
 /** The group exists. Followers exchange no messages, so only all other voters together know that this host never voted. */

@@ -65,8 +65,7 @@ export class PeerFaults {
       if (this.#watchesAll && this.#isMember(peer)) this.#note(peer)
       return
     }
-    this.#outages.get(peer)?.timer.cancel()
-    this.#outages.delete(peer)
+    this.#endOutage(peer)
     // The peer may have restarted with other options.
     for (const peers of this.#ofGroups.values()) peers.delete(peer)
   }
@@ -76,6 +75,11 @@ export class PeerFaults {
     if (!this.#watchesAll) return
     const { id, membership } = replica.consensus()
     for (const peer of membersOf(membership)) if (peer !== id) this.#note(peer)
+  }
+
+  /** The operator has removed a peer. If it is added again, its outage is a new one. */
+  onRemoved(peer: NodeId): void {
+    this.#endOutage(peer)
   }
 
   onOtherAlgorithm(group: GroupId, peer: NodeId, { name, wireVersion }: ConsensusFactory): void {
@@ -137,11 +141,17 @@ export class PeerFaults {
     this.#outages.set(peer, { ...outage, ...facts })
   }
 
+  #endOutage(peer: NodeId): void {
+    this.#outages.get(peer)?.timer.cancel()
+    this.#outages.delete(peer)
+  }
+
+  /** Also forgets a peer that has been removed. */
   #causeOf(peer: NodeId): string | undefined {
     const { refusal, dialFailure } = this.#outages.get(peer) ?? {}
     if (refusal === undefined && dialFailure === undefined) return undefined
     if (this.#context.transport.knowsPeer?.(peer) === false && !this.#isMember(peer))
-      return undefined
+      return void this.#endOutage(peer)
     return refusal && dialFailure ? `${refusal}; ${dialFailure}` : (refusal ?? dialFailure)
   }
 

@@ -531,6 +531,7 @@ class RunningHost implements StartedHost {
     if (address === undefined || !this.reachable(peer)) this.#peerDisks.allowAny(peer)
     this.#options.transport.setPeer(peer, address)
     this.#addresses.onSetPeer(peer, address)
+    if (address === undefined) this.#faults.onRemoved(peer)
   }
 
   serve(service: string, handler: CallHandler): ReturnType<Host['serve']> {

@@ -74,8 +74,8 @@ export class GroupReports {
         const core = replica.pendingCore
         if (core?.decision.action !== 'wait') return reportOf(replica, asker, history.of(group))
         const heard = core.decision.history
-        if (heard !== undefined) return { state: 'stored', history: heard, isRelayed: true }
-        return { state: blank, voters: core.initial.voters }
+        if (heard?.length) return { state: 'stored', history: heard, isRelayed: true }
+        return { state: heard === undefined ? blank : 'lost', voters: core.initial.voters }
       }
       stored ??= new Set(options.storage.groups().map(({ id }) => id))
       return stored.has(group) ? { state: 'stored', history: history.of(group) } : { state: blank }
