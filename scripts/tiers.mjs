@@ -10,7 +10,7 @@ export const sampleSizes = {
   DEPLOY_PROCESS_SEEDS: '1',
   DEPLOY_SEEDS: '2',
   TASK_SEEDS: '1',
-  REPLICATE_SEEDS: '6',
+  REPLICATE_SEEDS: '10',
   EVENTS_SEEDS: '8',
   KEPT_SEEDS: '6',
   KV_FAULT_ROUNDS: '2',

@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-restarts-membership-compared-by-version',
     file: 'packages/runtime/src/replica/replica.ts',
-    find: ' || !sameMembers(this.#membership, membership)',
+    find: ' || !sameMembers(previous, membership)',
     replace: '',
     breaks: 'Each change of the membership in force is an event.',
     killedBy: [

@@ -17,6 +17,7 @@ const soak = {
 }
 const peers = 'packages/runtime/test/rpc/peers.test.ts'
 const waiting = 'packages/runtime/test/time/waiting.test.ts'
+const outgrownGroups = 'tests/integration/test/membership/outgrown-groups.long.test.ts'
 const emptyReplicas = 'tests/integration/test/membership/empty-replicas.test.ts'
 const composing = 'packages/runtime/test/host/composing.test.ts'
 
@@ -24,8 +25,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-errors-without-text',
     file: 'packages/runtime/src/host/create-host.ts',
-    find: 'readableErrors(options.logger ?? silentLogger)',
-    replace: 'options.logger ?? silentLogger',
+    find: 'readableErrors(options.logger ?? defaultLogger(this.id, this.clock))',
+    replace: 'options.logger ?? defaultLogger(this.id, this.clock)',
     breaks: 'A line of pino says why something failed.',
     killedBy: [
       { file: 'packages/runtime/test/host/measuring.test.ts', name: 'errors have their text' },
@@ -101,7 +102,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-empty-drop-keeps-run',
-    file: `${src}/host/group-starts.ts`,
+    file: `${src}/host/group-reports.ts`,
     find: 'this.#drops++',
     replace: '',
     breaks: 'A dropped replica has forgotten its votes.',
@@ -109,11 +110,43 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-empty-always-unheard',
-    file: `${src}/host/group-starts.ts`,
+    file: `${src}/host/group-reports.ts`,
     find: '!core.heard.includes(asker)',
     replace: 'true',
     breaks: 'Peers vouch only for a host that never took part.',
     killedBy: [{ file: emptyReplicas, name: 'a dropped replica' }],
+  },
+  {
+    id: 'runtime-empty-ignores-history',
+    file: `${src}/bootstrap/reports.ts`,
+    find: '[host, ...voters, ...history].some',
+    replace: '[host, ...voters].some',
+    breaks: 'A former member recognizes its group.',
+    killedBy: [{ file: outgrownGroups, name: 'a removed initial voter' }],
+  },
+  {
+    id: 'runtime-empty-history-not-completed',
+    file: `${src}/host/group-starts.ts`,
+    find: 'if (!this.#isEmpty(replica)) this.#context.history.add(group, history)',
+    replace: '',
+    breaks: 'A later member learns the former members.',
+    killedBy: [{ file: outgrownGroups, name: 'added after the removal' }],
+  },
+  {
+    id: 'runtime-empty-evidence-not-relayed',
+    file: `${src}/host/group-reports.ts`,
+    find: 'if (heard?.length)',
+    replace: 'if (false)',
+    breaks: 'An empty host passes on what it has heard.',
+    killedBy: [{ file: outgrownGroups, name: 'passes on' }],
+  },
+  {
+    id: 'runtime-empty-refuses-member',
+    file: `${src}/host/group-starts.ts`,
+    find: 'addresses.accept(peer)',
+    replace: '',
+    breaks: 'A wiped host accepts a member that it does not list.',
+    killedBy: [{ file: outgrownGroups, name: 'accepts the dials' }],
   },
   {
     id: 'runtime-empty-merges-second-log',
