@@ -155,6 +155,7 @@ export class MemoryTransport implements Transport {
     if (wireVersion !== mine.wireVersion)
       return `wire version ${wireVersion}, not ${mine.wireVersion}`
     if (this.#removed.has(host)) return `${host} is no peer of ${mine.host}`
+    if (mine.isFormerMember?.(host) === true) return undefined
     const fault =
       mine.diskFault?.(host, store) ?? storageFault(this.#known.get(host), storageOf(peer))
     if (fault !== undefined) mine.logger.warn({ peer: host, reason: fault }, 'a peer is refused')

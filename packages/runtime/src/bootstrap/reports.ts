@@ -26,6 +26,8 @@ export interface Report {
    */
   readonly state: 'empty' | 'lost' | 'begun' | 'exists' | 'stored' | 'legacy'
   readonly voters?: readonly NodeId[] | undefined
+  /** The version of the membership. Release 0.5.0 omits it. */
+  readonly version?: number | undefined
   /** The present and former members of a group that has changed its members. Release 0.5.0 keeps none. */
   readonly history?: readonly NodeId[] | undefined
   /** Whether `stored` only repeats the report of another host. It is not passed on again, or it would outlive that report. */

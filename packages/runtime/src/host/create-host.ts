@@ -411,6 +411,7 @@ class RunningHost implements StartedHost {
         },
         diskFault: (peer, disk) =>
           guards.verifiesDisks ? undefined : this.#peerDisks.faultOf(peer, disk),
+        isFormerMember: (peer) => this.#starts.reports.isFormerMember(peer),
         recordDisk: (peer, disk) => {
           this.#peerDisks.onAccepted(peer, disk)
           this.#starts.onAccepted(peer)

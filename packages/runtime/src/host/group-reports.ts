@@ -9,6 +9,7 @@ import type { MemberHistory } from '../members/member-history.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import type { Calls } from '../rpc/calls.ts'
 import type { Guards } from './guards.ts'
+import { isHostRecord } from './record-storage.ts'
 
 /** The number of groups that a host names when it dials a peer. */
 const SHARED_MAX = 16
@@ -49,6 +50,16 @@ export class GroupReports {
     this.#drops++
   }
 
+  /** Whether a peer has left some group of this host, and is in no other. A closed replica's members are unknown. */
+  isFormerMember(peer: NodeId): boolean {
+    const { guards, history, replicas, options } = this.#context
+    const all = [...replicas.values()]
+    if (guards.verifiesDisks || !all.some(({ group }) => history.of(group).includes(peer)))
+      return false
+    if (all.some((replica) => isMember(replica.consensus().membership, peer))) return false
+    return options.storage.groups().every((each) => replicas.has(each.id) || isHostRecord(each))
+  }
+
   /** Names the groups without a guard in which a peer votes or was a member, in case that peer has lost this host's address. */
   sharedWith(peer: NodeId): readonly string[] {
     const { guards, history, replicas } = this.#context
@@ -59,7 +70,8 @@ export class GroupReports {
       const wasMember = history.of(group).includes(peer) && !isMember(membership, peer)
       const isShared =
         lastIndex > 0 && isMember(membership, id) && (wasMember || membership.voters.includes(peer))
-      if (isShared && shared.push(`${BOOTSTRAP_SERVICE}:${group}`) === SHARED_MAX) break
+      const claim = `${BOOTSTRAP_SERVICE}:${group}:${membership.version}`
+      if (isShared && shared.push(claim) === SHARED_MAX) break
     }
     return shared
   }
@@ -92,6 +104,7 @@ function reportOf(replica: HostedReplica, asker: NodeId, history: readonly NodeI
   const report: Report = {
     state: exists ? 'exists' : 'begun',
     voters,
+    version,
     history,
     algorithms: requiredAlgorithms(replica),
     isElecting: role === 'candidate',

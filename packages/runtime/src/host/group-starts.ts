@@ -1,7 +1,7 @@
 // Acts on what other hosts report about the groups that have no guard: starts the empty replicas, completes the member
 // histories, and detects a second group.
-import { QuorateError, membersOf } from '@quorate/core'
-import type { Membership, NodeId, Timer } from '@quorate/core'
+import { membersOf } from '@quorate/core'
+import type { GroupId, Membership, NodeId, Timer } from '@quorate/core'
 import type { ReplicaOptions } from '../api/host.ts'
 import { decideGroup } from '../bootstrap/decide.ts'
 import type { PendingCore } from '../bootstrap/pending-core.ts'
@@ -16,10 +16,12 @@ import { GroupReports } from './group-reports.ts'
 import type { ReportsContext } from './group-reports.ts'
 import { ReportRequests } from './report-requests.ts'
 import type { Asker, RequestsContext } from './report-requests.ts'
+import { isSecondGroup, isUnawareOf, onSecondGroup } from './second-groups.ts'
 
 const ROUND_MS = 250
 /** A connected host that has not responded for so long counts as absent. A transport need not notice a frozen host. */
 const SILENCE_MAX_MS = 5_000
+const EARLY_CLAIMS_MAX = 1_024
 
 interface StartsContext extends ReportsContext, RequestsContext {
   readonly addresses: AddressBook
@@ -40,7 +42,7 @@ export class GroupStarts implements Asker {
   /** The replicas whose members no store or simulator manages. */
   readonly #followed = new WeakSet<HostedReplica>()
   readonly #waiting = new Map<HostedReplica, Waiting>()
-  /** The sole voters that ask in the next round whether a peer has their real group. Thousands may open in a row. */
+  /** The replicas that ask in the next round whether a peer has their real group. Thousands may open in a row. */
   readonly #inDoubt = new Set<HostedReplica>()
   /** For each peer, the rounds since it has connected or responded. A block of this host counts as one round. */
   readonly #silentRounds = new Map<NodeId, number>()
@@ -49,6 +51,9 @@ export class GroupStarts implements Asker {
   readonly #unlistedBy = new Set<NodeId>()
   /** When a message last made each sole voter ask whether its sender has another group of that name. */
   readonly #comparedMs = new WeakMap<HostedReplica, number>()
+  readonly #comparing = new WeakSet<HostedReplica>()
+  /** For groups that are not open yet, an unlisted host that knows this host as a member. Its next dial may be seconds away. */
+  readonly #earlyClaims = new Map<GroupId, NodeId>()
   #firstWaitMs: number | undefined
   #hasWarned = false
   #isClosed = false
@@ -67,9 +72,12 @@ export class GroupStarts implements Asker {
     const isGuarded = this.#context.guards.ownerOf(group) !== undefined
     if (core === undefined && (isGuarded || SUPERVISED in options)) return
     this.#followed.add(replica)
+    const sinceMs = this.#context.clock.now()
+    if (core !== undefined) this.#waiting.set(replica, { core, sinceMs, reports: new Map() })
+    const claimant = this.#earlyClaims.get(group)
+    this.#earlyClaims.delete(group)
+    if (claimant !== undefined && this.#isEmpty(replica)) this.#onClaim(replica, claimant, 0)
     if (core !== undefined) {
-      const sinceMs = this.#context.clock.now()
-      this.#waiting.set(replica, { core, sinceMs, reports: new Map() })
       this.#decide(replica)
       if (core.isWaiting) this.#firstWaitMs ??= sinceMs
       this.#scheduleRound()
@@ -97,17 +105,21 @@ export class GroupStarts implements Asker {
 
   /** The transport has refused an unlisted host, which has sent the result of its `sharedWith`. */
   onUnknownPeer(peer: NodeId, shared: readonly string[]): void {
-    const { addresses, replicas } = this.#context
-    for (const [service, group = ''] of shared.map((each) => each.split(':'))) {
-      const replica = service === BOOTSTRAP_SERVICE ? replicas.get(group) : undefined
-      if (replica === undefined || !this.needsReports(replica)) continue
-      if (this.#isEmpty(replica)) {
-        // The addresses of later members were lost with the disk, so this may be the only way to reach the group.
-        addresses.accept(peer)
-        const claim: PeerReport = { host: peer, state: 'stored', history: [peer, replica.id] }
-        this.onReport(replica, claim, this.#context.clock.now())
-      } else if (replica.isSeparateFrom(peer)) this.#onConflict(replica, peer)
+    for (const [service, group = '', version] of shared.map((each) => each.split(':'))) {
+      if (service !== BOOTSTRAP_SERVICE) continue
+      const replica = this.#context.replicas.get(group)
+      if (replica !== undefined) this.#onClaim(replica, peer, Number(version))
+      else if (this.#earlyClaims.size < EARLY_CLAIMS_MAX) this.#earlyClaims.set(group, peer)
     }
+  }
+
+  #onClaim(replica: HostedReplica, peer: NodeId, version: number): void {
+    if (!this.needsReports(replica, peer)) return
+    if (!this.#isEmpty(replica)) return this.#compare(replica, peer, version)
+    // The addresses of later members were lost with the disk, so this may be the only way to reach the group.
+    this.#context.addresses.accept(peer)
+    const claim: PeerReport = { host: peer, state: 'stored', history: [peer, replica.id] }
+    this.onReport(replica, claim, this.#context.clock.now())
   }
 
   onAccepted(peer: NodeId): void {
@@ -127,11 +139,11 @@ export class GroupStarts implements Asker {
     this.#waiting.clear()
   }
 
-  /** A replica with data of its initial members needs none, unless it is a sole voter. */
-  needsReports(replica: HostedReplica): boolean {
+  /** A replica that has data and its initial members needs none from those members. */
+  needsReports(replica: HostedReplica, peer: NodeId): boolean {
     if (this.#isClosed || !this.#followed.has(replica) || replica.status !== 'open') return false
-    if (replica.conflict !== undefined && replica.isAlone) return false
-    return this.#isEmpty(replica) || replica.isAlone || replica.consensus().membership.version > 1
+    if (this.#isEmpty(replica) || replica.consensus().membership.version > 1) return true
+    return replica.conflict === undefined && isUnawareOf(replica, peer)
   }
 
   onReport(replica: HostedReplica, report: PeerReport, askedMs: number): void {
@@ -152,15 +164,15 @@ export class GroupStarts implements Asker {
       const wasEmpty = report.state === 'empty' || waiting.reports.get(host)?.wasEmpty === true
       waiting.reports.set(host, { ...report, isElecting, wasEmpty })
       this.#decide(replica)
-    } else if (!involves(report, [id])) return
-    else if (!replica.isSeparateFrom(host)) {
-      if (!this.#isEmpty(replica)) this.#context.history.add(group, history)
-    } else if (report.state === 'exists' && report.voters?.includes(host))
-      this.#onConflict(replica, host)
+    } else if (!involves(report, [id]) || this.#isEmpty(replica)) return
+    else if (replica.consensus().membership.version > 1) this.#context.history.add(group, history)
+    else if (report.state === 'exists' && report.voters?.includes(host))
+      this.#compare(replica, host, report.version ?? 0)
     else if (report.state === 'stored') this.#askInNextRound(replica)
   }
 
   #askInNextRound(replica: HostedReplica): void {
+    if (this.#isClosed) return
     this.#inDoubt.add(replica)
     this.#scheduleRound()
   }
@@ -174,11 +186,13 @@ export class GroupStarts implements Asker {
 
   /** Adds to the history of a changed group. Other hosts may know memberships that this replica has missed. */
   #remember(replica: HostedReplica, earlier: readonly NodeId[]): void {
-    if (!this.needsReports(replica)) return
+    if (!this.#followed.has(replica) || replica.status !== 'open') return
     const { history, peers } = this.#context
-    if (replica.isAlone && !this.#waiting.has(replica) && peers.size > 0)
-      return this.#askInNextRound(replica)
     const { membership } = replica.consensus()
+    if (membership.version === 1 && !this.#waiting.has(replica)) {
+      if ([...peers].some((peer) => isUnawareOf(replica, peer))) this.#askInNextRound(replica)
+      return
+    }
     const members = membersOf(membership)
     const hasChanged = membership.version > 1
     // A readmission raises the version too, but leaves the same hosts in the group.
@@ -188,14 +202,14 @@ export class GroupStarts implements Asker {
       if (!hasChanged || members.includes(peer)) this.#requests.ask(peer, [replica])
   }
 
-  /** A group that was created in this run stops. An older one may be the original, so it only reports the conflict. */
-  #onConflict(replica: HostedReplica, peer: NodeId): void {
-    const { id, group, pendingCore } = replica
-    const message = `host ${id} runs group "${group}" alone, but host ${peer} has a separate group of that name in which ${id} is or was a member; back up both, and restart the hosts of the unwanted one on empty storage, with bootstrap: false and the other hosts as peers`
-    replica.conflict = message
-    this.#context.logger.error({ group, peer }, message)
-    if (pendingCore?.decision.action === 'bootstrap')
-      replica.fail(new QuorateError('CLUSTER_MISMATCH', message))
+  #compare(replica: HostedReplica, peer: NodeId, peerVersion: number): void {
+    if (this.#comparing.has(replica)) return
+    this.#comparing.add(replica)
+    void isSecondGroup(replica, peer, peerVersion).then((isSecond) => {
+      this.#comparing.delete(replica)
+      if (isSecond === undefined) this.#askInNextRound(replica)
+      else if (isSecond) onSecondGroup(replica, peer, this.#context.logger)
+    })
   }
 
   #scheduleRound(): void {

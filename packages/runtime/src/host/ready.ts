@@ -1,11 +1,12 @@
 // Waits until a host can vote in all its groups.
 import { QuorateError, abortError } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
+import type { CallOptions, Clock } from '@quorate/core'
 import { checkSignal, checkTimeout, rejectUnknownOptions, sleep } from '@quorate/core/internal'
 import type { Host } from '../api/host.ts'
 import { withPeerFaults } from '../time/diagnostics.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { replayNoticeIn } from '../time/replay-notice.ts'
+import { within } from '../time/waiting.ts'
 
 /** Paxos pauses for ten election timeouts between two readmissions. */
 const TIMEOUT_MS = 60_000
@@ -38,7 +39,10 @@ export async function untilReady(
     const left = { ...options, timeoutMs: Math.max(1, Math.ceil(deadline - clock.now())) }
     if (reason === undefined) {
       const pairs = [...replicas.values()].filter(isInPair)
-      const failures = await Promise.all(pairs.map((replica) => confirm(replica, left)))
+      const failures = await Promise.all([
+        ...pairs.map((replica) => confirm(replica, left)),
+        awaitDurable(clock, [...replicas.values()], left),
+      ])
       reason = failures.find((failure) => failure !== undefined)
     }
     if (reason === undefined) return
@@ -53,6 +57,18 @@ export async function untilReady(
       options.signal,
     )
   }
+}
+
+/** A replica votes as soon as it is admitted, but a crash takes that vote away until the admission is stored. */
+async function awaitDurable(
+  clock: Clock,
+  replicas: readonly HostedReplica[],
+  options: CallOptions & { readonly timeoutMs: number },
+): Promise<string | undefined> {
+  const open = replicas.filter(({ status }) => status === 'open')
+  const writes = Promise.all(open.map((replica) => replica.pendingWrites()))
+  const end = await within(clock, writes, options.timeoutMs, options).catch(() => 'failed')
+  return end === 'done' ? undefined : 'its writes are not durable yet'
 }
 
 /** Whether the replica is the only possible successor of its leader. */

@@ -6,6 +6,10 @@ import { Exclusive } from '../time/exclusive.ts'
 
 const ALGORITHM: GroupAlgorithm = { name: 'host-record', format: 1 }
 
+export function isHostRecord({ algorithm }: { readonly algorithm: GroupAlgorithm }): boolean {
+  return algorithm.name === ALGORITHM.name
+}
+
 /** Reads the host record of the service `name` from an open storage. */
 export async function readHostRecord(
   storage: HostStorage,

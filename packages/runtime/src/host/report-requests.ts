@@ -28,7 +28,7 @@ export interface RequestsContext {
 /** The owner of the requests. */
 export interface Asker {
   /** Checked just before a replica's request is sent. */
-  needsReports(replica: HostedReplica): boolean
+  needsReports(replica: HostedReplica, peer: NodeId): boolean
   /** @param askedMs - when the request was sent */
   onReport(replica: HostedReplica, report: PeerReport, askedMs: number): void
 }
@@ -46,7 +46,7 @@ export class ReportRequests {
 
   ask(peer: NodeId, replicas: Iterable<HostedReplica>): void {
     const queue = this.#queues.get(peer) ?? new Set()
-    for (const replica of replicas) if (this.#asker.needsReports(replica)) queue.add(replica)
+    for (const replica of replicas) if (this.#asker.needsReports(replica, peer)) queue.add(replica)
     if (queue.size === 0 || this.#queues.has(peer)) return
     this.#queues.set(peer, queue)
     this.#context.clock.defer(() => void this.#drain(peer, queue))
@@ -63,7 +63,7 @@ export class ReportRequests {
       const batch: HostedReplica[] = []
       for (const replica of queue) {
         queue.delete(replica)
-        if (this.#asker.needsReports(replica) && batch.push(replica) >= batchMax) break
+        if (this.#asker.needsReports(replica, peer) && batch.push(replica) >= batchMax) break
       }
       try {
         if (batch.length > 0)
@@ -81,7 +81,7 @@ export class ReportRequests {
     const groups = batch.map(({ group }) => group)
     const { from, reports } = await this.#request(host, groups, timeoutMs)
     for (const [at, replica] of batch.entries())
-      if (this.#asker.needsReports(replica))
+      if (this.#asker.needsReports(replica, host))
         this.#asker.onReport(replica, { ...(reports[at] as Report), host, from }, askedMs)
   }
 

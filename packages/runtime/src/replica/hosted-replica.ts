@@ -165,14 +165,14 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   requestAlgorithm(name: string | undefined): void
   /** Carries out the decision of its pending core. */
   begin(): void
-  /** Describes a second group of the same name, which a peer has reported to this sole voter. */
+  /** Describes a second group of the same name, which a peer has reported. */
   conflict: string | undefined
-  /** Whether it is the sole initial voter of a group without a guard, and has never changed the members. */
-  readonly isAlone: boolean
   /** Whether a peer's messages must belong to another group of the same name. */
   isSeparateFrom(peer: NodeId): boolean
   /** For a replica that began empty: resolves once what it has written is durable, and rejects if the disk refuses. */
   firstWrites(): Promise<void>
+  /** The same for any replica. */
+  pendingWrites(): Promise<void>
   /** A peer requests a chunk of a snapshot; throws `SNAPSHOT_UNAVAILABLE` for one that is not to be sent. */
   snapshotRequested(from: NodeId, id: string, offset: number): void
   /** A peer reads the state at a checkpoint; `undefined` unless the state machine is durable. */

@@ -184,7 +184,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   get admission(): PendingGroup | undefined {
     if (this.#status !== 'open') return undefined
-    if (this.conflict !== undefined && this.#membership.voters.length === 1)
+    if (this.conflict !== undefined && this.#membership.version === 1)
       return { group: this.group, state: 'not-member', message: this.conflict }
     // A store adds and removes replicas all the time, and no quorum depends on those.
     if (this.#isGuarded && !this.#membership.voters.includes(this.id)) return undefined
@@ -196,17 +196,16 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
    * second log, whose indexes and epochs the real leader would mistake for its own.
    */
   isSeparateFrom(peer: NodeId): boolean {
-    return this.isAlone && !this.#membership.learners.includes(peer)
-  }
-
-  get isAlone(): boolean {
-    const { version, voters } = this.#membership
+    const { version, voters, learners } = this.#membership
     if (voters.length > 1 || version > 1 || voters[0] !== this.id || this.#isGuarded) return false
-    return !this.#isGrowing && this.consensus().isJoining !== true
+    return !this.#isGrowing && !learners.includes(peer) && this.consensus().isJoining !== true
   }
 
   async firstWrites(): Promise<void> {
-    if (!this.#isFresh) return
+    if (this.#isFresh) await this.pendingWrites()
+  }
+
+  async pendingWrites(): Promise<void> {
     await this.#driver.durable().catch((error: unknown) => {
       throw this.failure ?? error
     })

@@ -1,4 +1,9 @@
 // A host with an empty disk never starts a second group after its group has changed its members or algorithm (ADR 103).
+import { once } from 'node:events'
+import { connect, createServer } from 'node:net'
+import type { AddressInfo } from 'node:net'
+import { pipeline } from 'node:stream'
+import { silentLogger } from '@quorate/core'
 import type { ConsensusFactory } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -154,6 +159,36 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     await expect(add('a')).rejects.toThrow(/host [bc]\b.*addMember\('a'/)
   })
 
+  test('a second group of all initial voters stops once a later member connects', async () => {
+    world = new ManualHosts(consensus)
+    await start(VOTERS, VOTERS)
+    await start(['d', 'e'])
+    for (const id of ['d', 'e']) await addMember('c', id)
+    for (const id of VOTERS) await removeMember('d', id)
+    await world.stop(['d', 'e'])
+    await restartEmpty(VOTERS, VOTERS)
+    expect(await add('a')).toBe(1)
+    await start(['d', 'e'])
+    await world.until(() => VOTERS.every((id) => world.hosts[id]!.health().status !== 'ok'))
+    const failures = VOTERS.map((id) => world.hosts[id]!.health().reasons[0]?.message)
+    expect(failures.join()).toMatch(/CLUSTER_MISMATCH.*has a separate group/)
+  })
+
+  test('an initial voter that has missed the changes is no second group', async () => {
+    world = new ManualHosts(consensus)
+    await start(VOTERS, VOTERS)
+    await world.elect('a')
+    world.silent.add('c')
+    await start(['d', 'e'])
+    for (const id of ['d', 'e']) await addMember('a', id)
+    world.hosts['c']!.setPeer('d', undefined)
+    world.silent.clear()
+    world.hosts['c']!.setPeer('d', 'memory:d')
+    expect(await add('c')).toBe(1)
+    await world.clock.advance(5_000)
+    expect(world.hosts['c']!.health().status).toBe('ok')
+  })
+
   test('an empty initial voter passes on that a peer stores their changed group', async () => {
     world = new ManualHosts(consensus)
     await start(VOTERS, VOTERS)
@@ -250,3 +285,72 @@ test.each([VOTERS, undefined].map((voters) => ({ voters })))(
     expect(await wiped.group.add(1)).toBe(2)
   },
 )
+
+describe('over WebSockets, removed initial voters on new disks that list only each other', () => {
+  const consensus = raft()
+  const patient = { timeout: 20_000 }
+  let disks = 0
+
+  async function run(id: string) {
+    const transport = webSockets({ listen: 0, backoff: { maxMs: 200 } })
+    const store = `disk-${disks++}`
+    const storage = Object.assign(memoryStorage(), { identity: () => ({ store, epoch: 1 }) })
+    const host = await createHost({ id, storage, transport, logger: silentLogger })
+    onTestFinished(() => host.close({ signal: AbortSignal.abort() }))
+    const open = (voters?: readonly string[]) =>
+      replicate(host, { group: 'g', consensus, voters, ...counter })
+    return { host, open, address: `ws://127.0.0.1:${transport.port}` }
+  }
+
+  async function pair() {
+    const [a, b] = [await run('a'), await run('b')]
+    a.host.setPeer('b', b.address)
+    b.host.setPeer('a', a.address)
+    return { a, b, open: () => Promise.all([a.open(['a', 'b']), b.open(['a', 'b'])]) }
+  }
+
+  /** Returns the only member, which remembers the first disks of a and b, and a function that redirects its dials. */
+  async function replaced() {
+    const [first, d] = [await pair(), await run('d')]
+    const [[group], real] = await Promise.all([first.open(), d.open()])
+    const proxies = { a: await forwarder(first.a.address), b: await forwarder(first.b.address) }
+    for (const id of ['a', 'b'] as const) d.host.setPeer(id, proxies[id].address)
+    await group.addMember('d', d.address, { timeoutMs: 20_000 })
+    for (const id of ['a', 'b']) await real.removeMember(id, { timeoutMs: 20_000 })
+    await Promise.all([first.a.host.close(), first.b.host.close()])
+    return { d, proxies }
+  }
+
+  /** A fixed address, so that a host can move without a `setPeer`, which would forget its disk. */
+  async function forwarder(target: string) {
+    const server = createServer((socket) => {
+      const upstream = connect(Number(new URL(proxy.target).port), '127.0.0.1')
+      pipeline(socket, upstream, socket, () => upstream.destroy())
+    })
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => void server.close())
+    const proxy = { target, address: `ws://127.0.0.1:${(server.address() as AddressInfo).port}` }
+    return proxy
+  }
+
+  test('remember a dial from before their replicas opened', async () => {
+    const { d, proxies } = await replaced()
+    const wiped = await pair()
+    proxies.a.target = wiped.a.address
+    const causes = () => JSON.stringify(d.host.health().unreachablePeers)
+    await expect.poll(causes, patient).toContain('d is no peer of a')
+    await d.host.close()
+    const [group] = await wiped.open()
+    await expect(group.with({ timeoutMs: 3_000 }).add(1)).rejects.toThrow('host d knows that group')
+  })
+
+  test('stop their second group at the next dial', async () => {
+    const { proxies } = await replaced()
+    const wiped = await pair()
+    const [group] = await wiped.open()
+    await group.add(1)
+    proxies.a.target = wiped.a.address
+    await expect.poll(() => wiped.a.host.health().status, patient).toBe('failed')
+    await expect(group.add(1)).rejects.toThrow('host d has a separate group')
+  })
+})

@@ -127,8 +127,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-empty-history-not-completed',
     file: `${src}/host/group-starts.ts`,
-    find: 'if (!this.#isEmpty(replica)) this.#context.history.add(group, history)',
-    replace: '',
+    find: 'version > 1) this.#context.history.add(group, history)',
+    replace: 'version > 1) return',
     breaks: 'A later member learns the former members.',
     killedBy: [{ file: outgrownGroups, name: 'added after the removal' }],
   },
