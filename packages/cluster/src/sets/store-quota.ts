@@ -24,6 +24,8 @@ const EXCESS_RATIO = 1 / 32
 const END_USER_RATIO = 0.9
 /** The part of a limit that the failed timers and tasks of all stores may take. */
 const FAILURE_RATIO = 1 / 4
+/** Failures are dropped while they take a host above this part of a limit. */
+const FAILURES_YIELD_RATIO = 0.95
 const HEAP_REMEDY =
   'delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
 
@@ -60,6 +62,8 @@ export class StoreQuota {
   readonly #reserved = new Map<ShardId, number>()
   /** The shards whose size a local replica reports. */
   readonly #measured = new Set<ShardId>()
+  /** Returns the bytes of the failed timers and tasks of each local replica. */
+  readonly failureSizes: Map<ShardId, () => number> = new Map()
   #reservedBytes = 0
   #hosts: ShardMap['hosts'] = {}
   #polling: Promise<unknown> | undefined
@@ -89,11 +93,17 @@ export class StoreQuota {
     return this.#sizes.bytesOn(host)
   }
 
-  /** The bytes that the failures of each local shard may take. */
-  failureBytesMax(): number {
+  /** The bytes that the failures of a local shard may take. Near a limit, all shards give up the same share for live data. */
+  failureBytesMax(shard: ShardId): number {
     const { quotaBytes = Infinity, bytesMax = Infinity } = this.limits
-    const local = [...this.#sizes.shards.keys()].filter((shard) => this.#isLocal(shard))
-    return (FAILURE_RATIO * Math.min(quotaBytes, bytesMax)) / local.length
+    const local = [...this.#sizes.shards.keys()].filter((each) => this.#isLocal(each))
+    const own = this.failureSizes.get(shard)?.() ?? 0
+    const shares = this.#sizes.votersOf(shard).map((host) => {
+      const { used, limit } = this.#spaceOn(host, FAILURES_YIELD_RATIO)
+      if (used <= limit || own === 0) return Infinity
+      return own * Math.max(0, 1 - (used - limit) / this.#failureBytesOn(host))
+    })
+    return Math.min((FAILURE_RATIO * Math.min(quotaBytes, bytesMax)) / local.length, ...shares)
   }
 
   /** The usage of this host; `undefined` if it holds nothing. */
@@ -131,7 +141,10 @@ export class StoreQuota {
       // The caller runs under a time limit, which must not stop a request halfway.
       if (this.#polledMs === -Infinity || this.#unpolledBytes > limit * EXCESS_RATIO)
         queueMicrotask(() => this.#poll())
-      if (used < limit && used + pending <= limit * (1 + EXCESS_RATIO)) continue
+      const fits = (held: number): boolean =>
+        held < limit && held + pending <= limit * (1 + EXCESS_RATIO)
+      // Failures are about to be dropped, so no command is refused because of them.
+      if (fits(used) || fits(used - this.#failureBytesOn(host))) continue
       this.#unpolledBytes ||= 1
       this.#keys?.countRefusal()
       throw noSpace(host, space, bytes)
@@ -196,6 +209,14 @@ export class StoreQuota {
     this.#hasWarned = true
     const fields = { alarm: 'quota', usedBytes: space.used, quotaBytes: space.limit }
     logger.warn(fields, `quota nearly reached: ${describe(id, space)}`)
+  }
+
+  /** Counts only the shards that this host holds too. */
+  #failureBytesOn(host: NodeId): number {
+    let bytes = 0
+    for (const [shard, sizeOf] of this.failureSizes)
+      if (this.#sizes.votersOf(shard).includes(host)) bytes += sizeOf()
+    return bytes
   }
 
   #isLocal(shard: ShardId): boolean {

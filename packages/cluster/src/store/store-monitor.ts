@@ -87,7 +87,7 @@ export class StoreMonitor {
       checkGrowth: admit,
       checkOutcomeGrowth: (bytes) => admit(bytes, false, OUTCOME_RATIO),
       keepsWork: this.#sets.followFeature('kept-work'),
-      failureBytesMax: () => quota.failureBytesMax(),
+      failureBytesMax: () => quota.failureBytesMax(shardNumber(set.id, shard)),
       localShards,
     }
   }
@@ -103,12 +103,15 @@ export class StoreMonitor {
   watch({ set, shard }: SetShard, replica: Replica, program: ProgramReplica): Unsubscribe {
     const watched = { shard, number: shardNumber(set.id, shard), replica, program }
     const stop = program.onChange(() => this.#resized(watched))
+    const { failureSizes } = this.#sets.quota
+    failureSizes.set(watched.number, () => program.machine.timers.failures.summary.droppableBytes)
     this.#watched.add(watched)
     this.#resized(watched)
     return () => {
       stop()
       this.#resized(watched)
       this.#sets.quota.closed(watched.number)
+      failureSizes.delete(watched.number)
       this.#watched.delete(watched)
     }
   }

@@ -1,10 +1,11 @@
-// Dismisses the failures of a shard that are too old or too many. It runs on the leader.
+// Dismisses the failures of a shard that are too old or too many, or whose space live data needs. It runs on the leader.
 import type { CallOptions } from '@quorate/core'
 import { RESOLVED } from '../../calls/messages.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
 import { requestBatcher } from '../../calls/request-batcher.ts'
 import type { BackgroundWork } from '../../replica/background.ts'
 import type { ProgramContext } from '../../replica/context.ts'
+import { shareOf } from './failure-index.ts'
 import type { IndexedFailure } from './failure-index.ts'
 
 const TTL_MS = 30 * 86_400_000
@@ -34,7 +35,7 @@ export function surplusOf(
     .sort((a, b) => b.failed.at - a.failed.at)
     .flatMap((one) => {
       const isHandled = one.failed.work === undefined
-      const group = `${isHandled}/${one.failed.kind}/${one.failed.name}`
+      const group = shareOf(one)
       const newerBytes = used.get(group) ?? 0
       used.set(group, newerBytes + one.bytes)
       return newerBytes === 0 ? [] : { one, isHandled, newerBytes }
@@ -54,6 +55,7 @@ export class FailureExpiry implements BackgroundWork {
   readonly #submit: Submit
   /** The failures that were last found within their limits, and when the first of them expires. */
   #checked: { readonly stamp: object; readonly untilMs: number } | undefined
+  #comparedAtMs = -Infinity
 
   constructor(context: ProgramContext, submit: Submit) {
     this.#context = context
@@ -64,7 +66,16 @@ export class FailureExpiry implements BackgroundWork {
     const { machine, replica, isLeader, timeMs } = this.#context
     const { isEmpty, stamp } = machine.timers.failures
     if (isEmpty || !timeMs || !isLeader() || replica.status !== 'open') return Infinity
+    if (this.#checked?.stamp === stamp && this.#hasLostSpace()) this.#checked = undefined
     return this.#checked?.stamp === stamp ? this.#checked.untilMs - (timeMs() ?? 0) : 0
+  }
+
+  /** Other shards and keys can fill the quota. This runs at every change of the state, so it seldom compares. */
+  #hasLostSpace(): boolean {
+    const { host, machine, failureBytesMax } = this.#context
+    if (host.clock.now() - this.#comparedAtMs < PAUSE_MS) return false
+    this.#comparedAtMs = host.clock.now()
+    return machine.timers.failures.summary.droppableBytes > (failureBytesMax?.() ?? Infinity)
   }
 
   async run(): Promise<number> {
@@ -82,8 +93,9 @@ export class FailureExpiry implements BackgroundWork {
     } catch (error) {
       host.logger.debug({ ...logFields, error }, 'the expiry of failures will be retried')
     }
-    const message = 'failed timers or tasks were too old or too many, and can no longer be retried'
-    if (count > 0) host.logger.warn({ ...logFields, count }, message)
+    const message =
+      'failed timers or tasks were too old or too many, or the quota is nearly full; they can no longer be retried'
+    if (count > 0) host.logger.warn({ alarm: 'failures-dropped', ...logFields, count }, message)
     return PAUSE_MS
   }
 

@@ -19,6 +19,8 @@ export interface IndexedFailure extends TimerId {
 interface Summary {
   readonly all: readonly IndexedFailure[]
   readonly counts: FailureCounts
+  /** The bytes of all failures but the latest of each function, which is kept whatever its size. */
+  readonly droppableBytes: number
 }
 
 /** The failures of a shard. */
@@ -71,6 +73,23 @@ export class FailureIndex {
         all.push(entry)
         counts[kind].set(name, (counts[kind].get(name) ?? 0) + 1)
       }
-    return { all, counts }
+    return { all, counts, droppableBytes: droppableBytesOf(all) }
   }
+}
+
+/** Failures that can be retried have their own share, apart from those of the same function that cannot. */
+export function shareOf({ failed: { work, kind, name } }: IndexedFailure): string {
+  return `${work === undefined}/${kind}/${name}`
+}
+
+function droppableBytesOf(all: readonly IndexedFailure[]): number {
+  const latest = new Map<string, IndexedFailure>()
+  let bytes = 0
+  for (const one of all) {
+    bytes += one.bytes
+    const share = shareOf(one)
+    if (one.failed.at > (latest.get(share)?.failed.at ?? -Infinity)) latest.set(share, one)
+  }
+  for (const one of latest.values()) bytes -= one.bytes
+  return bytes
 }
