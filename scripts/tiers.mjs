@@ -11,6 +11,7 @@ export const sampleSizes = {
   DEPLOY_SEEDS: '2',
   TASK_SEEDS: '1',
   REPLICATE_SEEDS: '10',
+  OVERLOAD_SEEDS: '4',
   EVENTS_SEEDS: '8',
   KEPT_SEEDS: '6',
   KV_FAULT_ROUNDS: '2',

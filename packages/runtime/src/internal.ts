@@ -63,3 +63,4 @@ export { replayNotice, replayNoticeIn, withReplayNotice } from './time/replay-no
 export { checkAddress } from './members/member-changes.ts'
 export type { MemberChanges } from './members/member-changes.ts'
 export { SUPERVISED } from './bootstrap/supervised.ts'
+export { SKIPS_MAX } from './program/calls/call-order.ts'

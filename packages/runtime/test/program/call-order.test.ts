@@ -96,6 +96,32 @@ test('a batch refuses a command before its predecessor, and an abandoned one aft
   ])
 })
 
+test('a command closes the gaps before it, once the command before those has run', () => {
+  const { local, applied } = setUp(async (deliver) => deliver())
+  local.run('{"type":"open","nonce":7}')
+  const run = (seq: number, order: object = {}) =>
+    local.run(
+      JSON.stringify({
+        type: 'call',
+        session: '1-7',
+        seq,
+        floor: 1,
+        name: 'push',
+        args: [seq],
+        ...order,
+      }),
+    )
+  const last = { after: 4, skips: [3, 4], follows: 2 }
+  expect([run(5, last), run(2), run(3, { after: 2 }), run(5, last), run(4, { after: 3 })]).toEqual([
+    EARLY,
+    '{"value":1}',
+    '{"value":2}',
+    '{"value":3}',
+    EXPIRED,
+  ])
+  expect(applied()).toEqual([2, 3, 5])
+})
+
 test('a command whose response was lost stays unknown if its retry is early', async () => {
   const send = requestBatcher(
     async (message) => encodeUtf8(decodeUtf8(message) === 'b' ? EARLY : '{}\n?'),

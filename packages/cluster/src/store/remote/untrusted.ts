@@ -2,7 +2,7 @@
 // so no byte of a remote request may reach them in another way.
 import { QuorateError, decodeUtf8, isId } from '@quorate/core'
 import { isInteger } from '@quorate/core/internal'
-import { isCallKey } from '@quorate/runtime/internal'
+import { SKIPS_MAX, isCallKey } from '@quorate/runtime/internal'
 import { checkedIdempotencyKey } from '../command-options.ts'
 import { checkedRange } from '../keys/key-range.ts'
 import type { KeyRange } from '../keys/key-range.ts'
@@ -88,16 +88,19 @@ function checkMaker({ madeBy }: Fields, user: string | undefined): void {
 }
 
 function requestOf(fields: Fields): object {
-  const { type, nonce, session, seq, floor, after, idempotencyKey } = fields
+  const { type, nonce, session, seq, floor, after, skips, follows, idempotencyKey } = fields
   if (type === 'open' && isInteger(nonce, 0)) return { type, nonce, initial: {} }
   if (type !== 'call' && type !== 'idempotent')
     throw malformed('an unknown type or an invalid nonce')
   if (typeof session !== 'string' || !/^\d{1,16}-\d{1,16}$/.test(session))
     throw malformed('an invalid session')
   if (!isInteger(seq, 1) || !isInteger(floor, 1, seq)) throw malformed('an invalid sequence number')
-  if (after !== undefined && !isInteger(after, 1, seq - 1))
+  const isEarlier = (other: unknown): boolean => isInteger(other, 1, seq - 1)
+  const isList = Array.isArray(skips) && skips.length <= SKIPS_MAX && skips.every(isEarlier)
+  if ([after, follows].some((other) => other !== undefined && !isEarlier(other)))
     throw malformed('an invalid predecessor')
-  const call = { type: 'call', session, seq, floor, after, ...invocationOf(fields) }
+  if (skips !== undefined && !isList) throw malformed('an invalid list of skipped commands')
+  const call = { type: 'call', session, seq, floor, after, skips, follows, ...invocationOf(fields) }
   return type === 'call' ? call : { ...call, idempotencyKey: checkedIdempotencyKey(idempotencyKey) }
 }
 

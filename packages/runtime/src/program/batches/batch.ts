@@ -117,7 +117,8 @@ export class Batch {
 
   #call(call: CallRequest): string {
     const { sessions } = this.#runner.machine
-    const { seq, after = -1, idempotencyKey } = call
+    const { seq, skips, idempotencyKey } = call
+    const after = (skips === undefined ? call.after : call.follows) ?? -1
     const session = ownedBy(call.user, call.session)
     if (!sessions.accepts(session, seq)) return EXPIRED
     const responses = this.#responses.get(session) ?? new Map<number, string>()
@@ -127,12 +128,20 @@ export class Batch {
     const floor = Math.max(call.floor, this.#floors.get(session) ?? 0)
     // The client has given up this call, and a later call of its key may have run.
     if (seq < floor) return EXPIRED
-    if (after >= floor && !responses.has(after) && sessions.awaits(session, after)) return EARLY
+    const isOpen = (other: number): boolean =>
+      other >= floor && !responses.has(other) && sessions.awaits(session, other)
+    if (isOpen(after)) return EARLY
     if (call.isEndUser && this.#endExcess(call.user ?? '').includes(session)) return EXPIRED
     const response =
       idempotencyKey === undefined
         ? this.#runner.invoke('command', call)
         : invokeOnce(this.#runner, call, idempotencyKey)
+    // A call with a response never runs. Its client no longer reads that response.
+    for (const skipped of skips ?? []) {
+      if (!isOpen(skipped)) continue
+      responses.set(skipped, EXPIRED)
+      this.#add(['respond', session, skipped, floor, EXPIRED])
+    }
     this.#floors.set(session, floor)
     this.#responses.set(session, responses.set(seq, response))
     this.#add(['respond', session, seq, floor, response])

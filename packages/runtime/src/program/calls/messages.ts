@@ -40,6 +40,12 @@ export interface CallRequest extends Invocation {
   readonly floor: number
   /** The call must not run while the call with this number can still run. Release 0.4.0 ignores it. */
   readonly after?: number | undefined
+  /** Calls that the client has given up, up to `after`. They are kept from running. Release 0.5.0 waits for `after` instead. */
+  readonly skips?: readonly number[] | undefined
+  /** With `skips`, the call to wait for instead of `after`. */
+  readonly follows?: number | undefined
+  /** The error that has ended the previous attempt of the calling task. Gateways drop it. */
+  readonly failedWith?: string | undefined
   /** Limits the stored responses of the user. */
   readonly isEndUser?: true | undefined
   /** Names the call across sessions. Like `bytesMax`, it may be sent only if all hosts can store the tables of callers. */

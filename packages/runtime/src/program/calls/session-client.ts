@@ -4,8 +4,9 @@ import { QuorateError, abortError, decodeUtf8, exactJson, isQuorateError } from 
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { answered, timeoutOf, within } from '../../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
-import { CallOrder } from './call-order.ts'
+import { CallOrder, orderOf } from './call-order.ts'
 import type { OrderedCall } from './call-order.ts'
+import { failedWithOf } from './retried-refusals.ts'
 import { EARLY, EXPIRED, POSTPONED, bytesOf } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry } from '../../time/retry.ts'
@@ -83,7 +84,8 @@ export class SessionClient {
       })
     }
     const { clock, replica, checkIdempotency } = this.#channel
-    const members = this.#headOf(idempotencyKey) + this.#invocationOf(name, args, key)
+    const members =
+      this.#headOf(idempotencyKey, failedWithOf(options)) + this.#invocationOf(name, args, key)
     const deadline = clock.now() + timeoutOf(options)
     const place = this.#order.add(key, ++this.#seq)
     const command: Command = { place, members, deadline, pinnedSession: undefined }
@@ -158,7 +160,7 @@ export class SessionClient {
     if (response !== EXPIRED && response !== EARLY) return response
     this.#order.failed(place)
     if (response === EARLY) {
-      // Without a predecessor, the command waits for the floor, which commands of other keys hold back.
+      // A host of release 0.5.0 closes no gaps, so the command waits for the floor, which other keys hold back.
       if (left.signal?.aborted || (wasEarly && place.previous === undefined)) throw notInTurn()
       return this.#attempt(command, left, true)
     }
@@ -185,10 +187,8 @@ export class SessionClient {
   }
 
   #send({ place, members }: Command, session: string, options: CallOptions): Promise<string> {
-    const { seq, after = 0 } = place
     const floor = this.#floor
-    const order = after >= floor ? `,"after":${after}` : ''
-    const request = `{${members},"session":${JSON.stringify(session)},"seq":${seq},"floor":${floor}${order}}`
+    const request = `{${members},"session":${JSON.stringify(session)},"seq":${place.seq},"floor":${floor}${orderOf(place, floor)}}`
     return this.#channel.send(request, options)
   }
 
@@ -199,11 +199,11 @@ export class SessionClient {
   }
 
   /** A gateway of release 0.4.0 would drop an idempotency key, so such a request has a type that it refuses. */
-  #headOf(idempotencyKey: string | undefined): string {
+  #headOf(idempotencyKey: string | undefined, failedWith: string | undefined): string {
     const madeBy = this.#channel.user?.()
     if (idempotencyKey === undefined && madeBy === undefined) return '"type":"call",'
     const type = idempotencyKey === undefined || this.#channel.isFromHost ? 'call' : 'idempotent'
-    return `${JSON.stringify({ type, idempotencyKey, madeBy }).slice(1, -1)},`
+    return `${JSON.stringify({ type, idempotencyKey, madeBy, failedWith }).slice(1, -1)},`
   }
 
   #invocationOf(name: string, args: readonly unknown[], key?: string): string {

@@ -4,6 +4,7 @@ import { isContainer } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import { errorResponse, isBugResponse } from '../../calls/messages.ts'
 import type { CallRequest } from '../../calls/messages.ts'
+import { hasCausedFailure } from '../../calls/retried-refusals.ts'
 import { sha256 } from '../tasks/sha256.ts'
 import { chargeOf, rowId } from './caller-tables.ts'
 import type { Receipt } from './caller-tables.ts'
@@ -21,7 +22,10 @@ export function invokeOnce(
   const id = rowId(call.key ?? null, call.user ?? null, idempotencyKey)
   const [nowMs, digest] = [runner.requireTime(), digestOf(call)]
   const stored = rows.get('receipts', id) as Receipt | null
-  if (stored !== null && stored[0] > nowMs) return stored[1] === digest ? stored[2] : conflict()
+  if (stored !== null && stored[0] > nowMs) {
+    if (stored[1] !== digest) return conflict()
+    if (!hasCausedFailure(stored[2], call.failedWith)) return stored[2]
+  }
   const expiresAt = Math.ceil((nowMs + TTL_MS) / MINUTE_MS) * MINUTE_MS
   const response = runner.invoke('command', call, 0, (given) =>
     isFinal(given) ? chargeOf(id, [expiresAt, digest, given]) : 0,

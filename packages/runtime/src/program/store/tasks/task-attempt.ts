@@ -7,6 +7,7 @@ import { sleep } from '@quorate/core/internal'
 import { TASK_LEASE_MS } from './task-steps.ts'
 import { outcomeOfError, outcomeOfResult } from './task-outcome.ts'
 import { within } from '../../../time/waiting.ts'
+import { withPreviousError } from '../../calls/retried-refusals.ts'
 import type { StoredTask } from './stored-task.ts'
 import type { TaskOutcome } from './task-outcome.ts'
 import type { TaskStep } from './task-steps.ts'
@@ -145,9 +146,10 @@ export function callTask(
   settings: TaskSettings | undefined,
   { name, args, key, user, task }: StoredTask,
   signal: AbortSignal,
-  use: UseStore,
+  clientOf: UseStore,
 ): unknown {
-  const { idempotencyKey, started } = task
+  const { idempotencyKey, started, error } = task
+  const use: UseStore = (definition) => withPreviousError(clientOf(definition), error)
   const self = { idempotencyKey, signal, attempt: started + 1, key, user, use }
   return settings?.functions[name]?.apply(self as never, Array.from(args) as never[])
 }
