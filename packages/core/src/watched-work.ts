@@ -12,6 +12,14 @@ export interface Beacon {
   readonly data: unknown
 }
 
+/** Stores the notices of a host for its own next start. */
+export interface StoredNotices {
+  /** Replaces the stored notice. */
+  readonly beacon: Beacon
+  /** Returns the stored notice, which may be incomplete, or `undefined`. It must not throw. */
+  read(): string | undefined
+}
+
 /** The content of a notice, which a {@link Beacon} sends as JSON. */
 export interface WorkNotice {
   /** The label that the function was started with. */

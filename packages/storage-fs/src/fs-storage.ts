@@ -21,6 +21,7 @@ import type {
   StorageSpace,
   StorageSupports,
   StoredGroup,
+  StoredNotices,
 } from '@quorate/core'
 import {
   QuorateError,
@@ -94,6 +95,7 @@ export interface FsPlatform {
   readonly pipe: (ringBytes: number) => LogPipe
   /** 16 random bytes. */
   readonly newStore: () => Uint8Array
+  readonly notices?: StoredNotices | undefined
 }
 
 /** Makes a storage over a platform. */
@@ -181,6 +183,10 @@ class DirectoryStorage implements FsStorage {
 
   get damagedSnapshots(): readonly DamagedSnapshot[] {
     return this.#lostSnapshots?.damaged ?? []
+  }
+
+  get notices(): StoredNotices | undefined {
+    return this.#platform.notices
   }
 
   get mayLackGroups(): boolean {

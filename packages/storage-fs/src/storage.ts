@@ -16,6 +16,7 @@ import { nodeFs } from './node-fs.ts'
 import type { SalvageReport } from './repair/salvage.ts'
 import { salvageStoreOn } from './repair/salvage.ts'
 import { toolFailed } from './repair/tool-errors.ts'
+import { noticeFile } from './notice-file.ts'
 import type { FsStorageOptions } from './options.ts'
 import { workerPipe } from './pipe/worker-pipe.ts'
 
@@ -60,6 +61,7 @@ export function fsStorage(directory: string, options: FsStorageOptions = {}): Fs
     fs: nodeFs,
     pipe: workerPipe,
     newStore: () => new Uint8Array(randomBytes(16)),
+    notices: noticeFile(directory),
   })
 }
 

@@ -80,7 +80,7 @@ import { ON_OPEN } from '../replica/companion.ts'
 import type { OpenHook } from '../replica/companion.ts'
 import { openLog, openReplica } from '../replica/open-replica.ts'
 import { messageSender } from './message-sender.ts'
-import { noticesOf } from '../rpc/notices.ts'
+import { connectNotices, noticesOf } from '../rpc/notices.ts'
 import type { Outbox } from '../rpc/outbox.ts'
 import { createOutbox } from '../rpc/outbox.ts'
 import { STREAM_SERVICE, streamUnavailable } from '../snapshot/state-stream.ts'
@@ -437,7 +437,7 @@ class RunningHost implements StartedHost {
         onUnknownPeer: (peer, stores) => this.clock.defer(() => this.#onUnknownPeer(peer, stores)),
       },
     )
-    if (transport.beacon) noticesOf(clock).beacon = transport.beacon.bind(transport)
+    connectNotices(clock, transport, storage.notices)
     this.#addresses.start()
     if (this.#status === 'opening') this.#status = 'open'
   }

@@ -67,6 +67,7 @@ export class SlowFunctions {
   constructor(host: Host) {
     this.#host = host
     noticesOf(host.clock).onNotice = (from, notice) => this.#receive(from, notice)
+    this.#recall(noticesOf(host.clock).previous)
     // Starts the watchdog now, so that functions do not inherit the asynchronous context of the first caller.
     host.clock.watch?.({ limitMs: Infinity, run: ignore, end: ignore })
   }
@@ -193,10 +194,20 @@ export class SlowFunctions {
     return undefined
   }
 
-  #receive(host: NodeId, notice: string): void {
+  /** A function that was running when this host last ended counts like that of a peer that has failed. */
+  #recall(notice: string | undefined): void {
+    try {
+      if (notice !== undefined && (JSON.parse(notice) as WorkNotice).state === 'running')
+        this.#receive(this.#host.id, notice, SILENCE_MS)
+    } catch {
+      // The crash has cut the notice short.
+    }
+  }
+
+  #receive(host: NodeId, notice: string, ageMs: number = 0): void {
     const { label, ms, state } = JSON.parse(notice) as WorkNotice
     const [kind, revision, group, store, id, call, name] = label.split('\0')
-    const heard = { host, ms, state, call, heardAtMs: this.#host.clock.now() }
+    const heard = { host, ms, state, call, heardAtMs: this.#host.clock.now() - ageMs }
     const run = { kind, revision: Number(revision), group, store, id, name, ...heard } as RemoteRun
     this.#remote.set(`${host}/${run.group}/${run.kind}`, run)
     if (state === 'stopped') this.#noteStop(run)

@@ -109,7 +109,9 @@ export function noHostError(
   const reports = [...survey.values()]
   const [failed] = [...survey].find(([, report]) => report.failure !== undefined) ?? []
   // The cause may quote the state, which the caller may not be allowed to read.
-  const failure = failed && `its migration has failed, and the log of host ${failed} has the cause`
+  const failure =
+    failed &&
+    `records can be corrected only once you roll a host back: its migration has failed, and the log of host ${failed} has the cause`
   const isRollback = reports.every((report) => report.version < version)
   const running = [...survey].map(([id, report]) => `${id} runs ${report.version}`).join(', ')
   const remedy = isRollback

@@ -2,13 +2,17 @@
 //
 // The first shard that switches prevents a rollback, so there is one verdict for all local shards. Until the trial has
 // passed, the host counts as a host of the previous version, and is not ready.
+//
+// A shard without a host of the previous version serves nothing during the trial, so a long trial settles for a sample.
+import { membersOf } from '@quorate/core'
 import { applyBacklogOf } from '../../../lanes/apply-backlog.ts'
 import { stackOf } from '../../calls/stacks.ts'
 import { isStop } from '../../limits/time-limits.ts'
 import { migrationsAfter } from '../../program.ts'
 import type { Program } from '../../program.ts'
 import type { ProgramContext } from '../../replica/context.ts'
-import { tryRecords } from '../records/trial-migration.ts'
+import { surveyMembers } from '../../replica/peers.ts'
+import { passesSample, tryRecords } from '../records/trial-migration.ts'
 import type { TrialFailure } from '../records/trial-migration.ts'
 
 const NAMED_MAX = 5
@@ -18,8 +22,12 @@ const STOPS_MAX = 3
 const ABSENT_SHARD_MS = 30_000
 /** A failed trial is repeated, since commands may have corrected the data. A long trial pauses for longer. */
 const RETRY = { msMin: 60_000, factor: 10 }
+const SAMPLE = { afterMs: 1_000, records: 128, perShardMin: 8 }
 
-type Tally = Record<'passed' | 'failed' | 'stopped', number> & { readonly named: TrialFailure[] }
+/** `presumed` counts the records for which a sample has vouched. */
+type Tally = Record<'passed' | 'presumed' | 'failed' | 'stopped', number> & {
+  readonly named: TrialFailure[]
+}
 
 const trials = new WeakMap<object, WeakMap<Program, StoreTrial>>()
 
@@ -83,7 +91,9 @@ export class StoreTrial {
     const beganMs = host.clock.now()
     const tally = { ...this.#tally, named: [...this.#tally.named] }
     const shards = [...this.#shards].filter((shard) => !this.#counted.has(shard))
-    for (const shard of shards) if (!isHopeless(tally, program)) await count(shard, tally)
+    const size = Math.max(SAMPLE.perShardMin, Math.ceil(SAMPLE.records / shards.length))
+    const sample = { size, fromMs: beganMs + SAMPLE.afterMs }
+    for (const shard of shards) if (!isHopeless(tally, program)) await count(shard, tally, sample)
     const { passed, failed, stopped, named } = tally
     const [first] = named
     const fields = { store, passed, failed, error: first?.thrown, stack: stackOf(first?.thrown) }
@@ -100,7 +110,7 @@ export class StoreTrial {
       this.failure = undefined
       return
     }
-    this.failure = `${summary}; the trial has changed nothing: roll this host back, correct the migration or the records, or raise migrationFailuresMax`
+    this.failure = `${summary}; the trial has changed nothing: correct the migration, raise migrationFailuresMax, or roll this host back and correct the records`
     host.logger.error(fields, this.failure)
     const pauseMs = Math.max(RETRY.msMin, RETRY.factor * (host.clock.now() - beganMs))
     this.#retryAtMs = stopped > 0 ? Infinity : host.clock.now() + pauseMs
@@ -110,15 +120,15 @@ export class StoreTrial {
 }
 
 function newTally(): Tally {
-  return { passed: 0, failed: 0, stopped: 0, named: [] }
+  return { passed: 0, presumed: 0, failed: 0, stopped: 0, named: [] }
 }
 
 function isOld({ machine }: ProgramContext): boolean {
   return machine.version > 0 && machine.version < machine.program.version
 }
 
-function isTolerated({ passed, failed }: Tally, { migrationFailuresMax }: Program): boolean {
-  return failed <= (migrationFailuresMax ?? passed)
+function isTolerated({ passed, presumed, failed }: Tally, program: Program): boolean {
+  return failed <= (program.migrationFailuresMax ?? passed + presumed)
 }
 
 function isHopeless(tally: Tally, program: Program): boolean {
@@ -127,13 +137,21 @@ function isHopeless(tally: Tally, program: Program): boolean {
 }
 
 /** Shards that have switched count too, or one bad record in the last shard would be a majority after a restart. */
-async function count(shard: ProgramContext, tally: Tally): Promise<void> {
+async function count(
+  shard: ProgramContext,
+  tally: Tally,
+  sample: { readonly size: number; readonly fromMs: number },
+): Promise<void> {
   const { program, records, version } = shard.machine
   if (!isOld(shard) || migrationsAfter(program, version).length === 0) {
     tally.passed += records.size - records.failed.size
     return
   }
+  // An explicit limit is a promise about all records.
+  let maySample = program.migrationFailuresMax === undefined
+  let untried = records.size - records.failed.size
   for await (const results of tryRecords(shard)) {
+    untried -= results.length
     for (const result of results) {
       if (result === 'passed') tally.passed++
       if (typeof result === 'string') continue
@@ -141,5 +159,19 @@ async function count(shard: ProgramContext, tally: Tally): Promise<void> {
       if (isStop(result.thrown)) tally.stopped++
     }
     if (isHopeless(tally, program)) return
+    if (!maySample || untried <= sample.size || shard.host.clock.now() < sample.fromMs) continue
+    maySample = false
+    if ((await isUnserved(shard)) && (await passesSample(shard, sample.size))) {
+      tally.presumed += untried
+      return
+    }
   }
+}
+
+/** Whether all members are known to run other versions than the state has. */
+async function isUnserved(shard: ProgramContext): Promise<boolean> {
+  const survey = await surveyMembers(shard)
+  return membersOf(shard.replica.consensus().membership).every(
+    (id) => (survey.get(id)?.version ?? shard.machine.version) !== shard.machine.version,
+  )
 }

@@ -12,6 +12,7 @@ import { needsMigration } from './record.ts'
 const SLICE = { records: 256, ms: 10 }
 /** The pause while another host is blocked by the same migration. */
 const WAIT_MS = 500
+const SAMPLE_FAILURE_RATIO = 0.1
 
 /** A record whose migration has thrown, or was stopped at its time limit. */
 export interface TrialFailure {
@@ -33,8 +34,11 @@ export function recordRunOf(
 }
 
 /** Yields the results of each slice. Commands may change the records between two slices. */
-export async function* tryRecords(context: ProgramContext): AsyncGenerator<readonly TrialResult[]> {
-  const { machine, host, slow, replica } = context
+export async function* tryRecords(
+  context: ProgramContext,
+  keys: Iterable<string> = context.machine.records.keys(),
+): AsyncGenerator<readonly TrialResult[]> {
+  const { host, slow, replica } = context
   const untried: string[] = []
   const next = async (): Promise<readonly TrialResult[]> => {
     await new Promise<void>((resolve) => host.clock.defer(resolve))
@@ -44,9 +48,27 @@ export async function* tryRecords(context: ProgramContext): AsyncGenerator<reado
     untried.splice(0, results.length)
     return results
   }
-  for (const key of machine.records.keys())
+  for (const key of keys)
     for (untried.push(key); untried.length >= SLICE.records;) yield await next()
   while (untried.length > 0) yield await next()
+}
+
+/** Whether the migration passes for nearly all of `size` records, spread from the oldest to the newest. */
+export async function passesSample(context: ProgramContext, size: number): Promise<boolean> {
+  const keys = [...context.machine.records.keys()]
+  const stride = Math.max(1, keys.length / size)
+  const sample = Array.from(
+    { length: Math.min(size, keys.length) },
+    (_, at) => keys[Math.floor((at + 0.5) * stride)] as string,
+  )
+  let failed = 0
+  for await (const results of tryRecords(context, sample)) {
+    const failures = results.filter((result) => typeof result === 'object')
+    failed += failures.length
+    if (failed > SAMPLE_FAILURE_RATIO * sample.length) return false
+    if (failures.some(({ thrown }) => isStop(thrown))) return false
+  }
+  return true
 }
 
 /** Resolves with the results of the first keys. After a stop it has none, and the next slice knows the endless record. */

@@ -1,0 +1,99 @@
+// A single host keeps serving although its timer crashes it, or its migration is slow.
+import { spawnSync } from 'node:child_process'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { defineStore } from '@quorate/cluster'
+import { silentLogger } from '@quorate/core'
+import { expect, onTestFinished, test } from 'vitest'
+import { openStore } from '../../src/index.ts'
+
+const LIBRARY = new URL('../../dist/index.js', import.meta.url).href
+const PATIENT = { timeoutMs: 120_000 }
+
+async function temporaryDirectory(): Promise<string> {
+  const path = await mkdtemp(join(tmpdir(), 'quorate-single-'))
+  onTestFinished(() => rm(path, { recursive: true, force: true }))
+  return path
+}
+
+test('a timer that has crashed its host twice fails, and the host serves again', async () => {
+  const program = `
+    import { readFileSync } from 'node:fs'
+    import { defineStore, openStore } from ${JSON.stringify(LIBRARY)}
+    const notedMs = () => {
+      try {
+        return JSON.parse(readFileSync('data/a/slow-function.json', 'utf8')).ms
+      } catch {}
+    }
+    const reports = defineStore({ name: 'reports', shards: 1, perKey: {}, commands: {
+      plan() { this.schedule('nightly', 0, 'build') },
+      build() {
+        // The first notices of this run replace that of the last run.
+        while (!(notedMs() < 1000));
+        while (!(notedMs() >= 1000));
+        process.kill(process.pid, 'SIGKILL')
+      },
+      touch() {},
+    } })
+    const store = await openStore({ id: 'a', data: 'data', shards: 1, stores: [reports] })
+    const client = store.use(reports).key('all', { timeoutMs: 120000 })
+    if (process.argv[1] === 'first') await client.plan()
+    const failed = async () => (await store.kv.cluster.status()).sets[0]?.store?.failedTimers
+    while (!Object.keys((await failed()) ?? {}).length) await client.touch()
+    await store.close()`
+  const cwd = await temporaryDirectory()
+  const ends = ['first', 'second', 'third'].map((start) => {
+    const args = ['--input-type=module', '--eval', program, start]
+    const { status, signal, stderr } = spawnSync(process.execPath, args, { cwd, timeout: 150_000 })
+    return signal ?? (status === 0 ? 'served' : String(stderr))
+  })
+  expect(ends).toEqual(['SIGKILL', 'SIGKILL', 'served'])
+})
+
+test.each([
+  { failingFrom: Infinity, migrationFailuresMax: undefined, isSampled: true },
+  { failingFrom: Infinity, migrationFailuresMax: 0, isSampled: false },
+  { failingFrom: 400, migrationFailuresMax: undefined, isSampled: false },
+])('a slow trial with %o', async ({ failingFrom, migrationFailuresMax, isSampled }) => {
+  const RECORDS = 1_000
+  const data = await temporaryDirectory()
+  const tried = new Set<number>()
+  const release = (version: number) =>
+    defineStore({
+      name: 'orders',
+      shards: 1,
+      version,
+      migrationFailuresMax,
+      perKey: { price: 0 },
+      commands: { set: (order, price: number) => (order.price = price) },
+      ...(version > 1 && { migrations: { 2: migrate } }),
+    })
+  function migrate({ price }: { price: number }): void {
+    if (tried.size === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100)
+    tried.add(price)
+    if (price > failingFrom) throw new Error('typo')
+  }
+  const first = release(1)
+  const before = await openStore({ data, shards: 1, stores: [first] })
+  await Promise.all(
+    Array.from({ length: RECORDS }, (_, n) =>
+      before
+        .use(first)
+        .key(`${n}`, PATIENT)
+        .set(n + 1),
+    ),
+  )
+  await before.close()
+  const verdict = await new Promise<[string, number]>((resolve, reject) => {
+    const note = (_: object, message: string): void => {
+      if (/has a new version|has failed for/.test(message)) resolve([message, tried.size])
+    }
+    const host = { logger: { ...silentLogger, info: note, error: note } }
+    const opening = openStore({ data, shards: 1, stores: [release(2)], host })
+    opening.catch(reject)
+    onTestFinished(async () => (await opening).close())
+  })
+  expect(verdict[0]).toContain(failingFrom < RECORDS ? '600 of 1000' : 'has a new version')
+  expect(verdict[1] < RECORDS).toBe(isSampled)
+})
