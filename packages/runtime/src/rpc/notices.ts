@@ -1,11 +1,11 @@
 // Connects a host's programs with the notices of its transport and storage, which are not part of the public `Host`.
 import type { Beacon, Clock, StoredNotices, Transport, TransportHandlers } from '@quorate/core'
 
-type Notices = Pick<Transport, 'beacon'> &
-  Pick<TransportHandlers, 'onNotice'> & {
-    /** The last notice of this host's previous run. */
-    previous?: string | undefined
-  }
+interface Notices extends Pick<TransportHandlers, 'onNotice'> {
+  beacon?: (() => Beacon) | undefined
+  /** The last notice of this host's previous run. */
+  previous?: string | undefined
+}
 
 const byClock = new WeakMap<Clock, Notices>()
 

@@ -5,8 +5,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'store-callers-overtaking',
     file: 'packages/runtime/src/program/batches/batch.ts',
-    find: 'after >= floor &&',
-    replace: 'false &&',
+    find: 'if (isOpen(after))',
+    replace: 'if (false)',
     breaks: 'A command does not run before its predecessor.',
     killedBy: [
       { file: 'packages/runtime/test/program/call-order.test.ts', name: 'a batch refuses' },
@@ -23,9 +23,19 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'store-callers-skipped-command-runs',
+    file: 'packages/runtime/src/program/batches/batch.ts',
+    find: 'if (!isOpen(skipped)) continue',
+    replace: 'continue',
+    breaks: 'An abandoned command does not run after its successor.',
+    killedBy: [
+      { file: 'packages/runtime/test/program/call-order.test.ts', name: 'closes the gaps' },
+    ],
+  },
+  {
     id: 'store-callers-abandoned-forgotten',
     file: 'packages/runtime/src/program/calls/call-order.ts',
-    find: 'this.#abandoned.set(key, seq)',
+    find: 'this.#abandoned.set(key, joined)',
     replace: '',
     breaks: 'A new command follows one that was given up.',
     killedBy: [
@@ -51,7 +61,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'store-callers-gateway-drops-order',
     file: 'packages/cluster/src/store/remote/untrusted.ts',
-    find: 'floor, after, ...invocationOf',
+    find: 'floor, after, skips, follows, ...invocationOf',
     replace: 'floor, ...invocationOf',
     breaks: 'Remote commands keep their order.',
     killedBy: [
@@ -87,8 +97,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'store-callers-other-arguments',
     file: 'packages/runtime/src/program/store/callers/receipts.ts',
-    find: 'stored[1] === digest',
-    replace: 'true',
+    find: 'stored[1] !== digest',
+    replace: 'false',
     breaks: 'An idempotency key is refused with other arguments.',
     killedBy: [
       {

@@ -108,7 +108,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'records-no-trial',
     file: `${source}/store/migrations/store-trial.ts`,
-    find: 'failed <= (migrationFailuresMax ?? passed)',
+    find: 'failed <= (program.migrationFailuresMax ?? passed + presumed)',
     replace: 'passed > 0',
     breaks: 'A migration that fails for too many records stops the deployment.',
     killedBy: [{ file: trial, name: 'stop the first' }],
