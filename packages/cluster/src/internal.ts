@@ -46,6 +46,7 @@ export type {
 } from './rpc/index.ts'
 
 // The connection server of all stores.
+export { policyCheck } from './rpc/server/policy.ts'
 export { ConnectionServer } from './rpc/server/connection-server.ts'
 export type { ServedClient } from './rpc/server/served-client.ts'
 export type { ServedCall, ServerLimits, Session } from './rpc/server/session.ts'

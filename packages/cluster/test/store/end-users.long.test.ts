@@ -249,6 +249,33 @@ test('an internal command is refused by its executor if the gateway does not kno
   )
 })
 
+test('allow refuses a call by returning false, and gives no access to timers or records', () =>
+  simulated(
+    (cluster) =>
+      serveStores({
+        cluster,
+        stores: [hostStore(cluster, counters)],
+        listener: listenerOf(cluster),
+        allow: ({ key }) => key !== 'x',
+        allowRecords: ({ keys }) => !keys.includes('x'),
+      }),
+    async (world) => {
+      const client = await connect(world, {})
+      const { records, timers } = await connectByName('counters', 'a', partsOf(world))
+      const calls = [
+        client.key('x').add(),
+        client.key('x').get(),
+        client.watch.key('x').get().next(),
+        records({ op: 'get', key: 'x' }, 5_000),
+        timers.list({ limit: 1 }, 5_000),
+      ]
+      for (const outcome of await Promise.all(calls.map(failure)))
+        expect(outcome).toMatch(/^UNAUTHORIZED/)
+      expect(await client.key('y').add()).toBe(1)
+      expect((await records({ op: 'get', key: 'y' }, 5_000)).document?.state).toEqual({ count: 1 })
+    },
+  ))
+
 test('authorize refuses single calls and subscriptions by their name and key', () => {
   const refused = new Set(['command add x', 'query get x', 'watch get x', 'query keys() undefined'])
   return simulated(

@@ -77,7 +77,7 @@ test.each(['raft', 'paxos'])('with %s, edits that race with commands lose no upd
 test('a server that authorizes only timers refuses access to records', () =>
   simulated(hosting('abc'), async (world) => {
     const { records } = await connectByName('counters', 'a', partsOf(world))
-    await expect(records({ op: 'get', key: 'k' }, TIMEOUT_MS)).rejects.toThrow('authorizeRecords')
+    await expect(records({ op: 'get', key: 'k' }, TIMEOUT_MS)).rejects.toThrow('allowRecords')
   }))
 
 test.each([

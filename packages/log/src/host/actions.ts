@@ -3,7 +3,7 @@ import type { MaybePromise } from '@quorate/core'
 import type { Op } from '../wire/requests.ts'
 
 /**
- * A request of a remote client, as the option `authorize` of `serveLog` receives it.
+ * A request of a remote client, as the option `allow` of `serveLog` receives it.
  *
  * One call may need several actions, and most calls begin with `describe`.
  */

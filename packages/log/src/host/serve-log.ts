@@ -1,6 +1,6 @@
 // Serves a log to remote clients: the options and limits of the topic server.
 import type { ServerLimits } from '@quorate/cluster/internal'
-import { ConnectionServer } from '@quorate/cluster/internal'
+import { ConnectionServer, policyCheck } from '@quorate/cluster/internal'
 import type { ClientListener, Closeable, Connection, MaybePromise } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
@@ -26,9 +26,20 @@ export interface ServeLogOptions {
    */
   readonly advertise?: string | undefined
   /**
+   * Decides on each request.
+   *
+   * Only `true` allows the request. Any other result refuses it with `UNAUTHORIZED`.
+   *
+   * @defaultValue every client that the listener admits may use every topic
+   */
+  readonly allow?:
+    | ((action: LogAction, connection: Connection) => MaybePromise<boolean>)
+    | undefined
+  /**
    * Called before each request, and refuses it by throwing a `QuorateError`.
    *
    * @defaultValue every client that the listener admits may use every topic
+   * @deprecated Use `allow`. Returning `false` here allows the request, and logs an error.
    */
   readonly authorize?:
     | ((action: LogAction, connection: Connection) => MaybePromise<void>)
@@ -54,26 +65,22 @@ export interface ServeLogOptions {
  * @throws `PORT_IN_USE` if the listener's port is taken.
  */
 export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
-  rejectUnknownOptions(options, ['log', 'listener', 'advertise', 'authorize'], 'serveLog')
-  const { log, listener, advertise, authorize } = options
+  rejectUnknownOptions(options, ['log', 'listener', 'advertise', 'allow', 'authorize'], 'serveLog')
+  const { log, listener, advertise } = options
   requirePart('the listener of serveLog', listener, ['start'], 'webSocketListener({ … })')
-  if (authorize !== undefined && typeof authorize !== 'function')
-    throw new QuorateError('INVALID_OPTIONS', 'authorize of serveLog must be a function')
   if (advertise !== undefined && typeof advertise !== 'string')
     throw new QuorateError('INVALID_OPTIONS', 'advertise of serveLog must be a string')
   const broker = brokers.get(log)
   if (broker === undefined)
     throw new QuorateError('INVALID_OPTIONS', 'the log of serveLog must be a result of createLog')
+  const { host } = broker.context
+  const check = policyCheck<LogAction>('serveLog', options, ['allow', 'authorize'], host.logger)
   const server = new ConnectionServer<LogCall>({
-    host: broker.context.host,
+    host,
     listener,
     limits: LIMITS,
     open: (client) =>
-      new LogSession(
-        broker,
-        client,
-        authorize && ((action) => authorize(action, client.connection)),
-      ),
+      new LogSession(broker, client, check && ((action) => check(action, client.connection))),
   })
   await server.start()
   broker.advertised = advertise ?? broker.advertised

@@ -6,7 +6,7 @@ import { checkSize } from '../remote/protocol.ts'
 import { RECORD_REQUEST_BYTES_MAX, RECORD_WRITES_MAX } from './protocol.ts'
 import type { RecordRequest } from './protocol.ts'
 
-/** An operator's direct access to the records of a custom store, as passed to `authorizeRecords`. */
+/** An operator's direct access to the records of a custom store, as passed to `allowRecords`. */
 export interface StoreRecordAction {
   /** Writing includes deleting. The dry run of an import is a read. */
   readonly operation: 'read-records' | 'write-records'

@@ -13,6 +13,8 @@ import type { OptionNames } from '@quorate/core/internal'
 import type { Cluster } from '../../api/cluster.ts'
 import { FrameBuilder } from '../../rpc/frames.ts'
 import { ConnectionServer } from '../../rpc/server/connection-server.ts'
+import { policyCheck } from '../../rpc/server/policy.ts'
+import type { PolicyCheck } from '../../rpc/server/policy.ts'
 import type { ServerLimits } from '../../rpc/server/session.ts'
 import { StreamServer } from '../../streams/stream-server.ts'
 import type { HostedStore } from '../hosted-store.ts'
@@ -51,19 +53,50 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    */
   readonly advertise?: string | undefined
   /**
+   * Decides on each request, then on each call in it with its `name` and `key`, and on each subscription result before it is sent.
+   *
+   * Only `true` allows the action. Any other result refuses it with `UNAUTHORIZED`, and a thrown error refuses it with that error.
+   *
+   * @defaultValue Every client that the listener accepts can call every function that is not internal.
+   */
+  readonly allow?:
+    | ((action: StoreAction, connection: Connection) => MaybePromise<boolean>)
+    | undefined
+  /**
+   * Decides on an operator's request to list, cancel, retry or dismiss timers and tasks, instead of `allow`.
+   *
+   * Only `true` allows the request.
+   *
+   * @defaultValue These requests are refused.
+   */
+  readonly allowAdmin?:
+    | ((action: StoreAdminAction, connection: Connection) => MaybePromise<boolean>)
+    | undefined
+  /**
+   * Decides on an operator's request to read or write stored records, as by `quorate stores get`.
+   *
+   * These requests bypass the store's functions. Only `true` allows the request.
+   *
+   * @defaultValue These requests are refused.
+   */
+  readonly allowRecords?:
+    | ((action: StoreRecordAction, connection: Connection) => MaybePromise<boolean>)
+    | undefined
+  /**
    * Authorizes each request, then each call in it with its `name` and `key`, and each subscription result before it is sent.
    *
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
    *
    * @defaultValue Every client that the listener accepts can call every function that is not internal.
+   * @deprecated Use `allow`. Returning `false` here allows the request, and logs an error.
    */
   readonly authorize?:
     | ((action: StoreAction, connection: Connection) => MaybePromise<void>)
     | undefined
   /**
-   * Whether `authorize` also runs for each call in a request, with its `name` and `key`.
+   * Whether `allow` or `authorize` also runs for each call in a request, with its `name` and `key`.
    *
-   * With `false`, `authorize` runs once per request and never gets a name or key, as in 0.3.0.
+   * With `false`, the function runs once per request and never gets a name or key, as in 0.3.0.
    *
    * @defaultValue `true`
    */
@@ -74,6 +107,7 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
    *
    * @defaultValue These requests are refused.
+   * @deprecated Use `allowAdmin`. Returning `false` here allows the request, and logs an error.
    */
   readonly authorizeAdmin?:
     | ((action: StoreAdminAction, connection: Connection) => MaybePromise<void>)
@@ -84,6 +118,7 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    * These requests bypass the store's functions. To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
    *
    * @defaultValue These requests are refused.
+   * @deprecated Use `allowRecords`. Returning `false` here allows the request, and logs an error.
    */
   readonly authorizeRecords?:
     | ((action: StoreRecordAction, connection: Connection) => MaybePromise<void>)
@@ -95,6 +130,9 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
   stores: true,
   listener: true,
   advertise: true,
+  allow: true,
+  allowAdmin: true,
+  allowRecords: true,
   authorize: true,
   authorizeCalls: true,
   authorizeAdmin: true,
@@ -172,15 +210,7 @@ export async function startServer(
 
 /** Checks the options that the function `of` was given. */
 export function contextOf(of: string, options: ServeStoresOptions<unknown>): ServerContext {
-  const {
-    stores,
-    listener,
-    advertise = '',
-    authorize = () => {},
-    authorizeCalls = true,
-    authorizeAdmin = refuseAdmin,
-    authorizeRecords = refuseRecords,
-  } = options
+  const { stores, listener, advertise = '', authorizeCalls = true } = options
   requirePart(
     `the cluster of ${of}`,
     options.cluster,
@@ -188,14 +218,8 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
     'kv.cluster of a managed store',
   )
   requirePart(`the listener of ${of}`, listener, ['start'], 'webSocketListener({ … })')
-  if (
-    !Array.isArray(stores) ||
-    typeof advertise !== 'string' ||
-    typeof authorize !== 'function' ||
-    typeof authorizeAdmin !== 'function' ||
-    typeof authorizeRecords !== 'function'
-  ) {
-    const message = `${of}: stores must be an array, advertise a string, and authorize, authorizeAdmin and authorizeRecords functions`
+  if (!Array.isArray(stores) || typeof advertise !== 'string') {
+    const message = `${of}: stores must be an array, and advertise a string`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   if (typeof authorizeCalls !== 'boolean') {
@@ -204,12 +228,16 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
   }
   const cluster = options.cluster as Cluster & Pick<ServerContext, 'clusterIds'>
   const { host } = cluster
+  const checkOf = <Action extends { readonly operation: string }>(
+    ...names: [string, string]
+  ): PolicyCheck<Action> | undefined => policyCheck(of, options, names, host.logger)
+  const check = checkOf<StoreAction>('allow', 'authorize')
   return {
     host,
-    authorizeAdmin,
-    authorizeRecords,
+    authorizeAdmin: checkOf('allowAdmin', 'authorizeAdmin') ?? refuseAdmin,
+    authorizeRecords: checkOf('allowRecords', 'authorizeRecords') ?? refuseRecords,
     authorize: (action, connection) =>
-      authorizeCalls || action.name === undefined ? authorize(action, connection) : undefined,
+      authorizeCalls || action.name === undefined ? check?.(action, connection) : undefined,
     gateways: new Map(stores.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
     frames: new FrameBuilder(),
     streams: new StreamServer<Watcher>({
@@ -250,11 +278,11 @@ function addressBook(cluster: Cluster): () => Promise<HostAddresses> {
 }
 
 function refuseAdmin(): never {
-  const message = 'this server does not list or cancel timers: pass authorizeAdmin to serveStores'
+  const message = 'this server does not list or cancel timers: pass allowAdmin to serveStores'
   throw new QuorateError('UNAUTHORIZED', message)
 }
 
 function refuseRecords(): never {
-  const message = 'this server gives no access to records: pass authorizeRecords to serveStores'
+  const message = 'this server gives no access to records: pass allowRecords to serveStores'
   throw new QuorateError('UNAUTHORIZED', message)
 }

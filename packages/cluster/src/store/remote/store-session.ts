@@ -27,7 +27,7 @@ const RECORDS_MAX = 32_768
 /** A call that fails after this long has not reached its shard. A client's first attempt lasts a little longer. */
 const STALLED_AFTER_MS = 1_500
 
-/** A remote client's operation on a custom store, as passed to `authorize`. */
+/** A remote client's operation on a custom store, as passed to `allow`. */
 export interface StoreAction {
   /** `describe` lists the stores, their functions and the hosts; every client needs it to connect. */
   readonly operation: 'describe' | 'command' | 'query' | 'watch'
@@ -43,7 +43,7 @@ export interface StoreAction {
   readonly key?: string | undefined
 }
 
-/** An operator's request about a custom store, as passed to `authorizeAdmin`. */
+/** An operator's request about a custom store, as passed to `allowAdmin`. */
 export interface StoreAdminAction {
   /** What the operator asks for. A listing reveals the ids, users and errors of all timers, and the arguments of failed ones. */
   readonly operation: 'list-timers' | 'cancel-timer'

@@ -54,10 +54,10 @@ export async function serveCustomStores(
       throw error
     }
   }
-  const authorize = async (
+  const allow = async (
     action: StoreAction | StoreAdminAction | StoreRecordAction,
     connection: Connection,
-  ): Promise<void> => {
+  ): Promise<true> => {
     if (connection.identity?.startsWith('{"refusal":') === true) {
       const { refusal } = JSON.parse(connection.identity) as { refusal: string }
       throw new QuorateError('UNAUTHORIZED', refusal)
@@ -66,6 +66,7 @@ export async function serveCustomStores(
     const audited = 'keys' in action ? auditedRecords(action) : ofTimers
     const name = 'failures' in action ? `${action.failures}-failures` : action.operation
     await access.check(connection, `store-${name}`, storeNeeds(action), audited)
+    return true
   }
   const listener = access.watch(
     webSocketListener({ ...clients, ...pages, authenticate, path: STORES_PATH }),
@@ -79,9 +80,9 @@ export async function serveCustomStores(
       advertise,
       // Permissions apply to whole stores, so the check of the request covers its calls.
       authorizeCalls: false,
-      authorize,
-      authorizeAdmin: authorize,
-      authorizeRecords: authorize,
+      allow,
+      allowAdmin: allow,
+      allowRecords: allow,
     }),
   )
 }

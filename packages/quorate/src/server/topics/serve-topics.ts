@@ -35,7 +35,10 @@ export async function serveTopics(
       log,
       listener,
       advertise,
-      authorize: (...given) => access.authorize(...given),
+      async allow(...given) {
+        await access.authorize(...given)
+        return true
+      },
     }),
   )
 }
