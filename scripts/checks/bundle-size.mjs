@@ -17,7 +17,7 @@ const budgets = {
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 22 * kB,
   'runtime/src/index.ts': 87 * kB,
-  'cluster/src/index.ts': 100 * kB,
+  'cluster/src/index.ts': 101 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 

@@ -9,6 +9,7 @@ import type { Functions, Program } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
 import type { DefineStoreOptions } from './definition.ts'
 import { checkSchemas, validated } from './schemas.ts'
+import { originOf } from './origin.ts'
 import { SPEC, checkSpec } from './spec.ts'
 import type { Defined, IfPerKey, OneForm, SchemaLists, StoreDeclaration } from './typing/options.ts'
 import type { QueryState } from './typing/values.ts'
@@ -106,7 +107,8 @@ export function defineStore<
   const { name, commands, queries = {}, replicas, snapshots } = given
   if (replicas !== undefined) checkInteger('replicas of defineStore', replicas, 1)
   const [partitioner, program] = [partitionerOf(given), versionedProgram(given)]
-  const spec = checkSpec('defineStore', { name, partitioner, program, replicas, snapshots })
+  const origin = originOf(defineStore)
+  const spec = checkSpec('defineStore', { name, partitioner, program, replicas, snapshots, origin })
   const definition = {
     name,
     version: program.version,

@@ -7,6 +7,7 @@ import type { Program, TaskSettings } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
 import { isRanged } from '../routing/fingerprint.ts'
 import type { StoreDefinition } from './definition.ts'
+import type { OriginFrame } from './origin.ts'
 
 /** The property of a definition that holds its spec. A program may load several copies of this package. */
 export const SPEC: unique symbol = Symbol.for('quorate.storeSpec')
@@ -20,6 +21,8 @@ export interface StoreSpec {
   /** Set by `withTasks`. */
   readonly tasks?: TaskSettings
   readonly serial?: number
+  /** Set by `defineStore`. */
+  readonly origin?: readonly OriginFrame[]
 }
 
 /** Numbers the definitions of a process in order, so that hot reload can tell which is newer. */

@@ -49,8 +49,8 @@ export class ReloadableCode {
 
   /**
    * Serves programs that keep the store on `globalThis`, as release 0.4.0 advised, so that only `use` sees an edit.
-   * `use` also accepts a definition that merely describes the store, such as a second result of a factory. It therefore
-   * loads only a newer definition with other source text, and never in production.
+   * `use` also accepts a definition that merely describes the store, such as a stub for remote clients. It therefore
+   * loads only a newer definition from the same call in an edited module, and never in production.
    */
   noteUse(definition: StoreDefinition): void {
     const spec = specOf(definition)
@@ -59,7 +59,8 @@ export class ReloadableCode {
     if (running === undefined || serial <= (this.#loadedAt.get(name) ?? 0)) return
     if (process.env['NODE_ENV'] === 'production') return
     this.#loadedAt.set(name, serial)
-    const isLoaded = sourceOf(spec) !== sourceOf(running) && this.#fits(spec)
+    const isLoaded =
+      isReevaluation(spec, running) && sourceOf(spec) !== sourceOf(running) && this.#fits(spec)
     if (isLoaded) this.#load(spec)
     if (this.#hasWarned) return
     this.#hasWarned = true
@@ -81,13 +82,15 @@ export class ReloadableCode {
   /** A definition without `withTasks` leaves the tasks as they are. */
   #fits(spec: Spec): boolean {
     const running = this.#specs.get(spec.name)
-    return (
-      running !== undefined && isDeepStrictEqual(shapeOf({ ...running, ...spec }), shapeOf(running))
-    )
+    if (running === undefined) return false
+    // Another bundle has the same migrations in other source text.
+    if (isFromSameFile(spec, running) && migrationsOf(spec) !== migrationsOf(running)) return false
+    return isDeepStrictEqual(shapeOf({ ...running, ...spec }), shapeOf(running))
   }
 
-  #load({ name, program, tasks }: Spec): void {
+  #load({ name, program, tasks, origin }: Spec): void {
     const running = this.#specs.get(name) as Spec
+    Object.assign(running, { origin })
     Object.assign(running.program, program)
     Object.assign(running.tasks ?? {}, tasks)
     this.#loadedAt.set(name, nextSerial())
@@ -115,7 +118,7 @@ function shapeOf({ program, partitioner, tasks, replicas, snapshots }: Spec): un
   return [
     { version, form, initial, internal, limits, replicas, snapshots },
     [commands, queries, tasks?.functions ?? {}].map((functions) => Object.keys(functions).sort()),
-    Object.values(migrations).map(String),
+    Object.keys(migrations),
     fingerprint(partitioner),
     [program.migrationDefaults, program.migrationFailuresMax],
     [tasks?.concurrency, tasks?.concurrencyByName],
@@ -126,4 +129,24 @@ function sourceOf({ program }: Spec): string {
   return Object.values({ ...program.commands, ...program.queries })
     .map(String)
     .join()
+}
+
+function migrationsOf({ program }: Spec): string {
+  return Object.values(program.migrations).map(String).join()
+}
+
+/** Never in production, where definitions have no origin. */
+function isFromSameFile({ origin: [one] = [] }: Spec, { origin: [other] = [] }: Spec): boolean {
+  return one !== undefined && one.file === other?.file
+}
+
+/** Whether the calls that created `running` have run again. An edit can move a call, but only within its file. */
+function isReevaluation({ origin = [] }: Spec, running: Spec): boolean {
+  for (const [at, { file, place }] of origin.entries()) {
+    const before = running.origin?.[at]
+    if (file !== before?.file) return false
+    if (place?.hash !== before.place?.hash) return true
+    if (place?.offset !== before.place?.offset) return false
+  }
+  return origin.length > 0
 }

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { runInThisContext } from 'node:vm'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { connectStore, defineStore, openStore, withTasks } from '../../src/index.ts'
 
@@ -95,18 +96,79 @@ it('a new command and a migration restart the host, but a missing store is refus
   expect(await second.use(next).shard(0).add()).toBe(11)
 })
 
-it('use loads only a newer definition with other source text, outside production, and warns once', async () => {
-  using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
-  const [counter, stub] = [labelled('old'), counterOf(() => 'stub')]
-  await using store = await openStore({ data, shards: 1, stores: [counter] })
-  const call = (definition: typeof counter) => store.use(definition).shard(0).call()
-  expect(await call(stub)).toBe('old 1')
-  vi.stubEnv('NODE_ENV', 'production')
-  expect(await call(counterOf(() => 'edited'))).toBe('old 2')
-  expect(warn).not.toHaveBeenCalled()
-  vi.unstubAllEnvs()
-  expect(await call(labelled('same text'))).toBe('old 3')
-  expect(await call(counterOf(() => 'edited'))).toBe('edited')
-  expect(await call(counter)).toBe('edited')
-  expect(warn).toHaveBeenCalledOnce()
+/** Evaluates a module as a development server does, and returns its export. */
+function evaluate<T = ReturnType<typeof counterOf>>(
+  filename: string,
+  body: string,
+  given?: unknown,
+): T {
+  const module = runInThisContext(`(defineStore, counterOf, given) => ${body}`, { filename }) as (
+    ...args: unknown[]
+  ) => T
+  return module(defineStore, counterOf, given)
+}
+const defining = (call: string, more = '') =>
+  `defineStore({ name: 'counter', initial: { calls: 0 }, commands: { call: ${call} }, ${more} })`
+
+it.each([
+  ['directly', defining],
+  ['through a factory', (call: string) => `counterOf(${call})`],
+])(
+  'use loads an edit of a module that defines a store %s, outside production',
+  async (_, source) => {
+    using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    const counter = evaluate('store.js', source(`() => 'old'`))
+    await using store = await openStore({ data, shards: 1, stores: [counter] })
+    const call = (definition: typeof counter) => store.use(definition).shard(0).call()
+    vi.stubEnv('NODE_ENV', 'production')
+    expect(await call(evaluate('store.js', source(`() => 'edited'`)))).toBe('old')
+    expect(warn).not.toHaveBeenCalled()
+    vi.unstubAllEnvs()
+    expect(await call(evaluate('stub.js', source(`() => 'stub'`)))).toBe('old')
+    expect(await call(evaluate('store.js?t=1', `  ${source(`() => 'edited'`)}`))).toBe('edited')
+    expect(await call(counter)).toBe('edited')
+    expect(warn).toHaveBeenCalledOnce()
+  },
+)
+
+it('use loads an edited import of the defining module, but no stub of the same bundle', async () => {
+  using _warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  const bundle = `[${defining('given')}, ${defining(`() => 'stub'`)}]`
+  type Definition = ReturnType<typeof counterOf>
+  const load = (call: () => string) => evaluate<[Definition, Definition]>('bundle.js', bundle, call)
+  await using store = await openStore({ data, shards: 1, stores: [load(() => 'old')[0]] })
+  expect(
+    await store
+      .use(load(() => 'old')[1])
+      .shard(0)
+      .call(),
+  ).toBe('old')
+  expect(
+    await store
+      .use(load(() => 'edited')[0])
+      .shard(0)
+      .call(),
+  ).toBe('edited')
 })
+
+it.each([
+  ['development', 'second.js', 'open'],
+  ['production', 'first.js', 'open'],
+  ['development', 'first.js', 'closed'],
+])(
+  'in %s, a migration with other source text from %s leaves the first handle %s',
+  async (mode, file, status) => {
+    vi.stubEnv('NODE_ENV', mode)
+    const open = (filename: string, name: string) => {
+      const migration = `version: 2, migrations: { 2(${name}) { delete ${name}.old } }`
+      return openStore({
+        data,
+        shards: 1,
+        stores: [evaluate(filename, defining('() => {}', migration))],
+      })
+    }
+    await using first = await open('first.js', 'e')
+    await using _second = await open(file, 't')
+    expect(first.status).toBe(status)
+  },
+)

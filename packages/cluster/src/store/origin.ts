@@ -1,0 +1,52 @@
+// Records which code has created a definition, so that hot reload can tell an edit from another definition of the same name.
+
+/** One call on the way from a module's top level to `defineStore`. */
+export interface OriginFrame {
+  /** Without the query that a development server adds to reload the file. */
+  readonly file: string
+  /** The hash of the file's source text, and the place of the call in it. Only V8 reports them. */
+  readonly place?: { readonly hash: string; readonly offset: number }
+}
+
+interface CallSite {
+  getScriptNameOrSourceURL(): string | null | undefined
+  getFunctionName(): string | null
+  getScriptHash(): string
+  getPosition(): number
+}
+
+interface NodeProcess {
+  readonly env: Readonly<Record<string, string | undefined>>
+  getBuiltinModule?(name: 'vm'): { runInNewContext(code: string): Trace }
+}
+
+type Trace = (callee: object) => readonly CallSite[] | string
+
+/** It runs in a context of its own, so the application's `Error` stays as it is. */
+const TRACE = `Error.prepareStackTrace = (_, sites) => sites;
+(callee) => { const holder = {}; Error.captureStackTrace(holder, callee); return holder.stack }`
+
+let trace: Trace | undefined
+
+/** The calls that have led to `callee`, innermost first. Empty in production, in browsers, and if the platform hides them. */
+export function originOf(callee: object): readonly OriginFrame[] {
+  try {
+    // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
+    const node = Reflect.get(globalThis, 'process') as NodeProcess | undefined
+    if (node?.getBuiltinModule === undefined || node.env['NODE_ENV'] === 'production') return []
+    const sites = (trace ??= node.getBuiltinModule('vm').runInNewContext(TRACE))(callee)
+    if (typeof sites === 'string') {
+      const file = /^\s+at (?:.*?\()?(.+?)(?:\?.*)?:\d+:\d+\)?$/m.exec(sites)?.[1]
+      return file === undefined ? [] : [{ file }]
+    }
+    const topLevel = sites.findIndex((site) => /^(eval)?$/.test(site.getFunctionName() ?? ''))
+    return sites.slice(0, topLevel + 1 || undefined).map((site) => ({
+      file: (site.getScriptNameOrSourceURL() ?? '').replace(/\?.*/, ''),
+      ...('getScriptHash' in site && {
+        place: { hash: site.getScriptHash(), offset: site.getPosition() },
+      }),
+    }))
+  } catch {
+    return []
+  }
+}
