@@ -234,6 +234,7 @@ class WsListener implements WebSocketListener {
         .flat()
         .flatMap((name) => (typeof name === 'string' ? name.toLowerCase() : [])),
       authenticate: options.authenticate,
+      refusesTokenProbes: context.asksForToken !== true,
       userOf: options.userOf,
       isReady: options.isReady,
       payloadBytesMax: payloadBytesMax(this.#frameBytesMax(context)),

@@ -12,6 +12,7 @@ import {
   type MaybePromise,
   type Timer,
 } from '@quorate/core'
+import { TOKEN_PROBE } from '@quorate/core/internal'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { ConnectionSlots, type Slot } from './connection-slots.ts'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
@@ -68,6 +69,8 @@ export interface GateOptions {
   readonly authenticate?:
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
+  /** Whether a client that holds back its token is refused before `authenticate` can count a failed sign-in. */
+  readonly refusesTokenProbes?: boolean | undefined
   /** The user of an identity. Default: the identity itself. */
   readonly userOf?: ((identity: string) => string | undefined) | undefined
   /** Decides the status of `/readyz` on an own port. Default: no such route. */
@@ -308,6 +311,8 @@ export class Listening {
       })
     }
     if (this.#gate.authenticate === undefined) return upgrade(undefined)
+    if (this.#gate.refusesTokenProbes === true && request.url?.split(/[?&]/).includes(TOKEN_PROBE))
+      return this.#reject(request, stream, 401, undefined)
     stream.on('error', () => {})
     this.#identify(request, stream, upgrade).catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : 'authenticate failed'

@@ -3,7 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { hostStore, serveStores } from '@quorate/cluster'
+import { hostStore, serveEndUsers, serveStores } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
 import { memoryStorage } from '@quorate/storage-memory'
 import { webSocketDialer, webSocketListener } from '@quorate/transport-ws'
@@ -106,6 +106,30 @@ it.each([undefined, 'guest'])(
     expect(await ring(`ws://127.0.0.1:${listener.port}`, { token: 'ada' })).toBe('Bearer ada')
   },
 )
+
+it.each([
+  ['serveStores', 'Bearer ada'],
+  ['serveEndUsers', undefined],
+])('with %s, authenticate of the listener runs once, with the header %s', async (name, header) => {
+  const store = await openStore({ storage: memoryStorage(), shards: 1 })
+  onTestFinished(() => store.close())
+  const seen: (string | undefined)[] = []
+  const listener = webSocketListener({
+    path: '/stores',
+    authenticate({ headers }) {
+      seen.push(headers.authorization)
+      return 'ada'
+    },
+  })
+  const { cluster } = store.kv
+  const parts = { cluster, stores: [hostStore(cluster, doors)], listener }
+  const server = await (name === 'serveStores'
+    ? serveStores(parts)
+    : serveEndUsers({ ...parts, authenticate: (user) => ({ user }) }))
+  onTestFinished(() => server.close())
+  expect(await ring(`ws://127.0.0.1:${listener.port}`, { token: 'ada' })).toBe('ada')
+  expect(seen).toEqual([header])
+})
 
 it('HTTP refuses an internal command, and a client by name needs a custom partitioner', async () => {
   const { httpAddress, clientAddress = '' } = await open({})

@@ -102,7 +102,7 @@ export async function serveEndUsers(options: ServeEndUsersOptions): Promise<Clos
     },
     start: (host, accept) =>
       listener.start(
-        host,
+        { ...host, asksForToken: true },
         (connection) => new TokenGate({ clock, accounts, authenticator, accept }, connection),
       ),
     close: (how) => listener.close(how),
