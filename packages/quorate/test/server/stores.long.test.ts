@@ -280,13 +280,20 @@ it('an HTTP subscription to all shards has null for undefined', async () => {
   await reader.cancel()
 })
 
-it('a POST with an Idempotency-Key runs once for each user', async () => {
+it('a POST with an Idempotency-Key runs once for each user, and its reuse logs one warning', async () => {
+  using warn = vi.spyOn(store.kv.cluster!.host.logger, 'warn')
+  const warnings = () => warn.mock.calls.filter(([, text]) => text.includes('Idempotency-Key'))
   const [ada, bob] = [await user('ada', 'write'), await user('bob', 'write')]
   const hold = (token: string, key: string, body = '["1A"]') =>
     http('/seats/hold?key=1A', body, { ...bearer(token), 'idempotency-key': key })
   for (const key of ['one', 'one', '"one"'])
     expect(await hold(ada, key)).toEqual([200, { value: 'ada' }])
-  expect(await hold(ada, 'one', '["2A"]')).toMatchObject([409, { error: { code: 'CONFLICT' } }])
+  expect(warnings()).toEqual([])
+  for (const body of ['["2A"]', '["3A"]'])
+    expect(await hold(ada, 'one', body)).toMatchObject([409, { error: { code: 'CONFLICT' } }])
+  expect(warnings()).toEqual([
+    [{ alarm: 'idempotency-key', store: 'seats', function: 'hold' }, expect.any(String)],
+  ])
   expect(await hold(bob, 'one')).toMatchObject([422, { error: { cause: { code: 'TAKEN' } } }])
   expect((await hold(ada, 'x'.repeat(2_000)))[0]).toBe(400)
 })

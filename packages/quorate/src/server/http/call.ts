@@ -7,6 +7,7 @@ import type { KvAccess, KvCaller, KvView } from '@quorate/kv'
 import type { KnownUsers } from '../permissions/known-users.ts'
 import type { Bodies } from './body.ts'
 import type { ResponseMemory } from './response-memory.ts'
+import type { StoreWarnings } from './store-warnings.ts'
 import type { Query } from './url-bytes.ts'
 
 const TIMEOUT_MS = 10_000
@@ -20,6 +21,7 @@ export interface CallScope {
   readonly blobs: HostedBlobs | undefined
   /** The custom stores, by name. They check no permissions. */
   readonly stores: ReadonlyMap<string, object>
+  readonly storeWarnings: StoreWarnings
   readonly users: KnownUsers
   readonly access: KvAccess
   readonly caller: KvCaller | undefined

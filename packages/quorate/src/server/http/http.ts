@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import type { HostedBlobs } from '@quorate/blobs'
 import type { Readiness } from '@quorate/cluster/internal'
 import { callBudgetOf, hasJoined, isStrictlyReady } from '@quorate/cluster/internal'
-import { QuorateError, defined, fairPool, systemClock } from '@quorate/core'
+import { QuorateError, defined, fairPool, silentLogger, systemClock } from '@quorate/core'
 import { requestBudget } from '@quorate/core/internal'
 import type { EmbeddedKv, KvUserStore, ServiceAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
@@ -25,6 +25,7 @@ import { failAsEvent } from './event-stream.ts'
 import { checkOrigin } from './origin.ts'
 import { accessRecords } from './records.ts'
 import { ResponseMemory } from './response-memory.ts'
+import { StoreWarnings } from './store-warnings.ts'
 import { TIMER_CHANGES } from './timers.ts'
 import { rawUrl } from './url-bytes.ts'
 import { textOf } from '../../json/bytes-json.ts'
@@ -109,7 +110,7 @@ class HttpSide {
   readonly #api: Api
   readonly #bodies: Bodies
   readonly #watches = fairPool(WATCHES_MAX, performance)
-  readonly #custom: Pick<Call, 'stores' | 'users'>
+  readonly #custom: Pick<Call, 'stores' | 'storeWarnings' | 'users'>
   readonly #budget: Call['budget']
   readonly #store: ServiceAccess
   /** Never reset: a later move or election can affect all hosts at once, and must not take them out of service. */
@@ -119,7 +120,8 @@ class HttpSide {
     this.#context = context
     this.#store = defined(serviceAccess(context.kv), 'the store runs on this host')
     const { kv, stores = new Map() } = context
-    this.#custom = { stores, users: new KnownUsers({ kv, clock: performance }) }
+    const storeWarnings = new StoreWarnings(kv.cluster?.host.logger ?? silentLogger)
+    this.#custom = { stores, storeWarnings, users: new KnownUsers({ kv, clock: performance }) }
     const host = kv.cluster?.host ?? { clock: systemClock() }
     this.#budget = callBudgetOf(host)
     this.#bodies = new Bodies(requestBudget(this.#store.responses, host.clock))

@@ -79,6 +79,7 @@ export async function callStore(call: Call): Promise<void> {
       await watch(call, (signal) => subscribe(call, gateway, parse(), signal), check)
     else await withinBudget(call, json, (timeoutMs) => run(call, gateway, parse(), timeoutMs))
   } catch (error) {
+    call.storeWarnings.noteFailure(store, name, error)
     if (response.headersSent) response.end(event('failure', undefined, failureOf(error)))
     else if (isQuorateError(error)) throw error
     else sendJson(response, 422, { error: failureOf(error) })
