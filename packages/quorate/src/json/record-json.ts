@@ -1,19 +1,49 @@
-// Parses the JSON of a record that a person or another program has written. The CLI and the console share it.
+// Parses the JSON of a record that a person or another program has written, and finds the numbers that parsing rounds.
+// The CLI, the HTTP API and the console share it.
 
 const NUMBER = /-?\d[\d.eE+-]*/g
 
-/** Like `JSON.parse`, but throws instead of rounding a long ID, or storing a huge number as `null`. */
-export function parseRecordJson(text: string): unknown {
+/**
+ * Like `JSON.parse`, but throws instead of rounding a long ID, or storing a huge number as `null`.
+ *
+ * @param onRounded - gets a rounded number with a fraction or exponent, which may be a measurement and not an ID
+ */
+export function parseRecordJson(
+  text: string,
+  onRounded: (number: string) => void = refuse,
+): unknown {
   const value: unknown = JSON.parse(text)
-  if (!/\d{16}|\d[eE]\+?\d{3}/.test(text)) return value
-  const withoutStrings = text.replaceAll(/\\./g, '').replaceAll(/"[^"]*"/g, '')
-  for (const [number] of withoutStrings.matchAll(NUMBER)) {
-    const stored = Number(number)
-    const isRounded = /^-?\d{16,}$/.test(number) && String(stored) !== number
-    if (isRounded || !Number.isFinite(stored))
-      throw new RangeError(
-        `the number ${number.slice(0, 40)} cannot be stored exactly; write it as a string`,
-      )
-  }
+  for (const number of roundedNumbers(text))
+    if (/^-?\d+$/.test(number) || !Number.isFinite(Number(number))) refuse(number)
+    else onRounded(number)
   return value
+}
+
+/** The numbers in valid JSON that are beyond the safe integers, and would be printed with other digits. */
+export function roundedNumbers(json: string): string[] {
+  // A number keeps 15 digits.
+  if (!/[\d.]{16}|\d[eE]\+?\d{3}/.test(json)) return []
+  const withoutStrings = json.replaceAll(/\\./g, '').replaceAll(/"[^"]*"/g, '')
+  return (withoutStrings.match(NUMBER) ?? []).filter((number) => {
+    const stored = Number(number)
+    if (Math.abs(stored) <= Number.MAX_SAFE_INTEGER) return false
+    if (/^-?\d+$/.test(number)) return String(stored) !== number
+    return digitsOf(number) !== digitsOf(String(stored))
+  })
+}
+
+/** The warning for one of {@link roundedNumbers}. */
+export function roundingWarning(number: string): string {
+  return `the number ${number.slice(0, 40)} is rounded to ${Number(number)}; write it as a string to keep its digits`
+}
+
+/** The significant digits. */
+function digitsOf(number: string): string {
+  return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*/i, '').replace('.', ''))?.[0] ?? ''
+}
+
+function refuse(number: string): never {
+  throw new RangeError(
+    `the number ${number.slice(0, 40)} cannot be stored exactly; write it as a string`,
+  )
 }

@@ -161,6 +161,47 @@ it('an import changes nothing if an edited record has changed, or the quota is t
   expect(await quorate('stores keys notes --prefix full/')).toBe('')
 })
 
+it('a repeated import succeeds after the store has added the defaults', async () => {
+  const lines = many('sparse/', 2, { text: 'sparse' })
+  expect(await importLines(lines)).toMatch(/^2 records of notes: 2 created/)
+  await note('sparse/0').write('sparse')
+  expect(await get('sparse/0')).toMatchObject({ state: { draft: true } })
+  expect(await importLines(lines)).toContain('2 unchanged')
+  expect(await importLines(many('sparse/', 1, { text: 'other' }))).toContain('a different record')
+})
+
+it('export and get write a record of control characters so that it can be imported', async () => {
+  await note('controls').write('\u0085', 1_500_000)
+  await quorate('stores export notes --prefix controls', file)
+  expect(await quorate('stores import notes', file)).toContain('1 unchanged')
+  expect(await importLines([await quorate('stores get notes controls')])).toContain('1 unchanged')
+  await quorate('stores delete notes controls')
+})
+
+it('an import warns of the records of another store, and refuses a failed export', async () => {
+  const foreign = many('foreign/', 2, { cents: 5 })
+  expect(await importLines(foreign, '--dry-run')).toContain('belong to this store')
+  expect(await importLines([...foreign, ...many('own/', 1)], '--dry-run')).toMatch(/^3 records/)
+  const [lastLine = ''] = (await quorate('stores export plain -')).split('\n')
+  for (const lines of [[lastLine], [...many('cut/', 2), lastLine]])
+    expect(await importLines(lines)).toMatch(/the export has failed here.*nothing was written$/)
+})
+
+it('a rounded number is reported in every spelling, and an exact number is not', async () => {
+  const output = (number: string) =>
+    importLines([`{"key":"n","state":{"text":${number}}}`], '--dry-run')
+  for (const number of ['1234567890123456789.0', '-1.234567890123456789E18', '90071992.54740993e8'])
+    expect(await output(number)).toContain(`line 1: the number ${number} is rounded`)
+  for (const number of [
+    '9007199254740992.0',
+    '1.2345678901234568e+18',
+    '0.12345678901234567891',
+    '1e300',
+  ])
+    expect(await output(number)).toMatch(/^1 record of notes/)
+  expect(await quorate('stores call notes read --key n [9007199254740993]')).toContain('is rounded')
+})
+
 it('a record over the size limit fails the export by name, and can still be deleted', async () => {
   await note('huge').write('x', 8_000_000)
   expect(await quorate('stores export notes --prefix huge', file)).toMatch(/lacks those.*: huge$/)

@@ -297,3 +297,14 @@ it('a POST with an Idempotency-Key runs once for each user, and its reuse logs o
   expect(await hold(bob, 'one')).toMatchObject([422, { error: { cause: { code: 'TAKEN' } } }])
   expect((await hold(ada, 'x'.repeat(2_000)))[0]).toBe(400)
 })
+
+it('an HTTP argument that is rounded logs one warning', async () => {
+  using warn = vi.spyOn(store.kv.cluster!.host.logger, 'warn')
+  const warningsAfter = async (number: string) => {
+    await http('/seats/holder?key=1A', `[${number}]`)
+    return warn.mock.calls.filter(([fields]) => fields['alarm'] === 'rounded-number').length
+  }
+  expect(await warningsAfter('9007199254740992')).toBe(0)
+  expect(await warningsAfter('9007199254740993')).toBe(1)
+  expect(await warningsAfter('9007199254740995')).toBe(1)
+})

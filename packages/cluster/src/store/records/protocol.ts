@@ -42,6 +42,8 @@ interface RecordWrites {
   /** In the order of the documents. */
   readonly outcomes: readonly WriteOutcome[]
   readonly growths: readonly (readonly [ShardId, bytes: number])[]
+  /** How many states have fields, but none of `perKey`, as in an export of another store. Absent in release 0.5.0. */
+  readonly unrelated?: number
 }
 
 export interface RecordResponses {

@@ -90,7 +90,10 @@ class RecordCall {
         outcomes[at] = result.outcomes[index] as WriteOutcome
       growths.push([shard, result.growth])
     })
-    return { outcomes, growths }
+    const unrelated = request.documents.filter(({ state }) =>
+      isUnrelated(state, spec.program.initial),
+    )
+    return { outcomes, growths, unrelated: unrelated.length }
   }
 
   async #ask<Response>(shard: ShardId, request: RecordRequest): Promise<Response> {
@@ -105,4 +108,11 @@ class RecordCall {
       timeoutMs: Math.max(1, Math.ceil(this.#untilMs - this.#store.cluster.host.clock.now())),
     }
   }
+}
+
+/** Whether a state and `perKey` both have fields, but none in common. */
+function isUnrelated(state: object | null, perKey: object): boolean {
+  const fields = Object.keys(perKey)
+  if (state === null || Array.isArray(perKey) || fields.length === 0) return false
+  return !fields.some((field) => Object.hasOwn(state, field)) && Object.keys(state).length > 0
 }

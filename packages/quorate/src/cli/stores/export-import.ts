@@ -6,14 +6,14 @@ import { withRereadable } from '../../import/files/rereadable.ts'
 import { confirmReplacing } from '../../output/confirm.ts'
 import { shownKey } from '../../output/keys.ts'
 import { createProgress, timeLeft } from '../../output/progress.ts'
-import { counted, jsonLine, printNote, printResult } from '../../output/report.ts'
+import { counted, printNote, printResult } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import { withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
-import { recordsInFile } from './record-file.ts'
+import { INCOMPLETE_LINE, recordLine, recordsInFile } from './record-file.ts'
 import type { PlacedRecord } from './record-file.ts'
 import { totalsLine, transferRecords } from './record-transfer.ts'
 import type { TransferFlags } from './record-transfer.ts'
@@ -56,6 +56,7 @@ async function exportTo(store: string, file: string, flags: ExportFlags): Promis
   const progress = createProgress(flags.json !== true)
   const startedMs = performance.now()
   const oversized: string[] = []
+  const isForTerminal = file === '-' && process.stdout.isTTY
   let count = 0
   const status = (part: number): string =>
     `${count.toLocaleString('en')} records${timeLeft(part, (performance.now() - startedMs) / 1_000)}`
@@ -68,10 +69,15 @@ async function exportTo(store: string, file: string, flags: ExportFlags): Promis
         count += page.documents.length
         oversized.push(...page.oversized)
         progress.update(() => status(shard / shards))
-        yield page.documents.map((document) => `${jsonLine(document)}\n`).join('')
+        yield page.documents.map((document) => `${recordLine(document, isForTerminal)}\n`).join('')
       }
     }),
-  ).finally(() => progress.end())
+  )
+    .finally(() => progress.end())
+    .catch(async (error: unknown) => {
+      if (file === '-' && !isForTerminal) await markIncomplete()
+      throw error
+    })
   if (oversized.length > 0) {
     const message = `the export has ${counted(count, 'record')}, but lacks those with more than ${RECORD_BYTES_MAX} bytes of JSON, which only a backup can copy: ${oversized.map(shownKey).join(', ')}`
     throw new CommandEnd('failed', message)
@@ -83,6 +89,12 @@ async function exportTo(store: string, file: string, flags: ExportFlags): Promis
       { store, records: count, file },
       () => `${counted(count, 'record')} in ${file}`,
     )
+}
+
+/** The next command of a pipe cannot see the exit code. It may also have ended already, which is no further error. */
+function markIncomplete(): Promise<void> {
+  process.stdout.removeAllListeners('error').on('error', () => {})
+  return new Promise((resolve) => process.stdout.write(`${INCOMPLETE_LINE}\n`, () => resolve()))
 }
 
 async function importFrom(store: string, file: string, flags: ImportFlags): Promise<void> {

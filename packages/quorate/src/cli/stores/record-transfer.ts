@@ -9,7 +9,7 @@ import { confirm } from '../../output/confirm.ts'
 import type { ConfirmOptions } from '../../output/confirm.ts'
 import { shownKey } from '../../output/keys.ts'
 import { createProgress, timeLeft } from '../../output/progress.ts'
-import { counted } from '../../output/report.ts'
+import { counted, printNote } from '../../output/report.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import type { ClientOptions } from '../options/options.ts'
 import type { PlacedRecord } from './record-file.ts'
@@ -96,6 +96,7 @@ function pass({ store, read }: Transfer, { flags, signal }: Job, plan?: Totals):
   }
   return withStoreClient(store, flags, async ({ records, description }) => {
     const growths = Array.from({ length: description.shards }, () => 0)
+    let unrelated = 0
     for await (const batch of batchesOf(plan ? read(false) : distinct(read(true)))) {
       signal.throwIfAborted()
       const documents = batch.map(({ document }) => document)
@@ -107,10 +108,17 @@ function pass({ store, read }: Transfer, { flags, signal }: Job, plan?: Totals):
       }
       for (const [shard, bytes] of response.growths) growths[shard] = (growths[shard] ?? 0) + bytes
       totals.records += batch.length
+      unrelated += response.unrelated ?? 0
       progress.update(status)
     }
     if (op === 'plan' && growths.some((bytes) => bytes > 0))
       await records({ op: 'fit', growths }, flags.timeout)
+    if (op === 'plan' && unrelated > 0 && unrelated === totals.records) {
+      progress.end()
+      printNote(
+        `no record has any field of the perKey of store ${store}; check that the records belong to this store`,
+      )
+    }
     return totals
   }).finally(() => progress.end())
 }

@@ -3,12 +3,12 @@ import { Readable } from 'node:stream'
 import type { Command } from 'commander'
 import { openSource } from '../../import/files/open-source.ts'
 import { shownKey } from '../../output/keys.ts'
-import { jsonLine, printNote, printResult, writeThrough } from '../../output/report.ts'
+import { printNote, printResult } from '../../output/report.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
-import { recordsInFile } from './record-file.ts'
+import { recordLine, recordsInFile } from './record-file.ts'
 import type { PlacedRecord } from './record-file.ts'
 import { checkedSize, refusalOf } from './record-transfer.ts'
 import { withStoreClient } from './timers.ts'
@@ -42,7 +42,12 @@ async function get(store: string, key: string, flags: ClientOptions): Promise<vo
     records({ op: 'get', key }, flags.timeout),
   )
   if (document === undefined) throw notFound(store, key)
-  await writeThrough(jsonLine(document))
+  // `writeThrough` would escape the line again.
+  await new Promise<void>((resolve, reject) => {
+    process.stdout.write(`${recordLine(document, process.stdout.isTTY)}\n`, (error) =>
+      error ? reject(error) : resolve(),
+    )
+  })
 }
 
 async function put(store: string, key: string, given: string, flags: WriteFlags): Promise<void> {

@@ -12,7 +12,8 @@ import {
   watchNamed,
 } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
-import { jsonLine, printResult, table, writeLine } from '../../output/report.ts'
+import { roundedNumbers, roundingWarning } from '../../json/record-json.ts'
+import { jsonLine, printNote, printResult, table, writeLine } from '../../output/report.ts'
 import { FunctionFailure } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import { connected, integer, refuseUnknown, withClient } from '../options/options.ts'
@@ -142,7 +143,9 @@ async function withStore(
 function parseArgument(text: string): unknown {
   if (/^-?\d+$/.test(text) && !Number.isSafeInteger(Number(text))) return text
   try {
-    return JSON.parse(text)
+    const value: unknown = JSON.parse(text)
+    for (const number of roundedNumbers(text)) printNote(roundingWarning(number))
+    return value
   } catch {
     return text
   }

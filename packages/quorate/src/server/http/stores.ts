@@ -70,6 +70,7 @@ export async function callStore(call: Call): Promise<void> {
   const parse = (): NamedCall => {
     const named = { name, shard, key, args: argumentsOf(json) }
     checkCall(gateway.description, named, isPost ? undefined : 'GET')
+    call.storeWarnings.noteArguments(store, name, json)
     // The body and the budget may have taken a long time.
     check()
     return named

@@ -1,9 +1,12 @@
 // An operator's writes of whole records. They run no function of the application, and so also reach unmigrated records.
 // They are part of an ordinary batch, whose revision check makes each comparison atomic with its write.
+import { addFields } from '../../../json/new-fields.ts'
 import { Shapes } from '../../../json/shapes.ts'
+import type { Container } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
 import type { ProgramMachine } from '../../state/machine.ts'
 import { isTask } from '../timers/stored-timers.ts'
+import { fieldsToAdd } from './default-fields.ts'
 import { etagOf } from './record-document.ts'
 import type { RecordDocument } from './record-document.ts'
 import { deleteRecord } from './record-writes.ts'
@@ -85,7 +88,8 @@ function planOf(machine: ProgramMachine, document: RecordDocument, overwrite: bo
       ? undefined
       : { ...stored, version, state, timers: unlessEmpty(timers), removed, failure: undefined }
   // This comes before the conditions, so that a write can be repeated after its response was lost.
-  if (after !== undefined && contentOf(after) === contentOf(stored)) return ['unchanged']
+  if (after !== undefined && contentOf(machine, after) === contentOf(machine, stored))
+    return ['unchanged']
   if (etag === undefined && !overwrite) return conflict('the key already has a different record')
   if (etag !== undefined && etag !== etagOf(stored))
     return conflict('the record was changed after it was read')
@@ -128,7 +132,13 @@ function versionOf({ version, program }: ProgramMachine): number {
   return version || program.version
 }
 
-function contentOf({ version, state, timers = {}, removed = [] }: StoredRecord): string {
+/** Includes the defaults that the store adds in the background, so the result is the same before and after that. */
+function contentOf({ program }: ProgramMachine, record: StoredRecord): string {
+  const { version, timers = {}, removed = [] } = record
+  const fields = version === program.version ? fieldsToAdd(record, program.initial) : []
+  const state =
+    fields.length === 0 ? record.state : (JSON.parse(JSON.stringify(record.state)) as Container)
+  addFields(state as Container, fields)
   return JSON.stringify([version, state, timers, removed])
 }
 
