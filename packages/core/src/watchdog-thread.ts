@@ -24,8 +24,11 @@ const beacons = new Map()
 let current, endings = [], tickedAt = 0, isProbing = false
 
 parentPort.on('message', ({ id, source, data }) => {
-  if (source === undefined) beacons.delete(id)
-  else beacons.set(id, (0, eval)(source)(data))
+  if (source === undefined) return void beacons.delete(id)
+  // Unlike eval, vm works under --disallow-code-generation-from-strings. A broken beacon must not end the time limits.
+  try {
+    beacons.set(id, load('vm').runInThisContext(source)(data))
+  } catch {}
 })
 
 function announce(run, state) {

@@ -70,6 +70,22 @@ test('endless code is stopped, no callback runs before its undo, and none is los
   expect(output).toBe('false false false')
 })
 
+test('without code generation, a beacon sends notices, and a broken beacon does not prevent a stop', async () => {
+  const output = await outputOf(
+    `
+    const notices = new Int32Array(new SharedArrayBuffer(4))
+    const spin = (source) => new Promise((end) => systemClock().watch({
+      limitMs: 500,
+      beacon: { source, data: notices },
+      run(begin) { begin(''); for (;;); },
+      end,
+    }))
+    console.log(await spin('() => { throw new Error() }'), await spin('(data) => () => Atomics.add(data, 0, 1)'), notices[0] > 0)`,
+    '--disallow-code-generation-from-strings',
+  )
+  expect(output).toBe('false false true')
+})
+
 test('each function has its own limit, and a pause of the process does not count', async () => {
   const output = await outputOf(`
     const pause = () => { execSync('kill -STOP $PPID; sleep 2; kill -CONT $PPID'); block(200) }
