@@ -24,19 +24,28 @@ export function postgresStorage(options: PostgresStorageOptions): HostStorage {
 
 function postgresBackend({ connection, schema }: PostgresStorageOptions): LogBackend {
   // The lock ends with the session, so the backend uses one connection and never reconnects.
-  const db = new Client(connection)
+  const db = new Client({ keepAlive: true, keepAliveInitialDelayMillis: 30_000, ...connection })
   const range = 'FROM entries WHERE grp = $1 AND idx BETWEEN $2 AND $3'
   return {
-    async open({ logger }) {
-      // Without a listener, a lost connection would end the process. The next query fails instead.
-      db.on('error', (error) => logger.error({ error }, 'lost the connection to PostgreSQL'))
+    async open({ logger, reportFailure }) {
+      db.on('error', (error) => {
+        logger.error({ error }, 'lost the connection to PostgreSQL')
+        reportFailure?.(error)
+      })
       await db.connect()
       const lock = 'SELECT 1 WHERE pg_try_advisory_lock(hashtextextended($1::name::text, 0))'
       if ((await db.query(lock, [schema])).rowCount === 0)
         throw new QuorateError('STORAGE_LOCKED', `another host is using the schema ${schema}`)
+      // Even with IF NOT EXISTS, creating a schema needs the CREATE privilege on the database.
+      const find = 'SELECT 1 FROM pg_namespace WHERE nspname = $1::name'
+      if ((await db.query(find, [schema])).rowCount === 0)
+        await db.query(`CREATE SCHEMA ${escapeIdentifier(schema)}`)
+      // With these keepalives, the server releases the lock a minute after the host's machine has gone.
       await db.query(`
+        SET tcp_keepalives_idle = 30;
+        SET tcp_keepalives_interval = 10;
+        SET tcp_keepalives_count = 3;
         SET synchronous_commit = on;
-        CREATE SCHEMA IF NOT EXISTS ${escapeIdentifier(schema)};
         SET search_path = ${escapeIdentifier(schema)};
         CREATE TABLE IF NOT EXISTS entries
           (grp text, idx bigint, entry bytea, PRIMARY KEY (grp, idx));

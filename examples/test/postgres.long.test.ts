@@ -5,7 +5,7 @@ import { storageConformance } from '@quorate/conformance/storage'
 import { closeAll, silentLogger, type HostStorage } from '@quorate/core'
 import { Client } from 'pg'
 import { openStore } from 'quorate'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { postgresStorage } from '../postgres/postgres-storage.ts'
 import { findPostgres, startPostgres, type Postgres } from '../postgres/server.ts'
 
@@ -76,6 +76,33 @@ describe.skipIf(isSkipped)('PostgreSQL storage', () => {
     }
     await using store = await openStore({ ...options, storage: storageIn('store') })
     expect((await store.kv.getMany(keys)).map((entry) => entry?.text())).toEqual(keys)
+  })
+
+  it('a role that owns only its schema opens a store, which stops when its idle connection ends', async () => {
+    const admin = new Client(server.connection)
+    await admin.connect()
+    onTestFinished(() => admin.end())
+    await admin.query('CREATE ROLE tenant LOGIN; CREATE SCHEMA own AUTHORIZATION tenant')
+    using query = vi.spyOn(Client.prototype, 'query')
+    const storage = postgresStorage({
+      connection: { ...server.connection, user: 'tenant' },
+      schema: 'own',
+      snapshots: join(server.directory, 'own.snapshots'),
+    })
+    const data = join(server.directory, 'own')
+    await using store = await openStore({
+      data,
+      shards: 1,
+      host: { logger: silentLogger },
+      storage,
+    })
+    await store.kv.put('key', 'value')
+    // The server shows no keepalive settings on a Unix socket.
+    expect(JSON.stringify(query.mock.calls)).toContain('SET tcp_keepalives_idle')
+    await admin.query(
+      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'tenant'",
+    )
+    expect(await store.failed).toMatchObject({ code: 'STORAGE_FAILED' })
   })
 
   it('the example prints what its README shows', async () => {

@@ -18,7 +18,7 @@ export interface LogBackend {
   /**
    * Opens the database, and creates it if it is missing.
    *
-   * Called at most once.
+   * Called at most once. Pass a later loss of the connection to `context.reportFailure`.
    *
    * Contract. Must exclude every other backend, in this process or another, until `close` or the
    * end of the process. Must not wait for the lock.

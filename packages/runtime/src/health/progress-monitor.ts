@@ -51,7 +51,7 @@ export class ProgressMonitor {
   progress: HostProgress | undefined
   /** The part of the verdict that affects every replica. */
   ofDisk: HostProgress | undefined
-  /** Set once a write has hung or a probe has failed. Its outcome is unknown, so no replica may use the storage again. */
+  /** Set once a write has hung, or a probe or the storage has failed. No replica may use the storage again. */
   failure: QuorateError | undefined
   readonly #context: MonitorContext
   readonly #slowDisk: SlowDisk
@@ -72,6 +72,13 @@ export class ProgressMonitor {
     const { clock } = this.#context
     const dueAtMs = clock.now() + ROUND_MS
     this.#timer = clock.setTimer(ROUND_MS, () => this.#round(clock.now() - dueAtMs))
+  }
+
+  /** Stops the replicas after a failure that the storage has noticed by itself. */
+  reportFailure(cause: unknown): void {
+    if (this.#isClosed) return
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    this.#fail(new QuorateError('STORAGE_FAILED', `the storage failed: ${reason}`, { cause }))
   }
 
   close(): void {

@@ -371,7 +371,8 @@ class RunningHost implements StartedHost {
     const { storage, transport } = this.#options
     const guards = this.#guards
     const { clock, logger, metrics, limits, cluster } = this
-    await storage.open({ cluster, host: this.id, clock, logger, metrics })
+    const reportFailure = (cause: unknown): void => this.#monitor.reportFailure(cause)
+    await storage.open({ cluster, host: this.id, clock, logger, metrics, reportFailure })
     guards.storageOpened()
     await this.#addresses.load()
     await this.#history.load(new Set(this.stored()))
