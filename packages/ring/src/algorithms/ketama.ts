@@ -54,6 +54,7 @@ export interface KetamaPoint {
  * Creates a libketama-compatible ring, to find keys that memcached clients have stored.
  *
  * Member IDs are `host:port`, and weights are the memory values of libketama's server file.
+ * To match Node's `memcached` client, omit the default port 11211 from the IDs, and keep any other port.
  *
  * @throws `INVALID_MEMBERSHIP` if a member is invalid or repeated, or its weight is too small to
  *   get a point.
