@@ -16,8 +16,8 @@ const budgets = {
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 22 * kB,
-  'runtime/src/index.ts': 88 * kB,
-  'cluster/src/index.ts': 101 * kB,
+  'runtime/src/index.ts': 89 * kB,
+  'cluster/src/index.ts': 102 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 

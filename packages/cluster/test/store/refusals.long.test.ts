@@ -6,7 +6,7 @@ import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import { simulated } from '../support/world.ts'
 
 const MIB = 1_048_576
-type Plan = 'plain' | 'final' | 'caught'
+type Plan = 'plain' | 'final' | 'caught' | 'refunded'
 
 const accounts = defineStore({
   name: 'accounts',
@@ -45,9 +45,14 @@ const withFunctions = withTasks(orders, {
     const deposit = this.use(accounts)
       .key('shop', { idempotencyKey })
       .deposit(plan === 'final')
-    if (plan !== 'caught') return deposit
+    const refund = async (refusal: Error): Promise<void> => {
+      await this.use(accounts).key('customer').open()
+      throw refusal
+    }
+    if (plan !== 'caught') return plan === 'refunded' ? deposit.catch(refund) : deposit
     await deposit.catch(() => {})
-    if (this.attempt < 3) throw new Error('a later step has failed')
+    await this.use(accounts).key('other').cents()
+    if (this.attempt < 3) throw new Error('the account is not open')
   },
   notify() {
     throw new Error('the webhook is down')
@@ -63,6 +68,7 @@ test.each([
   ['plain', 1],
   ['final', 1],
   ['caught', 0],
+  ['refunded', 0],
 ] as const)('after a %s refusal, the retries of a task deposit %i times', (plan, cents) =>
   simulated(open, async ({ on, pass }) => {
     const { part } = on('a')

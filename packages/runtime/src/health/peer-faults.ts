@@ -150,8 +150,10 @@ export class PeerFaults {
   #causeOf(peer: NodeId): string | undefined {
     const { refusal, dialFailure } = this.#outages.get(peer) ?? {}
     if (refusal === undefined && dialFailure === undefined) return undefined
-    if (this.#context.transport.knowsPeer?.(peer) === false && !this.#isMember(peer))
-      return void this.#endOutage(peer)
+    if (this.#context.transport.knowsPeer?.(peer) === false && !this.#isMember(peer)) {
+      this.#endOutage(peer)
+      return undefined
+    }
     return refusal && dialFailure ? `${refusal}; ${dialFailure}` : (refusal ?? dialFailure)
   }
 

@@ -12,6 +12,7 @@ import { SUPERVISED } from '../bootstrap/supervised.ts'
 import type { AddressBook } from '../members/address-book.ts'
 import { algorithmRefusal } from '../members/algorithms.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
+import { ignore } from '../time/waiting.ts'
 import { GroupReports } from './group-reports.ts'
 import type { ReportsContext } from './group-reports.ts'
 import { ReportRequests } from './report-requests.ts'
@@ -115,7 +116,7 @@ export class GroupStarts implements Asker {
 
   #onClaim(replica: HostedReplica, peer: NodeId, version: number): void {
     if (!this.needsReports(replica, peer)) return
-    if (!this.#isEmpty(replica)) return this.#compare(replica, peer, version)
+    if (!this.#isEmpty(replica)) return void this.#compare(replica, peer, version).catch(ignore)
     // The addresses of later members were lost with the disk, so this may be the only way to reach the group.
     this.#context.addresses.accept(peer)
     const claim: PeerReport = { host: peer, state: 'stored', history: [peer, replica.id] }
@@ -167,7 +168,7 @@ export class GroupStarts implements Asker {
     } else if (!involves(report, [id]) || this.#isEmpty(replica)) return
     else if (replica.consensus().membership.version > 1) this.#context.history.add(group, history)
     else if (report.state === 'exists' && report.voters?.includes(host))
-      this.#compare(replica, host, report.version ?? 0)
+      this.#compare(replica, host, report.version ?? 0).catch(ignore)
     else if (report.state === 'stored') this.#askInNextRound(replica)
   }
 
@@ -202,14 +203,13 @@ export class GroupStarts implements Asker {
       if (!hasChanged || members.includes(peer)) this.#requests.ask(peer, [replica])
   }
 
-  #compare(replica: HostedReplica, peer: NodeId, peerVersion: number): void {
+  async #compare(replica: HostedReplica, peer: NodeId, peerVersion: number): Promise<void> {
     if (this.#comparing.has(replica)) return
     this.#comparing.add(replica)
-    void isSecondGroup(replica, peer, peerVersion).then((isSecond) => {
-      this.#comparing.delete(replica)
-      if (isSecond === undefined) this.#askInNextRound(replica)
-      else if (isSecond) onSecondGroup(replica, peer, this.#context.logger)
-    })
+    const isSecond = await isSecondGroup(replica, peer, peerVersion)
+    this.#comparing.delete(replica)
+    if (isSecond === undefined) this.#askInNextRound(replica)
+    else if (isSecond) onSecondGroup(replica, peer, this.#context.logger)
   }
 
   #scheduleRound(): void {

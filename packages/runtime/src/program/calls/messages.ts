@@ -44,8 +44,8 @@ export interface CallRequest extends Invocation {
   readonly skips?: readonly number[] | undefined
   /** With `skips`, the call to wait for instead of `after`. */
   readonly follows?: number | undefined
-  /** The error that has ended the previous attempt of the calling task. Gateways drop it. */
-  readonly failedWith?: string | undefined
+  /** Runs the call again if the response to its idempotency key is a refusal. Only tasks set it, and gateways drop it. */
+  readonly repeatsRefusal?: true | undefined
   /** Limits the stored responses of the user. */
   readonly isEndUser?: true | undefined
   /** Names the call across sessions. Like `bytesMax`, it may be sent only if all hosts can store the tables of callers. */

@@ -6,7 +6,7 @@ import { answered, timeoutOf, within } from '../../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
 import { CallOrder, orderOf } from './call-order.ts'
 import type { OrderedCall } from './call-order.ts'
-import { failedWithOf } from './retried-refusals.ts'
+import { repeatsRefusal } from './retried-refusals.ts'
 import { EARLY, EXPIRED, POSTPONED, bytesOf } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry } from '../../time/retry.ts'
@@ -85,7 +85,7 @@ export class SessionClient {
     }
     const { clock, replica, checkIdempotency } = this.#channel
     const members =
-      this.#headOf(idempotencyKey, failedWithOf(options)) + this.#invocationOf(name, args, key)
+      this.#headOf(idempotencyKey, repeatsRefusal(options)) + this.#invocationOf(name, args, key)
     const deadline = clock.now() + timeoutOf(options)
     const place = this.#order.add(key, ++this.#seq)
     const command: Command = { place, members, deadline, pinnedSession: undefined }
@@ -199,11 +199,12 @@ export class SessionClient {
   }
 
   /** A gateway of release 0.4.0 would drop an idempotency key, so such a request has a type that it refuses. */
-  #headOf(idempotencyKey: string | undefined, failedWith: string | undefined): string {
+  #headOf(idempotencyKey: string | undefined, isRepeat: boolean): string {
     const madeBy = this.#channel.user?.()
     if (idempotencyKey === undefined && madeBy === undefined) return '"type":"call",'
     const type = idempotencyKey === undefined || this.#channel.isFromHost ? 'call' : 'idempotent'
-    return `${JSON.stringify({ type, idempotencyKey, madeBy, failedWith }).slice(1, -1)},`
+    const head = { type, idempotencyKey, madeBy, repeatsRefusal: isRepeat || undefined }
+    return `${JSON.stringify(head).slice(1, -1)},`
   }
 
   #invocationOf(name: string, args: readonly unknown[], key?: string): string {

@@ -197,7 +197,9 @@ export class SlowFunctions {
   /** A function that was running when this host last ended counts like that of a peer that has failed. */
   #recall(notice: string | undefined): void {
     try {
-      if (notice !== undefined && (JSON.parse(notice) as WorkNotice).state === 'running')
+      const { label, state } = JSON.parse(notice ?? '{}') as Partial<WorkNotice>
+      // Only a command's notice ends with the revision that it has read. Any other would count at every start.
+      if (notice !== undefined && state === 'running' && label?.startsWith('command\0'))
         this.#receive(this.#host.id, notice, SILENCE_MS)
     } catch {
       // The crash has cut the notice short.

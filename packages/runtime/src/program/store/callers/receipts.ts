@@ -2,9 +2,8 @@
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { isContainer } from '../../../json/values.ts'
 import type { CommandRunner } from '../../batches/command-runner.ts'
-import { errorResponse, isBugResponse } from '../../calls/messages.ts'
+import { errorResponse, isBugResponse, isErrorResponse } from '../../calls/messages.ts'
 import type { CallRequest } from '../../calls/messages.ts'
-import { hasCausedFailure } from '../../calls/retried-refusals.ts'
 import { sha256 } from '../tasks/sha256.ts'
 import { chargeOf, rowId } from './caller-tables.ts'
 import type { Receipt } from './caller-tables.ts'
@@ -24,7 +23,7 @@ export function invokeOnce(
   const stored = rows.get('receipts', id) as Receipt | null
   if (stored !== null && stored[0] > nowMs) {
     if (stored[1] !== digest) return conflict()
-    if (!hasCausedFailure(stored[2], call.failedWith)) return stored[2]
+    if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
   const expiresAt = Math.ceil((nowMs + TTL_MS) / MINUTE_MS) * MINUTE_MS
   const response = runner.invoke('command', call, 0, (given) =>

@@ -41,6 +41,7 @@ function isTaskState(task: unknown): boolean {
     expiries: optional(isCount),
     lease: maybeText,
     error: maybeText,
+    refusal: maybeText,
   })
 }
 

@@ -1,6 +1,7 @@
 // Runs the tasks of a store in a test. Attempts take the steps that they take on a host, but nothing polls or renews a lease.
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
+import { AttemptRefusals } from '../../calls/retried-refusals.ts'
 import { outcomeOfError, outcomeOfResult } from './task-outcome.ts'
 import type { StoredTask } from './stored-task.ts'
 import type { TaskOutcome } from './task-outcome.ts'
@@ -97,10 +98,15 @@ export class LocalTasks {
     })
     let outcome: TaskOutcome
     let thrown: unknown
+    const refusals = new AttemptRefusals(stored.task.refusal)
     try {
-      outcome = outcomeOfResult(stored, await this.#call(stored, abort.signal), commandBytesMax)
+      outcome = outcomeOfResult(
+        stored,
+        await this.#call(stored, abort.signal, refusals),
+        commandBytesMax,
+      )
     } catch (error) {
-      outcome = outcomeOfError((thrown = error), commandBytesMax)
+      outcome = outcomeOfError((thrown = error), commandBytesMax, refusals.latest)
     }
     timer.cancel()
     unwatch()
@@ -113,10 +119,10 @@ export class LocalTasks {
   }
 
   /** Rejects when `signal` aborts, even if the function ignores it. */
-  #call(stored: StoredTask, signal: AbortSignal): Promise<unknown> {
+  #call(stored: StoredTask, signal: AbortSignal, refusals: AttemptRefusals): Promise<unknown> {
     return new Promise((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason as Error))
-      Promise.resolve(callTask(this.#store.spec.tasks, stored, signal, this.#use)).then(
+      Promise.resolve(callTask(this.#store.spec.tasks, stored, signal, this.#use, refusals)).then(
         resolve,
         reject,
       )

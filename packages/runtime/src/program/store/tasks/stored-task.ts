@@ -35,6 +35,8 @@ export interface TaskState extends Pick<TaskOptions, 'done' | 'failed'> {
   lease?: string | undefined
   /** Why the last attempt has failed. */
   error?: string
+  /** Identifies the call of a store whose refusal has ended the last attempt. The next attempt runs that call again. */
+  refusal?: string | undefined
 }
 
 /** `name` and `args` are those of the host's function. */

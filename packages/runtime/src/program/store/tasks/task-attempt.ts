@@ -7,7 +7,7 @@ import { sleep } from '@quorate/core/internal'
 import { TASK_LEASE_MS } from './task-steps.ts'
 import { outcomeOfError, outcomeOfResult } from './task-outcome.ts'
 import { within } from '../../../time/waiting.ts'
-import { withPreviousError } from '../../calls/retried-refusals.ts'
+import { AttemptRefusals } from '../../calls/retried-refusals.ts'
 import type { StoredTask } from './stored-task.ts'
 import type { TaskOutcome } from './task-outcome.ts'
 import type { TaskStep } from './task-steps.ts'
@@ -34,7 +34,7 @@ export interface AttemptContext {
   readonly closed: AbortSignal
   /** Resolves with whether the step was accepted, or with `undefined` if that is unknown. */
   send(step: TaskStep): Promise<boolean | undefined>
-  call(signal: AbortSignal): unknown
+  call(signal: AbortSignal, refusals: AttemptRefusals): unknown
   onOutcome(outcome: TaskOutcome, thrown: unknown): void
 }
 
@@ -113,11 +113,12 @@ export class TaskAttempt {
 
   async #call(): Promise<void> {
     const { call, requestBytesMax } = this.#context
+    const refusals = new AttemptRefusals(this.#stored.task.refusal)
     try {
-      const result: unknown = await call(this.#abort.signal)
+      const result: unknown = await call(this.#abort.signal, refusals)
       this.#report(outcomeOfResult(this.#stored, result, requestBytesMax))
     } catch (thrown) {
-      this.#report(outcomeOfError(thrown, requestBytesMax), thrown)
+      this.#report(outcomeOfError(thrown, requestBytesMax, refusals.latest), thrown)
     }
   }
 
@@ -147,9 +148,11 @@ export function callTask(
   { name, args, key, user, task }: StoredTask,
   signal: AbortSignal,
   clientOf: UseStore,
+  refusals: AttemptRefusals,
 ): unknown {
-  const { idempotencyKey, started, error } = task
-  const use: UseStore = (definition) => withPreviousError(clientOf(definition), error)
+  const { idempotencyKey, started } = task
+  const use: UseStore = (definition: { readonly name?: unknown }) =>
+    refusals.wrap(clientOf(definition as never), definition.name)
   const self = { idempotencyKey, signal, attempt: started + 1, key, user, use }
   return settings?.functions[name]?.apply(self as never, Array.from(args) as never[])
 }

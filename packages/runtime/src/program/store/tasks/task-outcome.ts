@@ -21,6 +21,8 @@ export type TaskOutcome =
       readonly error: TaskError
       readonly isFinal: boolean
       readonly cause?: string | undefined
+      /** As `TaskState.refusal`. */
+      readonly refusal?: string | undefined
     }
 
 /**
@@ -47,11 +49,15 @@ export function outcomeOfResult(
   }
 }
 
-export function outcomeOfError(thrown: unknown, requestBytesMax: number): TaskOutcome {
+export function outcomeOfError(
+  thrown: unknown,
+  requestBytesMax: number,
+  refusal?: string,
+): TaskOutcome {
   const error = shortened(errorOf(thrown), requestBytesMax)
   const text = causeText(thrown)
   const cause = jsonBytes([error, text]) <= requestBytesMax - ENVELOPE_BYTES ? text : undefined
-  return { step: 'fail', error, cause, isFinal: thrown instanceof ApplicationError }
+  return { step: 'fail', error, cause, refusal, isFinal: thrown instanceof ApplicationError }
 }
 
 function shortened(error: TaskError, requestBytesMax: number): TaskError {

@@ -202,7 +202,7 @@ export class TaskRunner {
         if (response === EXPIRED) this.#log.oldLeader(stored.name)
         return (JSON.parse(response) as { readonly value?: boolean }).value
       },
-      call: (signal) => callTask(spec.tasks, stored, signal, use),
+      call: (signal, refusals) => callTask(spec.tasks, stored, signal, use, refusals),
       onOutcome: (outcome, thrown) => {
         onRun(outcome.step === 'fail')
         this.#log.outcome(stored, outcome, thrown)

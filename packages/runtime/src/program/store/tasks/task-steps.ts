@@ -69,6 +69,7 @@ export function runTaskStep(
   }
   if (request.step === 'fail') {
     const failures = (task.failures ?? 0) + 1
+    if (task.refusal !== request.refusal) task.refusal = request.refusal
     if (request.isFinal || failures >= task.attempts) end(task.failed, request.error, request.error)
     else {
       const delayMs = backoffMs(failures - 1, BACKOFF_MS.min, BACKOFF_MS.max, context.random)

@@ -19,7 +19,7 @@ export interface IndexedFailure extends TimerId {
 interface Summary {
   readonly all: readonly IndexedFailure[]
   readonly counts: FailureCounts
-  /** The bytes of all failures but the latest of each function, which is kept whatever its size. */
+  /** The bytes that dropping failures is sure to free. The latest failure of each function is kept whatever its size. */
   readonly droppableBytes: number
 }
 
@@ -86,10 +86,10 @@ function droppableBytesOf(all: readonly IndexedFailure[]): number {
   const latest = new Map<string, IndexedFailure>()
   let bytes = 0
   for (const one of all) {
-    bytes += one.bytes
+    bytes += one.bytes - RECORD_BYTES
     const share = shareOf(one)
     if (one.failed.at > (latest.get(share)?.failed.at ?? -Infinity)) latest.set(share, one)
   }
-  for (const one of latest.values()) bytes -= one.bytes
+  for (const one of latest.values()) bytes -= one.bytes - RECORD_BYTES
   return bytes
 }

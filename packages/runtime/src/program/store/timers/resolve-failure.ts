@@ -4,7 +4,7 @@ import type { ResolveRequest } from '../../calls/messages.ts'
 import type { StoredTask } from '../tasks/stored-task.ts'
 import { forgetFailure } from './failed-timers.ts'
 import { FAILURES_ID, failureLogIn, isTask } from './stored-timers.ts'
-import type { FailedTimer, StoredTimer, StoredTimers } from './stored-timers.ts'
+import type { StoredTimer, StoredTimers } from './stored-timers.ts'
 
 type Work = StoredTimer | StoredTask
 
@@ -27,7 +27,7 @@ export function resolveFailure(
     runner.changeTimers(key, (timers) => {
       if (emptiesLog) delete timers[FAILURES_ID]
       else forgetFailure(timers, id)
-      if (work !== undefined) timers[id] = dueAgain(work, failed, Math.floor(runner.now()))
+      if (work !== undefined) timers[id] = dueAgain(work, Math.floor(runner.now()))
     }),
   )
   return true
@@ -52,9 +52,7 @@ function isCopy(runner: CommandRunner, work: Work): boolean {
 }
 
 /** A task gets all its attempts again. Identities and idempotency keys stay. */
-function dueAgain(member: Work, failed: FailedTimer, at: number): Work {
+function dueAgain(member: Work, at: number): Work {
   if (!isTask(member)) return { ...member, at }
-  const error = failed.cause === undefined ? failed.error : `${failed.error}; ${failed.cause}`
-  const task = { ...member.task, at, error, failures: 0, expiries: 0, lease: undefined }
-  return { ...member, task }
+  return { ...member, task: { ...member.task, at, failures: 0, expiries: 0, lease: undefined } }
 }
