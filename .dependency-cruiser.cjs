@@ -225,14 +225,17 @@ module.exports = {
     },
     {
       name: 'example-app-uses-single-packages',
-      comment: 'The example app imports only Node and single packages: no store, no npm package.',
+      comment:
+        'The example app imports only Node and single packages, and its page draws as the console does.',
       severity: 'error',
       from: { path: '^apps/example/src/' },
       to: {
         dependencyTypesNot: ['core'],
         pathNot: [
           '^apps/example/src/',
-          '^packages/(core|ring|raft|paxos|runtime|transport-ws|storage-[a-z]+)/src/index\\.ts$',
+          '^packages/(cluster|core|ring|raft|paxos|runtime|transport-ws|storage-[a-z]+)/src/index\\.ts$',
+          '^packages/quorate/web/design/',
+          '/node_modules/preact/',
         ],
       },
     },

@@ -415,6 +415,9 @@ importers:
 
   apps/example:
     dependencies:
+      '@quorate/cluster':
+        specifier: workspace:^
+        version: link:../../packages/cluster
       '@quorate/core':
         specifier: workspace:^
         version: link:../../packages/core
@@ -445,6 +448,9 @@ importers:
       better-sqlite3:
         specifier: 'catalog:'
         version: 12.11.1
+      preact:
+        specifier: 'catalog:'
+        version: 11.3.0
     devDependencies:
       '@quorate/test-support':
         specifier: workspace:^

@@ -3,7 +3,12 @@ import { build } from 'esbuild'
 
 /** @type {import('esbuild').BuildOptions} */
 const options = { absWorkingDir: import.meta.dirname, outdir: 'dist', bundle: true, format: 'esm' }
-await build({ ...options, entryPoints: ['src/page/page.ts', 'src/page/page.css'] })
+await build({
+  ...options,
+  entryPoints: ['src/page/page.tsx', 'src/page/page.css'],
+  jsx: 'automatic',
+  jsxImportSource: 'preact',
+})
 await build({
   ...options,
   entryPoints: ['src/main.ts', 'src/host.ts'],

@@ -1,56 +1,101 @@
-// Starts the cluster. A checkpoint file records its parts, and also its links while a host
-// runs in memory. A start that finds links in the file adds them to an empty cluster.
-import { existsSync, promises as fs } from 'node:fs'
+// Starts the hosts that the data directory records, or a new cluster, and keeps that record current.
+import { promises as fs } from 'node:fs'
 import { noMetrics, silentLogger, systemClock } from '@quorate/core'
-import { kill, start, untilReady } from './cluster.ts'
-import { members, parts, type Choice } from './compose.ts'
+import { add, list } from './client.ts'
+import { partitioner, storages } from './compose.ts'
+import { readEarlierRelease } from './earlier-releases.ts'
 import { samples, type Link } from './links.ts'
-import { data, fail, wanted } from './options.ts'
-import { checkRing, layout } from './ring-check.ts'
-import { add, list } from './router.ts'
+import { data, wanted } from './options.ts'
+import { addresses, call, callAny, kill, start } from './processes.ts'
+import { readRecord, writeRecord, type ClusterRecord } from './record.ts'
 
-const file = `${data}/checkpoint.json`
 const secret = crypto.randomUUID()
-const allWith = (each: Choice) => Object.fromEntries(members.map((id) => [id, { ...each }]))
+const ranges = 'ranges' in partitioner ? partitioner.fingerprint : undefined
 
-/** The parts that the user chose last. */
-export const choice: Choice = { consensus: 'raft', storage: 'fs' }
-/** What each host starts with: the algorithm that created the shards, and its current storage. */
-export let hostParts = allWith(choice)
-export const usesMemory = () => members.some((id) => hostParts[id]!.storage === 'memory')
-export const pathOf = (id: string) => `${data}/link-hosts/${id}`
-export const startHost = (id: string) => start({ ...hostParts[id]!, id, path: pathOf(id), secret })
+export const record: ClusterRecord = {
+  choice: { consensus: 'raft', storage: 'fs' },
+  members: ['a', 'b', 'c', 'd'],
+  hosts: { a: 'fs', b: 'fs', c: 'fs', d: 'fs' },
+  hostsNamed: 4,
+}
+
+export const hostIds = (): string[] => Object.keys(record.hosts)
+export const pathOf = (id: string): string => `${data}/hosts/${id}`
+export const usesMemory = (): boolean => Object.values(record.hosts).includes('memory')
+
+export function startHost(id: string): Promise<void> {
+  return start({
+    id,
+    members: record.members,
+    storage: record.hosts[id]!,
+    path: pathOf(id),
+    secret,
+  })
+}
+
+/** Adds a running host to the cluster. For a member, this stores its address and cancels a drain. */
+export function joinHost(id: string, timeoutMs = 60_000): Promise<void> {
+  return callAny('join', id, { address: addresses.get(id), timeoutMs })
+}
+
+export async function untilAllCaughtUp(): Promise<void> {
+  await Promise.all(hostIds().map((id) => call(id, 'untilCaughtUp')))
+}
+
+/** Writes the record, with all links if a host would lose them at a stop. */
+export async function save(): Promise<void> {
+  await writeRecord({ ...record, links: usesMemory() ? await list() : undefined })
+}
 
 export async function open(): Promise<void> {
   // An open storage locks its directory, which keeps a second copy of the app out.
   const context = { clock: systemClock(), logger: silentLogger, metrics: noMetrics }
-  await parts.storage.fs(`${data}/lock`).open({ cluster: 'example', host: 'web', ...context })
-  const saved = existsSync(file) ? JSON.parse(await fs.readFile(file, 'utf8')) : { links: samples }
-  Object.assign(choice, saved.choice, wanted)
-  if (saved.links) return rebuild(saved.links)
-  checkRing(data, saved.ring)
-  hostParts = saved.hostParts ?? allWith(saved.choice)
-  await Promise.all(members.map(startHost)).then(untilReady)
+  await storages.fs(`${data}/lock`).open({ cluster: 'example', host: 'web', ...context })
+
+  const stored = (await readRecord()) ?? (await readEarlierRelease(data)) ?? { links: samples }
+  const { links, ...rest } = stored
+  Object.assign(record, rest)
+  const storedStorage = record.choice.storage
+  Object.assign(record.choice, wanted)
+  if (links) return createFrom(links)
+  await resume()
   // Unlike a live swap, a copy also works with fewer than three replicas.
-  if (choice.storage !== saved.choice.storage) await rebuild(await list('quorum'))
+  if (record.choice.storage !== storedStorage) await createFrom(await list())
 }
 
-async function rebuild(links: Link[]): Promise<void> {
-  await save(links)
-  await Promise.all(members.map(kill))
-  await fs.rm(`${data}/link-hosts`, { recursive: true, force: true })
-  hostParts = allWith(choice)
-  await Promise.all(members.map(startHost)).then(untilReady)
-  while (links.length > 0) await Promise.all(links.splice(0, 100).map(add))
+async function resume(): Promise<void> {
+  if (record.ranges !== ranges) throw changedPartitioner('their key ranges differ')
+  await Promise.all(hostIds().map(startHost))
+  // The hosts have new ports, and the app may have stopped while it added or removed a host.
+  const { hosts } = await callAny('placement', { timeoutMs: 90_000 })
+  for (const id of hostIds())
+    if (hosts[id] !== 'active' || !record.members.includes(id)) await joinHost(id)
+  await untilAllCaughtUp().catch((error) => {
+    throw error.code === 'INVALID_OPTIONS' ? changedPartitioner(error.message) : error
+  })
+}
+
+/** Replaces the cluster. The links stay in the record until the new hosts have all of them. */
+async function createFrom(links: Link[]): Promise<void> {
+  record.members = hostIds()
+  record.ranges = ranges
+  for (const id of hostIds()) record.hosts[id] = record.choice.storage
+  await writeRecord({ ...record, links })
+  await Promise.all(hostIds().map(kill))
+  await fs.rm(`${data}/hosts`, { recursive: true, force: true })
+  await Promise.all(hostIds().map(startHost))
+  await untilAllCaughtUp()
+  await list() // the first call creates the shards
+  for (let at = 0; at < links.length; at += 100)
+    await Promise.all(links.slice(at, at + 100).map(add))
+  await untilAllCaughtUp()
   await save()
 }
 
-/** Replaces the checkpoint atomically. If this rejects, the file is unchanged. */
-export async function save(links?: Link[]): Promise<void> {
-  if (usesMemory()) links ??= await list('quorum')
-  await using directory = await fs.open(data)
-  const checkpoint = JSON.stringify({ choice, hostParts, ring: layout, links })
-  await fs.writeFile(`${file}.new`, checkpoint, { flush: true })
-  await fs.rename(`${file}.new`, file)
-  if (process.platform !== 'win32') await directory.sync().catch(fail)
+function changedPartitioner(detail: string): Error {
+  return new Error(`The partitioner in compose.ts is not the one that stored the links in ${data}:
+  ${detail}
+To start without the links, delete that directory or pass another one with --data.
+To keep the links, undo the edit, start with --storage memory, stop the app, and edit again.
+Then start with --storage fs or --storage sqlite.`)
 }

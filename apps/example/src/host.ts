@@ -1,12 +1,33 @@
-// One host process. It serves the shards that it owns, and each forwards commands to its leader.
-import type { ReadMode } from '@quorate/core'
-import { compose, ring, type Setup } from './compose.ts'
+// One host process. It runs `compose.ts`, and serves the parent's calls. Any host reaches any shard.
+import {
+  removeHost,
+  untilCaughtUp,
+  type JoinOptions,
+  type StoreCallOptions,
+} from '@quorate/cluster'
+import type { CallOptions } from '@quorate/core'
+import { compose } from './compose.ts'
 import type { Link } from './links.ts'
+import type { Setup } from './setup.ts'
 
+const PATIENT = { timeoutMs: 90_000 }
 let self: Awaited<ReturnType<typeof compose>>
-const owned = (shard: number) => self.shards.get(shard)!
 
 const api = {
+  // The links
+  add: (link: Link, options: StoreCallOptions) => self.links.key(link.name, options).add(link),
+  click: (name: string, options: StoreCallOptions) => self.links.key(name, options).click(name),
+  count: (shard: number, options: StoreCallOptions) => self.links.shard(shard, options).count(),
+  list: (shard: number, options: CallOptions) => self.links.shard(shard, options).list(),
+
+  // The cluster
+  join: (id: string, options: JoinOptions) => self.cluster.admin.join(id, options),
+  remove: (id: string) => removeHost(self.cluster, id, PATIENT),
+  setConsensus: async (name: string) => self.cluster.admin.setConsensus?.(name, PATIENT),
+  consensus: async () => (await self.cluster.status()).consensus,
+  placement: (options: CallOptions) => self.cluster.admin.placement(options),
+
+  // This host
   async open(setup: Setup): Promise<string> {
     self = await compose(setup)
     self.host.on('replicaFailed', ({ error }) => {
@@ -15,20 +36,20 @@ const api = {
     })
     return `ws://127.0.0.1:${self.transport.port}`
   },
-  setPeer: async (id: string, address?: string) => self.host.setPeer(id, address),
-  ready: () => self.host.ready({ timeoutMs: 20_000 }),
+  setPeer: async (id: string, address: string) => self.host.setPeer(id, address),
+  untilCaughtUp: () => untilCaughtUp(self.cluster, PATIENT),
+  async status() {
+    const replicas = self.host.replicas().map((replica) => {
+      const { role, algorithm, isJoining = false } = replica.consensus()
+      return { group: replica.group, role, algorithm, isJoining }
+    })
+    return { isJoining: self.cluster.identity.status().state === 'joining', replicas }
+  },
   async close(): Promise<void> {
-    await Promise.all([...self.shards.values()].map((links) => links.close()))
+    await self.links.close()
+    await self.cluster.close()
     await self.host.close()
   },
-  async status() {
-    const replicas = [...self.shards.values()].map(({ replica }) => replica.consensus())
-    return { canVote: !self.host.health().pendingGroups, replicas }
-  },
-  changeConsensus: (shard: number, name: string) => owned(shard).changeConsensus(name),
-  add: (link: Link) => owned(ring.shardOf(link.name)).add(link),
-  click: (name: string) => owned(ring.shardOf(name)).click(name),
-  list: (shard: number, mode: ReadMode) => owned(shard).read(Object.values<Link>, { mode }),
 }
 export type Api = typeof api
 
@@ -37,6 +58,7 @@ for (const parentLost of ['disconnect', 'error']) process.on(parentLost, () => p
 process.on('message', ([callId, name, args]: [string, keyof Api, unknown[]]) => {
   Reflect.apply(api[name], api, args).then(
     (result: unknown) => process.send!({ callId, result }),
-    (error: Error) => process.send!({ callId, error: error.message }),
+    ({ code, message }: Error & { code?: string }) =>
+      process.send!({ callId, error: { code, message } }),
   )
 })

@@ -1,25 +1,46 @@
-// The application: the state of one shard, and the commands that change it.
-// Nothing here depends on the consensus algorithm or the storage.
-import { QuorateError } from '@quorate/core'
+// The application: the state of one shard, and the commands and queries on it.
+// Nothing here depends on the consensus algorithm, the storage or the hosts.
+import { defineStore } from '@quorate/cluster'
+import { QuorateError, type Key, type Partitioner } from '@quorate/core'
 
 export type Link = { name: string; url: string; clicks: number }
-type Links = Record<string, Link>
+type Shard = { links: Record<string, Link>; writes: number }
 
-export const initial: Links = {}
+const initial: Shard = { links: {}, writes: 0 }
 
-export const commands = {
-  /** Returns `false` if the name is taken. */
-  add(links: Links, link: Link): boolean {
-    if (links[link.name]) return false
-    links[link.name] = link
-    return true
-  },
-  /** Counts a click and returns the target, if the link exists. */
-  click(links: Links, name: string): string | undefined {
-    const link = links[name]
-    if (link) link.clicks++
-    return link?.url
-  },
+export function linkStore(partitioner: Partitioner) {
+  return defineStore({
+    name: 'links',
+    partitioner: {
+      shards: shardCount(partitioner),
+      shardOf: (key: Key) => partitioner.shardOf(key),
+    },
+    initial,
+    commands: {
+      /** Returns `false` if the name is taken. */
+      add({ links }, link: Link): boolean {
+        if (links[link.name]) return false
+        links[link.name] = link
+        return true
+      },
+      /** Counts a click and returns the target, if the link exists. */
+      click({ links }, name: string): string | undefined {
+        const link = links[name]
+        if (link) link.clicks++
+        return link?.url
+      },
+      /** The write of the page's writer, which works on a shard without links too. */
+      count: (shard): number => ++shard.writes,
+    },
+    queries: {
+      list: ({ links }): Link[] => Object.values(links),
+    },
+  })
+}
+
+/** The shards of a custom store never split, so a `rangeTable` has one shard per initial range. */
+export function shardCount(partitioner: Partitioner & { ranges?: readonly unknown[] }): number {
+  return partitioner.ranges?.length ?? partitioner.shards
 }
 
 /** Validates user input, and makes a link of it. */
@@ -32,8 +53,15 @@ export function newLink(name: string, target: string): Link {
   return { name, url, clicks: 0 }
 }
 
-export const samples: Link[] = [
-  newLink('raft', 'https://en.wikipedia.org/wiki/Raft_(algorithm)'),
-  newLink('paxos', 'https://en.wikipedia.org/wiki/Paxos_(computer_science)'),
-  newLink('ring', 'https://en.wikipedia.org/wiki/Consistent_hashing'),
-]
+export const samples: Link[] = Object.entries({
+  raft: 'Raft_(algorithm)',
+  paxos: 'Paxos_(computer_science)',
+  ring: 'Consistent_hashing',
+  quorum: 'Quorum_(distributed_computing)',
+  shard: 'Shard_(database_architecture)',
+  leader: 'Leader_election',
+  failover: 'Failover',
+  log: 'Write-ahead_logging',
+  replica: 'Replication_(computing)',
+  cap: 'CAP_theorem',
+}).map(([name, article]) => newLink(name, `https://en.wikipedia.org/wiki/${article}`))

@@ -3,13 +3,12 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { members } from './compose.ts'
-import { open, save, startHost } from './deployment.ts'
+import { addHost, killHost, removeHost, restartHost, swap } from './changes.ts'
+import { add, click, list } from './client.ts'
+import { hostIds, open, record, save, usesMemory } from './deployment.ts'
 import { newLink } from './links.ts'
 import { choiceOf, fail, oneOf, port } from './options.ts'
-import { render } from './page/render.ts'
-import { add, click } from './router.ts'
-import { killHost, swap } from './swap.ts'
+import { beginAction, openPicture, picture } from './picture.ts'
 
 type Reply = [status: number, body?: string, headers?: Record<string, string>]
 
@@ -21,11 +20,36 @@ const HEADERS = {
 }
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8')
 const ok = (type: string, body: string): Reply => [200, body, { 'content-type': type }]
+const json = (value: unknown): Reply => ok('application/json', JSON.stringify(value))
 const source = read('../src/compose.ts')
 
-// Swaps, kills, restarts and the exit run one at a time. Other requests never wait for them.
+// Changes of the cluster run one at a time. Other requests never wait for them.
 let lastChange: Promise<unknown> = Promise.resolve()
-const inTurn = (change: () => Promise<void>) => (lastChange = lastChange.then(change, change))
+
+function inTurn<T>(work: () => Promise<T>): Promise<T> {
+  const result = lastChange.then(work, work)
+  lastChange = result
+  return result
+}
+
+function change<T>(label: string, work: () => Promise<T>): Promise<T> {
+  return inTurn(() => {
+    beginAction(label)
+    return work()
+  })
+}
+
+async function changeHost(
+  verb: string,
+  id: string,
+  work: (id: string) => Promise<void>,
+): Promise<Reply> {
+  await inTurn(() => {
+    beginAction(`${verb} ${oneOf('the host', id, hostIds())}`)
+    return work(id)
+  })
+  return [204]
+}
 
 async function route(request: IncomingMessage): Promise<Reply> {
   // The Host check stops DNS rebinding, and the Origin check stops forms on other sites.
@@ -46,14 +70,27 @@ async function route(request: IncomingMessage): Promise<Reply> {
       if (await add(link)) return [201, `${origin}/go/${link.name}`]
       return [409, `the name ${link.name} is taken`]
     }
-    case 'POST /swap':
-      return inTurn(() => swap(choiceOf(query))).then(() => [204])
+    case 'GET /links':
+      return json(await list())
+    case 'POST /swap': {
+      const choice = choiceOf(query)
+      await change(Object.values(choice).join(' and '), () => swap(choice))
+      return [204]
+    }
     case 'POST /kill':
-      return inTurn(() => killHost(oneOf('the host', name, members))).then(() => [204])
+      return changeHost('kill', name, killHost)
     case 'POST /restart':
-      return inTurn(() => startHost(oneOf('the host', name, members))).then(() => [204])
+      return changeHost('restart', name, restartHost)
+    case 'POST /remove':
+      return changeHost('remove', name, removeHost)
+    case 'POST /add':
+      return [201, await change('add host', addHost)]
+    case 'GET /picture':
+      return json(await picture())
     case 'GET /':
-      return ok('text/html; charset=utf-8', await render(source))
+      return ok('text/html; charset=utf-8', read('../src/page/index.html'))
+    case 'GET /compose.ts':
+      return [200, source]
     case 'GET /page.js':
       return ok('text/javascript', read('page.js'))
     case 'GET /page.css':
@@ -65,6 +102,7 @@ async function route(request: IncomingMessage): Promise<Reply> {
 
 await open().catch(fail)
 await swap({}).catch(fail)
+await openPicture().catch(fail)
 const server = createServer((request, response) => {
   const send = ([status, body, headers]: Reply) =>
     response.writeHead(status, { ...HEADERS, ...headers }).end(body)
@@ -73,7 +111,8 @@ const server = createServer((request, response) => {
 await once(server.listen(port, '127.0.0.1'), 'listening').catch(fail)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   process.on(signal, () => {
-    server.close().closeAllConnections() // so that no write is acknowledged after the checkpoint
+    server.close().closeAllConnections() // so that no write is acknowledged after the links are saved
+    if (!usesMemory() && record.choice.storage !== 'memory') process.exit()
     inTurn(() => save().then(() => process.exit())).catch(fail)
   })
 console.log(`Short links: http://127.0.0.1:${(server.address() as AddressInfo).port}`)

@@ -1,8 +1,10 @@
 // Reads the flags, and validates the parts that the flags or the page choose.
 import { parseArgs } from 'node:util'
 import { QuorateError } from '@quorate/core'
-import { parts, type Choice } from './compose.ts'
+import { storages } from './compose.ts'
+import { ALGORITHMS, type Choice, type StorageName } from './setup.ts'
 
+const PARTS = { consensus: [...ALGORITHMS], storage: Object.keys(storages) }
 const USAGE = `Usage: npm run example -- [--consensus raft|paxos] [--storage fs|memory|sqlite]
                           [--port 7600] [--data .quorate/example]`
 
@@ -16,13 +18,24 @@ export function oneOf(what: string, value: string, allowed: string[]): string {
   throw new QuorateError('INVALID_ARGUMENT', `${what} must be ${allowed.join('|')}, got "${value}"`)
 }
 
+/** Returns why a storage cannot be used. Making a storage touches no file, but reports a missing driver. */
+export function obstacleTo(storage: StorageName): string | undefined {
+  try {
+    storages[storage]('unused')
+    return undefined
+  } catch (error) {
+    if (storage !== 'sqlite') throw error
+    return 'SQLite has no driver: run npm run setup:sqlite, or use Node 22.13 or later.'
+  }
+}
+
 export function choiceOf(input: Record<string, string>): Partial<Choice> {
   for (const [part, name] of Object.entries(input)) {
-    oneOf('the part', part, Object.keys(parts))
-    oneOf(part, name, Object.keys(parts[part as keyof Choice]))
+    oneOf('the part', part, Object.keys(PARTS))
+    oneOf(part, name, PARTS[part as keyof Choice])
   }
-  // Making a storage touches no file, but reports a missing driver.
-  if (input.storage) parts.storage[input.storage as Choice['storage']]('unused')
+  const obstacle = input.storage && obstacleTo(input.storage as StorageName)
+  if (obstacle) throw new QuorateError('NOT_SUPPORTED', obstacle)
   return input
 }
 

@@ -1,0 +1,91 @@
+// The four things to try, each with its controls and what to watch.
+import type { ComponentChildren, JSX } from 'preact'
+import type { Picture } from '../picture.ts'
+import { ALGORITHMS } from '../setup.ts'
+import type { Act } from './view.ts'
+
+export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): JSX.Element {
+  const { choice, storages, hosts } = picture
+  const down = hosts.find(({ state }) => state === 'down')?.id
+  const victim = down ?? hosts[0]!.id
+  const last = down ?? hosts.at(-1)!.id
+  const swapObstacle = down && `Restart or remove host ${down} first.`
+
+  const option = (part: 'consensus' | 'storage', name: string, obstacle?: string): JSX.Element => (
+    <button
+      key={name}
+      aria-pressed={name === choice[part]}
+      disabled={Boolean(obstacle ?? swapObstacle)}
+      title={obstacle ?? swapObstacle}
+      onClick={() => void act(`/swap?${part}=${name}`, `Swapping to ${name}`)}
+    >
+      {name}
+    </button>
+  )
+
+  return (
+    <ol class="things">
+      <Thing
+        title="Swap the algorithm"
+        watch="Each shard changes after one election, and no data is copied."
+        obstacle={swapObstacle}
+      >
+        <div class="segments">{ALGORITHMS.map((name) => option('consensus', name))}</div>
+      </Thing>
+      <Thing
+        title="Swap the storage"
+        watch="One host at a time restarts empty, and copies its shards back."
+        obstacle={swapObstacle ?? storages.find(({ obstacle }) => obstacle)?.obstacle}
+      >
+        <div class="segments">
+          {storages.map(({ name, obstacle }) => option('storage', name, obstacle))}
+        </div>
+      </Thing>
+      <Thing
+        title="Kill a host"
+        watch="Followers take over, and after eight seconds other hosts rebuild its replicas."
+      >
+        <button
+          onClick={() =>
+            void (down
+              ? act(`/restart/${victim}`, `Restarting host ${victim}`)
+              : act(`/kill/${victim}`, `Killing host ${victim}`))
+          }
+        >
+          {down ? 'Restart' : 'Kill'} {victim}
+        </button>
+      </Thing>
+      <Thing
+        title="Add or remove a host"
+        watch="Only the necessary replicas move, and every link keeps its shard."
+      >
+        <button class="primary" onClick={() => void act('/add', 'Starting a host')}>
+          Add a host
+        </button>
+        <button onClick={() => void act(`/remove/${last}`, `Draining host ${last}`)}>
+          Remove {last}
+        </button>
+      </Thing>
+    </ol>
+  )
+}
+
+interface ThingProps {
+  title: string
+  watch: string
+  obstacle?: string | undefined
+  children: ComponentChildren
+}
+
+function Thing({ title, watch, obstacle, children }: ThingProps): JSX.Element {
+  return (
+    <li class="card">
+      <h2>{title}</h2>
+      <div class="buttons" role="group" aria-label={title}>
+        {children}
+      </div>
+      <p class="soft">{watch}</p>
+      {obstacle && <p class="obstacle">{obstacle}</p>}
+    </li>
+  )
+}
