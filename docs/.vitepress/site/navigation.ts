@@ -112,6 +112,7 @@ const manual: DefaultTheme.SidebarItem[] = [
   {
     text: 'Extend',
     items: pages('extend', [
+      'build-a-sharded-store',
       'compose-a-store',
       'swap-a-part',
       'state-machines',

@@ -32,16 +32,16 @@ async function bundle(contents: string, platform: 'node' | 'browser'): Promise<s
   return outputFiles[0]!.text
 }
 
-/** Runs a program once per ID, with free ports in place of 7001 to 7003. */
+/** Runs a program once per ID, with free ports in place of 7001 to 7004. */
 async function startAll(code: string, ids: readonly string[]) {
-  const ports = await freePorts(3)
-  const local = (text: string) => text.replaceAll(/700([123])/g, (_, n) => String(ports[n - 1]))
+  const ports = await freePorts(4)
+  const local = (text: string) => text.replaceAll(/700([1-4])/g, (_, n) => String(ports[n - 1]))
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-guide-'))
   const banner = "const require = process.getBuiltinModule('module').createRequire(import.meta.url)"
   writeFileSync(join(cwd, 'main.mjs'), `${banner}\n${await bundle(local(code), 'node')}`)
   const hosts = ids.map((id) => {
     const child = spawn(process.execPath, ['main.mjs', local(id)], { cwd })
-    const host = { child, output: '', closed: once(child, 'close') }
+    const host = { id: local(id), child, output: '', closed: once(child, 'close') }
     for (const stream of [child.stdout, child.stderr])
       stream.on('data', (text) => (host.output += text))
     return host
@@ -86,6 +86,34 @@ it('the election guide replaces a killed leader, and replicates the configuratio
   expect(new Set(tokens).size, 'each leader has its own token').toBe(Math.max(2, tokens.length))
   hosts[0]!.child.stdin.write('dark\n')
   for (const host of hosts) await expect.poll(() => host.output, PATIENT).toContain('theme: dark')
+})
+
+it('the sharded store guide grows by a host, and repairs a lost host', async () => {
+  const [code] = blocksOf('docs/extend/build-a-sharded-store.md', 'ts')
+  const [first, second, third, fourth] = await startAll(code!, ['7001', '7002', '7003', '7004'])
+  /** Types a line, and returns what the host prints for it. */
+  async function type(host: typeof first, line: string): Promise<unknown> {
+    host!.output = ''
+    host!.child.stdin.write(`${line}\n`)
+    const response = () => new RegExp(`^${line}: (.*)\n`, 'm').exec(host!.output)?.[1]
+    await expect.poll(response, PATIENT).toBeDefined()
+    return JSON.parse(response()!)
+  }
+  const replicas = async () =>
+    Object.values((await type(second, 'status')) as object).filter(Boolean)
+
+  for (const host of [first, second, third])
+    await expect.poll(() => host!.output, PATIENT).toContain('is ready')
+  await expect.poll(() => type(first, 'stock apples'), PATIENT).toBe(0)
+  expect(await type(first, 'add apples 5')).toBe(5)
+  await expect.poll(replicas, PATIENT).toEqual([8, 8, 8])
+  await expect.poll(() => type(second, `join ${fourth!.id}`), PATIENT).toBe('done')
+  await expect.poll(replicas, { ...PATIENT, interval: 500 }).toEqual([6, 6, 6, 6])
+
+  first!.child.kill('SIGKILL')
+  await expect.poll(() => type(fourth, 'stock apples'), PATIENT).toBe(5)
+  await expect.poll(replicas, { ...PATIENT, interval: 500 }).toEqual([8, 8, 8])
+  expect(await type(second, `remove ${first!.id}`)).toBe('done')
 })
 
 // Needs the Debian package chromium.
