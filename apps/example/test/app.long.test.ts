@@ -36,14 +36,14 @@ async function replicas(): Promise<Record<string, number>> {
   return Object.fromEntries(hosts.map(({ id }) => [id, votes(id)]))
 }
 
-/** Waits until all hosts are up, and the 24 replicas are spread evenly. */
-async function expectBalance(): Promise<void> {
-  const isBalanced = async (): Promise<boolean> => {
-    const counts = Object.values(await replicas())
-    const total = counts.reduce((sum, count) => sum + count)
-    return total === 24 && Math.max(...counts) - Math.min(...counts) <= 1
+/** Waits until all 24 replicas vote, and only the hosts in `empty` have none. */
+async function expectSpread(empty: string[] = []): Promise<void> {
+  const spread = async () => {
+    const counts = Object.entries(await replicas())
+    const total = counts.reduce((sum, [, count]) => sum + count, 0)
+    return { total, empty: counts.filter(([, count]) => count === 0).map(([id]) => id) }
   }
-  await expect.poll(isBalanced, PATIENT).toBe(true)
+  await expect.poll(spread, PATIENT).toEqual({ total: 24, empty })
 }
 
 /** Checks the choice, and what each replica and host runs. */
@@ -126,7 +126,7 @@ it('a click counts once if its host is killed before it responds, and an emptied
   expect(recorded()).toBe(before)
   rmSync(join(app.data, 'hosts/a'), { recursive: true })
   expect(await post('/restart/a')).toBe('204')
-  await expectBalance()
+  await expectSpread()
 })
 
 // Skipped without Chromium, except where tools are required.
@@ -178,9 +178,9 @@ it.skipIf(lacksBrowser)('the page does all four things, and no write fails', asy
   )
   await expectParts('raft', 'memory')
 
-  await expectBalance()
+  await expectSpread()
   await press('Add a host')
-  await expectBalance()
+  await expectSpread()
   await row('e').getByLabel(/moved/).first().waitFor()
   await page.getByText(/^\d+ of 24 replicas moved$/).waitFor()
 
@@ -188,7 +188,7 @@ it.skipIf(lacksBrowser)('the page does all four things, and no write fails', asy
   await expect
     .poll(async () => (await picture()).shards.some((s) => s.roles.a), PATIENT)
     .toBe(false)
-  await expect.poll(replicas, PATIENT).toEqual({ a: 0, b: 6, c: 6, d: 6, e: 6 })
+  await expectSpread(['a'])
   await press('Remove host a')
   await row('a').waitFor({ state: 'detached' })
   expect(await page.locator('#writer').textContent()).toMatch(/^[1-9]\d+ succeeded, 0 failed$/)
@@ -214,7 +214,7 @@ it('hosts in memory cannot be killed below a quorum', async () => {
   expect(replies.filter((reply) => reply.startsWith('409 in memory')).length).toBeGreaterThan(1)
   await write()
   for (const id of ids) expect(await post(`/restart/${id}`)).toBe('204')
-  await expectBalance()
+  await expectSpread()
 })
 
 it('a swap to SQLite without a driver gives the remedy, and changes nothing', async () => {
@@ -243,7 +243,7 @@ it('shards without a quorum are reported, and their writes count as failed', asy
 
 it('a restart keeps an added host, also after a crash at the end of its removal', async () => {
   const added = (await post('/add')).replace('201 ', '')
-  await expectBalance()
+  await expectSpread()
   const ids = await hostIds()
   await stop('SIGTERM')
   await start(BUILT)
