@@ -9,7 +9,7 @@ import type { Functions, Program } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
 import type { DefineStoreOptions } from './definition.ts'
 import { checkSchemas, validated } from './schemas.ts'
-import { originOf } from './origin.ts'
+import { originOf, rankOf } from './origin.ts'
 import { SPEC, checkSpec } from './spec.ts'
 import type { Defined, IfPerKey, OneForm, SchemaLists, StoreDeclaration } from './typing/options.ts'
 import type { QueryState } from './typing/values.ts'
@@ -108,7 +108,15 @@ export function defineStore<
   if (replicas !== undefined) checkInteger('replicas of defineStore', replicas, 1)
   const [partitioner, program] = [partitionerOf(given), versionedProgram(given)]
   const origin = originOf(defineStore)
-  const spec = checkSpec('defineStore', { name, partitioner, program, replicas, snapshots, origin })
+  const source = { origin, rank: rankOf(name, origin) }
+  const spec = checkSpec('defineStore', {
+    name,
+    partitioner,
+    program,
+    replicas,
+    snapshots,
+    ...source,
+  })
   const definition = {
     name,
     version: program.version,

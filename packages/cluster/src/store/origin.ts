@@ -50,3 +50,19 @@ export function originOf(callee: object): readonly OriginFrame[] {
     return []
   }
 }
+
+const RANKED_MAX = 1_024
+/** For each name and version of the source text, the offsets of the calls that have defined a store. */
+const callsBySource = new Map<string, string[]>()
+
+/** How many other calls in the same source text have defined a store of this name before. An edit moves the calls, but keeps their order. */
+export function rankOf(name: string, origin: readonly OriginFrame[]): number {
+  if (origin.length === 0) return 0
+  const source = [name, ...origin.map(({ file, place }) => `${file} ${place?.hash}`)].join()
+  const call = origin.map(({ place }) => place?.offset).join()
+  const calls = callsBySource.get(source) ?? []
+  if (!calls.includes(call)) calls.push(call)
+  if (callsBySource.size >= RANKED_MAX) callsBySource.clear()
+  callsBySource.set(source, calls)
+  return calls.indexOf(call)
+}

@@ -23,6 +23,8 @@ export interface StoreSpec {
   readonly serial?: number
   /** Set by `defineStore`. */
   readonly origin?: readonly OriginFrame[]
+  /** Tells apart the definitions of one name in one module. */
+  readonly rank?: number
 }
 
 /** Numbers the definitions of a process in order, so that hot reload can tell which is newer. */

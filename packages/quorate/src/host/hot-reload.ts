@@ -88,9 +88,9 @@ export class ReloadableCode {
     return isDeepStrictEqual(shapeOf({ ...running, ...spec }), shapeOf(running))
   }
 
-  #load({ name, program, tasks, origin }: Spec): void {
+  #load({ name, program, tasks, origin, rank }: Spec): void {
     const running = this.#specs.get(name) as Spec
-    Object.assign(running, { origin })
+    Object.assign(running, { origin, rank })
     Object.assign(running.program, program)
     Object.assign(running.tasks ?? {}, tasks)
     this.#loadedAt.set(name, nextSerial())
@@ -141,11 +141,11 @@ function isFromSameFile({ origin: [one] = [] }: Spec, { origin: [other] = [] }: 
 }
 
 /** Whether the calls that created `running` have run again. An edit can move a call, but only within its file. */
-function isReevaluation({ origin = [] }: Spec, running: Spec): boolean {
+function isReevaluation({ origin = [], rank }: Spec, running: Spec): boolean {
   for (const [at, { file, place }] of origin.entries()) {
     const before = running.origin?.[at]
     if (file !== before?.file) return false
-    if (place?.hash !== before.place?.hash) return true
+    if (place?.hash !== before.place?.hash) return rank === running.rank
     if (place?.offset !== before.place?.offset) return false
   }
   return origin.length > 0

@@ -143,6 +143,12 @@ it('use loads an edited import of the defining module, but no stub of the same b
       .shard(0)
       .call(),
   ).toBe('old')
+  const [, stub] = evaluate<[Definition, Definition]>(
+    'bundle.js',
+    `/* An edit. */ ${bundle}`,
+    () => '',
+  )
+  expect(await store.use(stub).shard(0).call()).toBe('old')
   expect(
     await store
       .use(load(() => 'edited')[0])

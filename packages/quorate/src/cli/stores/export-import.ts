@@ -79,6 +79,7 @@ async function exportTo(store: string, file: string, flags: ExportFlags): Promis
       throw error
     })
   if (oversized.length > 0) {
+    if (file === '-' && !isForTerminal) await markIncomplete()
     const message = `the export has ${counted(count, 'record')}, but lacks those with more than ${RECORD_BYTES_MAX} bytes of JSON, which only a backup can copy: ${oversized.map(shownKey).join(', ')}`
     throw new CommandEnd('failed', message)
   }

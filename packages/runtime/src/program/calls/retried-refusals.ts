@@ -3,6 +3,7 @@
 // A refusal has changed nothing, so running the command again repeats no effect. But a task that has handled a refusal
 // may have acted on it, for example with a refund, and must get the same response at every attempt. A refusal therefore
 // counts only if the task fails at once: before it calls a store again, and before it could have awaited any I/O.
+import { isQuorateError } from '@quorate/core'
 import { keyOf } from '../limits/time-limits.ts'
 
 const REPEATS_REFUSAL = Symbol.for('@quorate/repeats-refusal')
@@ -56,7 +57,8 @@ export class AttemptRefusals {
       try {
         return await call(...args)
       } catch (error) {
-        this.latest = id
+        // A timeout or a limit is never stored, and says nothing about a refusal that is.
+        if (!isQuorateError(error)) this.latest = id
         this.#expire(id, PROPAGATION_MICROTASKS)
         throw error
       }

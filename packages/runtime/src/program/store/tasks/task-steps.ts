@@ -66,6 +66,8 @@ export function runTaskStep(
     }
     task.started++
     task.lease = request.lease
+    // Only this attempt may repeat the call. If it is interrupted, it may have acted on a new refusal.
+    if (task.refusal !== undefined) task.refusal = undefined
   }
   if (request.step === 'fail') {
     const failures = (task.failures ?? 0) + 1
