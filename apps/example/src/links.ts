@@ -11,6 +11,7 @@ const initial: Shard = { links: {}, writes: 0 }
 export function linkStore(partitioner: Partitioner) {
   return defineStore({
     name: 'links',
+    // The cluster refuses another hash ring, but can miss other splits of a `rangeTable`. Never edit those on existing data.
     partitioner: {
       shards: shardCount(partitioner),
       shardOf: (key: Key) => partitioner.shardOf(key),

@@ -191,6 +191,11 @@ it.skipIf(lacksBrowser)('the page does all four things, and no write fails', asy
   await expectSpread(['a'])
   await press('Remove host a')
   await row('a').waitFor({ state: 'detached' })
+  // The writer sends its requests to the oldest host.
+  await press('Remove host b')
+  await row('b').waitFor({ state: 'detached' })
+  await press('Add a host')
+  await expectSpread()
   expect(await page.locator('#writer').textContent()).toMatch(/^[1-9]\d+ succeeded, 0 failed$/)
 
   writeFileSync(noDriver, '')

@@ -2,7 +2,7 @@
 import { QuorateError, abortError, isQuorateError } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { checkTimeout, rejectUnknownOptions, sleep } from '@quorate/core/internal'
-import type { Cluster } from '../api/cluster.ts'
+import type { Cluster, ClusterView } from '../api/cluster.ts'
 import { allShards, isHolder } from '../map/shards.ts'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import { readinessRuleOf } from '../sets/readiness.ts'
@@ -73,14 +73,7 @@ export async function removeHost(
   await poll(cluster, `host ${host} to drain`, options, async (step) => {
     try {
       if (!isDraining) {
-        const { hosts, replicas } = await cluster.refresh(step)
-        if (!hosts.some(({ id }) => id === host)) return undefined
-        const others = hosts.filter((o) => o.id !== host && o.state === 'active' && !o.isDead)
-        if (others.length < replicas) {
-          const message = `cannot remove host ${host}: ${others.length} hosts would remain for ${replicas} replicas; add a host first`
-          throw new QuorateError('CONFLICT', message)
-        }
-        await admin.drain(host, step)
+        if (!(await startDrain(cluster, host, step))) return undefined
         isDraining = true
       }
       const map = await admin.placement(step)
@@ -98,6 +91,29 @@ export async function removeHost(
       throw error
     }
   })
+}
+
+/** Resolves with `false` if the host is not a member. */
+async function startDrain(cluster: Cluster, host: NodeId, step: CallOptions): Promise<boolean> {
+  const refusalIn = ({ hosts, replicas }: ClusterView): QuorateError | undefined => {
+    const others = hosts.filter(
+      ({ id, state, isDead }) =>
+        id !== host && state === 'active' && !isDead && cluster.host.reachable(id),
+    )
+    const message = `cannot remove host ${host}: ${others.length} hosts would remain for ${replicas} replicas; add a host first`
+    return others.length < replicas ? new QuorateError('CONFLICT', message) : undefined
+  }
+  const before = await cluster.refresh(step)
+  const state = before.hosts.find(({ id }) => id === host)?.state
+  if (state === undefined || state === 'draining') return state !== undefined
+  let refusal = refusalIn(before)
+  if (refusal !== undefined) throw refusal
+  await cluster.admin.drain(host, step)
+  // A concurrent removal may have counted on this host.
+  refusal = refusalIn(await cluster.refresh(step))
+  if (refusal === undefined) return true
+  await cluster.admin[state === 'active' ? 'join' : 'cordon'](host, step)
+  throw refusal
 }
 
 function checkOptions(caller: string, options: CallOptions): void {

@@ -22,6 +22,22 @@ it('removeHost refuses to leave too few hosts, and otherwise returns once the ho
     expect(await part.shard(0).get()).toBe(1)
   }))
 
+it('removeHost counts neither a host that is down nor one that is being removed', () =>
+  simulated(openCounters, async ({ sim, on, start, pass }) => {
+    const { cluster } = on('a')
+    await start('d')
+    await cluster.admin.join('d')
+    sim.crash('d')
+    await pass(1_000)
+    await expect(removeHost(cluster, 'c')).rejects.toThrow('2 hosts would remain')
+    await start('d')
+    await pass(1_000)
+    const ends = await Promise.allSettled(['c', 'd'].map((id) => removeHost(cluster, id)))
+    expect(ends.map(({ status }) => status)).toContain('rejected')
+    const states = Object.values((await cluster.admin.placement()).hosts)
+    expect(states.filter((state) => state === 'active').length).toBeGreaterThanOrEqual(3)
+  }))
+
 it('untilCaughtUp waits for a quorum, and ends with its timeout or signal', () =>
   simulated(openCounters, async ({ sim, on, start }) => {
     await on('a').part.shard(0).add()
