@@ -11,6 +11,6 @@ export function refuseSwitchableMark(version: number): void {
   if (version !== 0xff) return
   throw new QuorateError(
     'MALFORMED',
-    'the group uses switchable() to change its algorithm: pass the same switchable() as its other hosts, and recover it with offlineGroups',
+    'malformed bytes: the group uses switchable() to change its algorithm: pass the same switchable() as its other hosts, and recover it with offlineGroups',
   )
 }

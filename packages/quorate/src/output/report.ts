@@ -44,8 +44,17 @@ export async function writeLine(lines: Lines): Promise<void> {
 
 /** Prints to standard output, and resolves once the system has all output so far. */
 export function writeThrough(lines: Lines): Promise<void> {
+  return flushed(rendered(lines))
+}
+
+/** Like `writeThrough`, for a line of a file format that the caller has escaped. */
+export function writeEscapedLine(line: string): Promise<void> {
+  return flushed(`${line}\n`)
+}
+
+function flushed(text: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    process.stdout.write(rendered(lines), (error) => (error ? reject(error) : resolve()))
+    process.stdout.write(text, (error) => (error ? reject(error) : resolve()))
   })
 }
 

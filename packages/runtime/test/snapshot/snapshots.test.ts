@@ -498,6 +498,9 @@ describe('a replica that fetches', () => {
       await member('b', options),
       await member('c', options),
     ]
+    // Hosts that have connected ask each other about the group.
+    await a.clock.settle()
+    a.wires.sent.length = 0
     const ends = (): unknown[] =>
       a.core.inputs.flatMap((input) =>
         input.type === 'snapshotFetched' || input.type === 'snapshotFetchFailed'

@@ -6,7 +6,7 @@ import { withRereadable } from '../../import/files/rereadable.ts'
 import { confirmReplacing } from '../../output/confirm.ts'
 import { shownKey } from '../../output/keys.ts'
 import { createProgress, timeLeft } from '../../output/progress.ts'
-import { counted, printNote, printResult } from '../../output/report.ts'
+import { counted, printNote, printResult, writeEscapedLine } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
@@ -95,7 +95,7 @@ async function exportTo(store: string, file: string, flags: ExportFlags): Promis
 /** The next command of a pipe cannot see the exit code. It may also have ended already, which is no further error. */
 function markIncomplete(): Promise<void> {
   process.stdout.removeAllListeners('error').on('error', () => {})
-  return new Promise((resolve) => process.stdout.write(`${INCOMPLETE_LINE}\n`, () => resolve()))
+  return writeEscapedLine(INCOMPLETE_LINE).catch(() => {})
 }
 
 async function importFrom(store: string, file: string, flags: ImportFlags): Promise<void> {

@@ -3,7 +3,7 @@ import { Readable } from 'node:stream'
 import type { Command } from 'commander'
 import { openSource } from '../../import/files/open-source.ts'
 import { shownKey } from '../../output/keys.ts'
-import { printNote, printResult } from '../../output/report.ts'
+import { printNote, printResult, writeEscapedLine } from '../../output/report.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -42,12 +42,7 @@ async function get(store: string, key: string, flags: ClientOptions): Promise<vo
     records({ op: 'get', key }, flags.timeout),
   )
   if (document === undefined) throw notFound(store, key)
-  // `writeThrough` would escape the line again.
-  await new Promise<void>((resolve, reject) => {
-    process.stdout.write(`${recordLine(document, process.stdout.isTTY)}\n`, (error) =>
-      error ? reject(error) : resolve(),
-    )
-  })
+  await writeEscapedLine(recordLine(document, process.stdout.isTTY))
 }
 
 async function put(store: string, key: string, given: string, flags: WriteFlags): Promise<void> {
