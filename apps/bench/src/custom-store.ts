@@ -3,7 +3,7 @@
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { runHost } from './custom-store/host.ts'
-import type { Orders } from './custom-store/host.ts'
+import type { Orders, Usage } from './custom-store/host.ts'
 import { HOSTS, withHosts } from './custom-store/processes.ts'
 import type { HostSettings, Hosts } from './custom-store/processes.ts'
 import { median, record, round } from './record.ts'
@@ -40,6 +40,14 @@ async function measure({ start, order }: Hosts<Orders>): Promise<void> {
   record(`custom-store-${rowBytes}`, { rates, rows, rowBytes, snapshot, migration })
 }
 
+type Slice = Readonly<Record<'perSecond' | 'perCpuUs', number>>
+
+/** The sum over all hosts. */
+async function usageOf({ order }: Hosts<Orders>): Promise<Usage> {
+  const all = (await Promise.all(HOSTS.map((id) => order(id, 'usage')))) as Usage[]
+  return all.reduce((a, b) => ({ calls: a.calls + b.calls, cpuUs: a.cpuUs + b.cpuUs }))
+}
+
 /** Alternates slices between the clusters of two builds. The first 20 pairs are a warm-up. `--only` selects rows, and records nothing. */
 async function compare(own: Hosts<Orders>, baseline: Hosts<Orders>): Promise<void> {
   for (const { order } of [own, baseline]) for (const id of HOSTS) await order(id, 'follow', 0)
@@ -52,12 +60,25 @@ async function compare(own: Hosts<Orders>, baseline: Hosts<Orders>): Promise<voi
     ['queries', 1],
   ] as const) {
     if (values.only?.includes(calls) === false) continue
-    const rateOf = ({ order }: Hosts<Orders>) => order('a', calls, callers) as Promise<number>
-    const pairs: (readonly [number, number])[] = []
-    while (pairs.length < 65) pairs.push([await rateOf(own), await rateOf(baseline)])
+    const sliceOf = async (hosts: Hosts<Orders>): Promise<Slice> => {
+      const before = await usageOf(hosts)
+      const perSecond = (await hosts.order('a', calls, callers)) as number
+      const after = await usageOf(hosts)
+      return { perSecond, perCpuUs: (after.calls - before.calls) / (after.cpuUs - before.cpuUs) }
+    }
+    const pairs: (readonly [Slice, Slice])[] = []
+    while (pairs.length < 65) pairs.push([await sliceOf(own), await sliceOf(baseline)])
     const warm = pairs.slice(20)
-    const ratio = round(median(warm.map(([ours, theirs]) => ours / theirs)))
-    rates.push({ calls, callers, perSecond: round(median(warm.map(([ours]) => ours))), ratio })
+    const ratioOf = (key: keyof Slice): number =>
+      round(median(warm.map(([ours, theirs]) => ours[key] / theirs[key])))
+    const perSecond = round(median(warm.map(([ours]) => ours.perSecond)))
+    rates.push({
+      calls,
+      callers,
+      perSecond,
+      ratio: ratioOf('perSecond'),
+      cpuRatio: ratioOf('perCpuUs'),
+    })
   }
   console.log(rates)
   if (values.only === undefined) record('custom-store-baseline', { rates })

@@ -8,14 +8,23 @@ export { ProgramMachine } from './program/state/machine.ts'
 export {
   EXPIRED,
   POSTPONED,
+  bytesOf,
   errorResponse,
   isBugResponse,
   isErrorResponse,
 } from './program/calls/messages.ts'
 export { ProgramReplica } from './program/replica/program-replica.ts'
+export type { SubmitOptions } from './program/replica/program-replica.ts'
+export { askHere } from './program/replica/peers.ts'
 export { programOf, refuseInternal } from './program/program.ts'
 export type { Functions, Program } from './program/program.ts'
-export { AGAIN, linesOf, requestBatcher } from './program/calls/request-batcher.ts'
+export {
+  AGAIN,
+  linesOf,
+  messageOf,
+  requestBatcher,
+  sizeOver,
+} from './program/calls/request-batcher.ts'
 export { planWrites } from './program/store/records/record-admin.ts'
 export type { WriteOutcome, WriteResult } from './program/store/records/record-admin.ts'
 export {

@@ -38,6 +38,8 @@ const scoresOf = ({ defineStore }: typeof Quorate, version: number) =>
     },
   })
 
+export type Usage = Readonly<Record<'calls' | 'cpuUs', number>>
+
 /** What the parent process can ask of a host. */
 export class Orders {
   readonly #store: Store
@@ -78,6 +80,12 @@ export class Orders {
 
   queries(callers: number): Promise<number> {
     return this.#rate(callers, (key) => this.#shard.score(key), 200)
+  }
+
+  /** The calls that this host has made, and the processor time of its process. */
+  usage(): Usage {
+    const { user, system } = process.cpuUsage()
+    return { calls: this.#keys, cpuUs: user + system }
   }
 
   async follow(leader: number): Promise<void> {

@@ -1,5 +1,5 @@
 // What a registered kind does with its sets: create, change and delete them, and reach their replicas.
-import { ByteWriter, QuorateError, abortError } from '@quorate/core'
+import { QuorateError, abortError } from '@quorate/core'
 import type { AbortOptions, CallOptions, NodeId, ShardId } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import type {
@@ -166,24 +166,21 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
   async call(
     set: number,
     shard: ShardId,
-    request: Uint8Array,
+    payload: Uint8Array,
     options: ShardCallOptions = {},
   ): Promise<Uint8Array> {
     const { sets, channel } = this.#context
     const number = await this.#numberOf(set, shard, options)
-    const writer = new ByteWriter(request.length + 8)
-    writer.varint(number)
-    writer.raw(request)
-    const payload = writer.view()
-    const { host, timeoutMs = DEFAULT_TIMEOUT_MS } = options
-    if (host === undefined)
-      return channel.admin(
-        sets.route(number),
-        payload,
-        options,
-        `a request to ${shardName(sets.placement, number)}`,
-      )
-    const reply = await channel.ask(host, { kind: 'admin', timeoutMs, payload }, options.signal)
+    const { host, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    if (host === undefined) {
+      const what = `a request to ${shardName(sets.placement, number)}`
+      return channel.admin(sets.route(number), payload, options, what, number)
+    }
+    const reply = await channel.ask(
+      host,
+      { kind: 'admin', timeoutMs, payload, shard: number },
+      signal,
+    )
     if (!reply.ok) throw errorOf(reply.error)
     return reply.body
   }

@@ -15,6 +15,8 @@ export interface AdminMessage {
   readonly kind: 'admin'
   readonly timeoutMs: number
   readonly payload: Uint8Array
+  /** The number of a set's shard, which is sent before the payload. */
+  readonly shard?: number | undefined
 }
 
 /** Sends requests to leaders. */
@@ -77,13 +79,14 @@ export class PeerChannel implements LeaderRouter {
   /** Sends a request once. Resolves with the reply, also if that is an error. */
   async ask(
     to: NodeId,
-    { payload, timeoutMs }: AdminMessage,
+    { payload, timeoutMs, shard }: AdminMessage,
     signal?: AbortSignal,
   ): Promise<Reply> {
     const { host, service, rejects } = this.#context
-    const writer = new ByteWriter(payload.length + 16)
+    const writer = new ByteWriter(payload.length + 24)
     writer.uint8(VERSION)
     writer.varint(Math.min(Math.ceil(timeoutMs), Number.MAX_SAFE_INTEGER))
+    if (shard !== undefined) writer.varint(shard)
     writer.raw(payload)
     try {
       if (rejects(to)) throw foreignHost(to)
@@ -98,6 +101,7 @@ export class PeerChannel implements LeaderRouter {
     payload: Uint8Array,
     options: AdminCallOptions & Pick<ShardCallOptions, 'write' | 'once'>,
     what: string,
+    shard?: number,
   ): Promise<Uint8Array> {
     const { isLong, once = false, write = once } = options
     const spec: RequestSpec<Uint8Array, AdminMessage> = {
@@ -108,7 +112,7 @@ export class PeerChannel implements LeaderRouter {
       isLong: once || isLong,
       once,
       what,
-      request: (timeoutMs) => ({ kind: 'admin', timeoutMs, payload }),
+      request: (timeoutMs) => ({ kind: 'admin', timeoutMs, payload, shard }),
       read: (value) => ({ value }),
     }
     return this.#calls.run(spec, options)

@@ -2,7 +2,7 @@
 // The engine has the behaviour of each form, which clients must not load; see `StateForm`.
 import { QuorateError } from '@quorate/core'
 import type { Program } from '@quorate/runtime/internal'
-import { TAGS, tagged } from './tags.ts'
+import { TAGS } from './tags.ts'
 import { KEY_BYTES_MAX, isCallKey } from '@quorate/runtime/internal'
 
 interface FormProtocol {
@@ -16,9 +16,8 @@ interface FormProtocol {
   queryKey(callKey: string | undefined): string | undefined
   /** The fingerprint of a partitioner in the shard map and in backups. */
   storedHashing(fingerprint: number): number
-  /** A request as hosts send it to each other. */
-  wrap(request: Uint8Array): Uint8Array
-  unwrap(sent: Uint8Array): Uint8Array
+  /** The tags that hosts put before each request that they send to each other. */
+  readonly wrapper: readonly number[]
 }
 
 const initial: FormProtocol = {
@@ -29,8 +28,7 @@ const initial: FormProtocol = {
   // Equal subscriptions to a shard thus share one run and its memory.
   queryKey: () => undefined,
   storedHashing: (fingerprint) => fingerprint,
-  wrap: (request) => request,
-  unwrap: (sent) => sent,
+  wrapper: [],
 }
 
 const perKey: FormProtocol = {
@@ -53,8 +51,7 @@ const perKey: FormProtocol = {
   storedHashing: (fingerprint) => ~fingerprint >>> 0,
   // A host of release 0.3.0 opens the shards of any store with its own store's name. As the leader of
   // an unused shard, it would run the request, and give the shard its `initial`. It refuses the wrapper.
-  wrap: (request) => tagged(TAGS.records, request),
-  unwrap: (sent) => (sent[0] === TAGS.records ? sent.subarray(1) : sent),
+  wrapper: [TAGS.records],
 }
 
 export function protocolOf(spec: { readonly program: Pick<Program, 'form'> }): FormProtocol {

@@ -1,9 +1,9 @@
 // A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
-import type { AbortOptions, CallOptions, Clock, QuorateError, ShardId } from '@quorate/core'
+import type { AbortOptions, CallOptions, QuorateError, ShardId } from '@quorate/core'
 import { activeCalls, rejectUnknownOptions, requirePart } from '@quorate/core/internal'
-import { TaskRunner, within as waitFor } from '@quorate/runtime/internal'
+import { TaskRunner, linesOf } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
-import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
+import type { KindHandle, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
 import { CallerSupport } from './caller-support.ts'
 import { DefinitionCheck } from './definition-check.ts'
@@ -12,15 +12,17 @@ import { listStoreKeys } from './keys/store-keys.ts'
 import { subscriptionMemory } from './queries/subscription-memory.ts'
 import { storeRecords } from './records/store-records.ts'
 import { StoreGateway } from './remote/gateway.ts'
+import type { HostChannel } from './remote/gateway.ts'
+import { ShardLeaders } from './shard-leaders.ts'
 import { specOf } from './spec.ts'
 import type { StoreSpec } from './spec.ts'
 import { ShardCalls } from './store-client.ts'
-import type { ShardChannel, StoreClient } from './store-client.ts'
+import type { StoreClient } from './store-client.ts'
 import { StoreMonitor } from './store-monitor.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
 import type { StoreAccess, StoreShard } from './store-shard.ts'
-import { TAGS, tagged } from './tags.ts'
+import { TAGS, taggedText } from './tags.ts'
 import { addClient, clientOf } from './tasks/host-clients.ts'
 import { checkOutcomeCommands } from './tasks/public-outcomes.ts'
 import { StoreTimers } from './timers/store-timers.ts'
@@ -118,7 +120,7 @@ export class CustomStore extends ShardCalls {
   readonly spec: StoreSpec
   readonly handle: KindHandle<StoreShard>
   readonly gateway: StoreGateway
-  readonly #clock: Clock
+  readonly #leaders: ShardLeaders
   readonly #hashing: number
   readonly #check: DefinitionCheck
   readonly #monitor: StoreMonitor
@@ -129,11 +131,13 @@ export class CustomStore extends ShardCalls {
   constructor(cluster: Cluster, spec: StoreSpec, options: HostStoreOptions) {
     const { id, clock, random, limits } = cluster.host
     const support = new CallerSupport(cluster)
-    const channel: ShardChannel = {
+    const channel: HostChannel = {
       clock,
       random: random.fork(`store/${id}/${spec.name}`),
       commandBytesMax: limits.commandBytesMax,
-      send: (shard, request, within) => this.send(shard, request, within),
+      commands: (shard, requests, within) => this.#leaders.commands(shard, requests, within),
+      query: (shard, query, within) => this.#leaders.query(shard, query, within),
+      send: (shard, request, within) => this.#leaders.send(shard, request, within),
       subscribe: (...given) => this.gateway.subscribeEmbedded(...given),
       replayNotice: (shard) => this.#replayNotice(shard),
       obstacle: (shard) => this.#replayNotice(shard) ?? this.#soleVoterAdvice(cluster, shard),
@@ -156,7 +160,12 @@ export class CustomStore extends ShardCalls {
       records,
     })
     this.spec = spec
-    this.#clock = clock
+    this.#leaders = new ShardLeaders({
+      host: cluster.host,
+      spec,
+      handle: () => this.handle,
+      set: (within) => this.#set(within),
+    })
     this.#hashing = protocolOf(spec).storedHashing(this.gateway.hashing)
     this.#monitor = new StoreMonitor(cluster, spec)
     this.#tasks = new TaskRunner({
@@ -166,7 +175,7 @@ export class CustomStore extends ShardCalls {
       timeMs: () => cluster.timeMs(),
       use: (definition) => clientOf(cluster.host, definition),
       submit: (shard, requests, within) =>
-        this.send(shard, tagged(TAGS.commands, requests), within),
+        channel.send(shard, taggedText([TAGS.commands], requests.join('\n')), within).then(linesOf),
       onStart: (commands) => checkOutcomeCommands(this.gateway, commands),
       onRun: (hasFailed) => this.#monitor.countRun('task', hasFailed),
     })
@@ -196,25 +205,6 @@ export class CustomStore extends ShardCalls {
     this.#monitor.start()
     this.#check.start()
     addClient(cluster.host, spec.name, this)
-  }
-
-  /** Sends a tagged request to a shard. */
-  async send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> {
-    const { id } = await this.#set(options)
-    const local = request[0] === TAGS.query ? this.handle.local(id, shard) : undefined
-    let { timeoutMs } = options
-    // Routing is much of the cost of a small query, so the leader routes its own queries only after a failure.
-    if (local?.program.isLeader && local.answer && timeoutMs && options.signal === undefined) {
-      const untilMs = this.#clock.now() + timeoutMs
-      const response = Promise.resolve(local.answer(request, timeoutMs))
-      if ((await waitFor(this.#clock, response, timeoutMs).catch(() => {})) === 'done')
-        return response
-      timeoutMs = Math.max(1, Math.ceil(untilMs - this.#clock.now()))
-    }
-    return this.handle.call(id, shard, protocolOf(this.spec).wrap(request), {
-      ...options,
-      timeoutMs,
-    })
   }
 
   async close(options?: AbortOptions): Promise<void> {

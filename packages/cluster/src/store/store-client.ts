@@ -18,7 +18,7 @@ import {
   parsedValueOf,
   requestBatcher,
 } from '@quorate/runtime/internal'
-import type { ShardCallOptions } from '../api/sets.ts'
+import type { SubmitOptions } from '@quorate/runtime/internal'
 import { checkedIdempotencyKey } from './command-options.ts'
 import type { StoreCallOptions } from './command-options.ts'
 import { checkedRange, noKeysError } from './keys/key-range.ts'
@@ -26,7 +26,6 @@ import type { KeyRange, StoreKeysOptions, StoreKeysPage } from './keys/key-range
 import { watchResults } from './queries/watch-results.ts'
 import type { Subscriber } from './queries/watch-results.ts'
 import type { StoreSpec } from './spec.ts'
-import { TAGS, tagged } from './tags.ts'
 import { protocolOf } from './form-protocol.ts'
 
 /** How long `close` waits for calls in flight. */
@@ -162,8 +161,13 @@ export interface ShardChannel {
   readonly replayNotice?: (shard: ShardId) => string | undefined
   /** On a host: a better reason for a timeout than a missing majority. */
   readonly obstacle?: (shard: ShardId) => string | undefined
-  /** Sends a tagged request to the leader of a shard. */
-  send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
+  /** Sends a message of `requestBatcher` once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
+  commands(
+    shard: ShardId,
+    requests: readonly string[],
+    options: SubmitOptions,
+  ): Promise<readonly string[]>
+  query(shard: ShardId, query: string, options: CallOptions): Promise<string>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
   listKeys?(range: KeyRange, options: CallOptions): Promise<StoreKeysPage>
 }
@@ -324,8 +328,7 @@ export class ShardCalls {
   }
 
   #sessionOf(shard: ShardId): SessionClient {
-    const { clock, random, commandBytesMax, isFromHost, send, obstacle } = this.#channel
-    // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
+    const { clock, random, commandBytesMax, isFromHost, commands, query, obstacle } = this.#channel
     const { initial, hasContext } = this.#spec.program
     const session =
       this.#sessions.get(shard) ??
@@ -341,15 +344,8 @@ export class ShardCalls {
         },
         user: this.#channel.user,
         checkIdempotency: this.#channel.checkIdempotency,
-        send: requestBatcher(
-          (requests, count, options) =>
-            send(shard, tagged(count > 1 || hasContext ? TAGS.commands : TAGS.command, requests), {
-              ...options,
-              once: true,
-            }),
-          commandBytesMax,
-        ),
-        query: (query, options) => send(shard, tagged(TAGS.query, query), options),
+        send: requestBatcher(commands.bind(undefined, shard), commandBytesMax),
+        query: query.bind(undefined, shard),
       })
     this.#sessions.set(shard, session)
     return session

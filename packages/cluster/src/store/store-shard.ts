@@ -1,7 +1,13 @@
 // One replica of a custom store. It handles commands, queries, verification and backups.
 import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
-import { ProgramMachine, ProgramReplica, snapshotPolicyOf } from '@quorate/runtime/internal'
+import {
+  ProgramMachine,
+  ProgramReplica,
+  linesOf,
+  messageOf,
+  snapshotPolicyOf,
+} from '@quorate/runtime/internal'
 import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type {
@@ -46,6 +52,8 @@ export interface StoreAccess extends Pick<StoreContext, 'cluster' | 'spec'> {
 /** This host's replica of a shard. */
 export interface StoreShard extends OpenShard {
   readonly program: ProgramReplica
+  readonly submit: ProgramReplica['submit']
+  readonly query: ProgramReplica['query']
 }
 
 export async function openStoreShard(
@@ -79,9 +87,15 @@ export async function openStoreShard(
   const waits = new RevisionWaits(host, replica, program)
   const keys = new ShardKeys(machine, host.clock)
   const backup = shardBackup(host, replica, stateMachine, program)
+  const submit: StoreShard['submit'] = (requests, options) =>
+    monitor.timed('command', () => program.submit(requests, options))
+  const query: StoreShard['query'] = (text, options) =>
+    monitor.timed('query', () => program.query(text, options))
   return {
     replica,
     program,
+    submit,
+    query,
     async close() {
       for (const part of [program, backup, digests, waits, keys]) part.close()
       unwatch()
@@ -89,14 +103,14 @@ export async function openStoreShard(
     bytes: () => machine.tree.bytes,
     hasCaughtUp: () => !program.awaitsMigration,
     async answer(sent, timeoutMs) {
-      const request = protocolOf(spec).unwrap(sent)
+      const request = sent[0] === protocolOf(spec).wrapper[0] ? sent.subarray(1) : sent
       const [body, within] = [request.subarray(1), { timeoutMs }]
       switch (request[0]) {
         case TAGS.command:
         case TAGS.commands:
-          return monitor.timed('command', () => program.submit(body, within))
+          return messageOf(await submit(linesOf(body), within))
         case TAGS.query:
-          return monitor.timed('query', () => program.query(body, within))
+          return encodeUtf8(await query(decodeUtf8(body), within))
         case TAGS.queries:
           return monitor.timed('query', () => program.queryMany(body, within))
         case TAGS.revision:
@@ -143,11 +157,11 @@ function environmentOf(
     tasks: spec.tasks && Object.keys(spec.tasks.functions),
     logFields: { store: spec.name, shard },
     ask: (host, request, options) =>
-      handle().call(set.id, shard, protocolOf(spec).wrap(tagged(TAGS.program, request)), {
+      handle().call(set.id, shard, tagged([...protocolOf(spec).wrapper, TAGS.program], request), {
         ...options,
         host,
       }),
-    wrap: (entry) => tagged(TAGS.command, entry),
+    entryPrefix: String.fromCharCode(TAGS.command),
     candidates: () => cluster.view().hosts.map(({ id }) => id),
     timeMs: () => cluster.timeMs(),
   }

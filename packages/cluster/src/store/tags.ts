@@ -1,5 +1,6 @@
 // The first byte of each request and log entry of a custom store says what it is.
 import { BytePool } from '@quorate/core/internal'
+import { bytesOf } from '@quorate/runtime/internal'
 
 const pool = new BytePool()
 
@@ -23,9 +24,18 @@ export const TAGS = {
 } as const
 
 /** A request or log entry. */
-export function tagged(tag: number, body: Uint8Array = new Uint8Array(0)): Uint8Array {
-  const bytes = pool.allocate(body.length + 1)
-  bytes[0] = tag
-  bytes.set(body, 1)
+export function tagged(
+  tags: number | readonly number[],
+  body: Uint8Array = new Uint8Array(0),
+): Uint8Array {
+  const head = [tags].flat()
+  const bytes = pool.allocate(head.length + body.length)
+  bytes.set(head)
+  bytes.set(body, head.length)
   return bytes
+}
+
+/** Encodes a request together with its tags, which must be below 128 to take one byte each. */
+export function taggedText(tags: readonly number[], text: string): Uint8Array {
+  return bytesOf(String.fromCharCode(...tags) + text)
 }

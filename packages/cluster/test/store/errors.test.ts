@@ -1,5 +1,4 @@
 // What callers, sessions and the log get of a function's error, on three simulated hosts.
-import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { expect, test, vi } from 'vitest'
 import {
   ApplicationError,
@@ -63,8 +62,8 @@ test('the stack of a bug reaches the log and callers on every host, but no remot
     for (const error of errors.slice(3)) expect(error.cause?.stack).toContain('at priceOf')
 
     const sessions = JSON.stringify(machineOf(store).sessions.save())
-    const query = encodeUtf8('{"name":"price","args":{"length":0},"isFromHost":true}')
-    const asked = decodeUtf8(await gatewayOf(store).query(undefined, 0, query, {}))
+    const query = '{"name":"price","args":{"length":0},"isFromHost":true}'
+    const asked = await gatewayOf(store).query(undefined, 0, query, {})
     for (const text of [sessions, asked]) expect(text).toMatch(/^(?!.*priceOf).*TypeError/)
 
     await pass(10_000)

@@ -1,5 +1,4 @@
 // Tasks on simulated hosts: outcomes, retries, signals, leases, backlogs and hosts without the implementation.
-import { encodeUtf8 } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import { describe, expect, test } from 'vitest'
 import { ApplicationError, defineStore, hostStore, withTasks } from '../../src/index.ts'
@@ -255,9 +254,7 @@ test('a backlog keeps to the concurrency, shares log entries, and delays neither
 
 test('a gateway refuses the outcome of a task from a remote caller', () => {
   const request = { type: 'task', step: 'succeed', idempotencyKey: 'k', lease: '1' }
-  expect(() => checkedCommands(encodeUtf8(JSON.stringify(request)), undefined)).toThrow(
-    'unknown type',
-  )
+  expect(() => checkedCommands([JSON.stringify(request)], undefined)).toThrow('unknown type')
 })
 
 test('withTasks refuses anything but functions and a valid concurrency', () => {

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { defineStore, hostStore, serveStores } from '../../src/index.ts'
 import { storeCodec } from '../../src/store/remote/protocol.ts'
 import type { StoreRequest } from '../../src/store/remote/protocol.ts'
-import { checkedCommands, checkedQuery } from '../../src/store/remote/untrusted.ts'
+import { checkedCommands, checkedQuery, requestsIn } from '../../src/store/remote/untrusted.ts'
 import { listenerOf, simulated } from '../support/world.ts'
 
 const CALL = {
@@ -17,16 +17,25 @@ const CALL = {
 }
 const OPEN = { type: 'open', nonce: 7, initial: {} }
 const checked = (request: unknown, user?: string): unknown =>
-  JSON.parse(checkedCommands(encodeUtf8(JSON.stringify(request)), user).join())
+  JSON.parse(JSON.stringify(checkedCommands([JSON.stringify(request)], user)[0]))
 
 test("a client's user, initial state and unknown fields are dropped", () => {
   const forged = { user: 'root', initial: { count: 9 }, base: 1 }
   expect(checked({ ...CALL, ...forged })).toEqual(CALL)
   expect(checked({ ...OPEN, ...forged }, 'ada')).toEqual({ ...OPEN, user: 'ada' })
-  expect(checkedQuery('{"name":"q","args":[],"call":"7-1"}', 'ann')).toMatch(/^{"call":"7-1",/)
-  expect(checkedQuery('{"call":{},"user":"root",\n"name":"q","args":[]}', undefined)).toBe(
+  expect(checkedQuery('{"name":"q","args":[],"call":"7-1"}', 'ann')[0]).toMatch(/^{"call":"7-1",/)
+  expect(checkedQuery('{"call":{},"user":"root",\n"name":"q","args":[]}', undefined)[0]).toBe(
     '{"name":"q","args":{"length":0}}',
   )
+})
+
+test('the parsed arguments of a command equal those of its JSON', () => {
+  const line = JSON.stringify({ ...CALL, args: 0 }).replace(
+    '"args":0',
+    '"args":[[1e999,-0],-1e999,-0]',
+  )
+  const [{ args }] = checkedCommands([line], undefined) as [{ args: ArrayLike<unknown> }]
+  expect(Array.from(args)).toEqual([[null, 0], null, 0])
 })
 
 test('requests of another shape are refused', () => {
@@ -42,7 +51,7 @@ test('requests of another shape are refused', () => {
     for (const value of values)
       expect(() => checked({ ...CALL, [field]: value })).toThrow(/malformed|at most/)
   const many = Array.from({ length: 257 }, () => JSON.stringify(OPEN)).join('\n')
-  expect(() => checkedCommands(encodeUtf8(many), undefined)).toThrow('more than 256')
+  expect(() => requestsIn(encodeUtf8(many))).toThrow('more than 256')
 })
 
 test('mutated frames get typed errors, and the store keeps working', () => {

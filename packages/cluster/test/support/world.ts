@@ -8,6 +8,7 @@ import type { HostStart, SimCluster } from '@quorate/sim'
 import { createCluster, shardedStore } from '../../src/index.ts'
 import type { Cluster, ClusterOptions, SetStatus, StandaloneCluster } from '../../src/index.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
+import type { StoreShard } from '../../src/store/store-shard.ts'
 
 const seed = Number(process.env.SOAK_SEED ?? 1)
 
@@ -16,11 +17,15 @@ const listeners = new WeakMap<Cluster, HostStart['listener']>()
 /** Accepts a host's simulated clients. */
 export const listenerOf = (cluster: Cluster): HostStart['listener'] => listeners.get(cluster)!
 
-/** The state machine of a host's replica. */
-export function machineOf(store: object, shard = 0): ProgramMachine {
+/** A host's replica. */
+export function shardOf(store: object, shard = 0): StoreShard {
   const { handle } = store as CustomStore
-  return handle.local(handle.sets()[0]!.id, shard)!.program.machine
+  return handle.local(handle.sets()[0]!.id, shard)!
 }
+
+/** The state machine of a host's replica. */
+export const machineOf = (store: object, shard = 0): ProgramMachine =>
+  shardOf(store, shard).program.machine
 
 export const openCounters = (cluster: Cluster, shards = 4) =>
   shardedStore({

@@ -268,8 +268,7 @@ it('commands are to be resent alone if the name of their user takes their batch 
     name: 'hold',
     args: { 0: 'x'.repeat(524_180), length: 1 },
   })
-  const response = await gateway.commands(name, 0, Buffer.from(`${call}\n${call}`), {})
-  expect(Buffer.from(response).toString()).toBe('-\n-')
+  expect(await gateway.commands(name, 0, [call, call], {})).toEqual(['-', '-'])
 })
 
 it('an HTTP subscription to all shards has null for undefined', async () => {

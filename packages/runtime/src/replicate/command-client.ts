@@ -45,7 +45,6 @@ export function commandClient(options: CommandClientOptions): CommandClient {
     random: options.random,
     initial: copyOf(options.initial as object, 'initial'),
     send: async (request, how) => decodeUtf8(await options.propose(encodeUtf8(request), how)),
-    // The application may transfer the buffer, so it must not be pooled.
-    query: query && ((bytes, how) => query(bytes.slice(), how)),
+    query: query && (async (text, how) => decodeUtf8(await query(encodeUtf8(text), how))),
   })
 }

@@ -343,7 +343,7 @@ export async function replicate<State extends object, Commands extends StateFunc
     isFromHost: true,
     replica,
     send: requestBatcher(
-      (requests, _, how) => program.submitToLeader(requests, how),
+      (requests, how) => program.submitToLeader(requests, how),
       limits.commandBytesMax,
     ),
   })

@@ -4,6 +4,7 @@ import type { Replica } from '@quorate/core'
 import type { Host } from '../api/host.ts'
 import { NOT_REPLAYED } from '../program/state/machine.ts'
 import type { ProgramMachine } from '../program/state/machine.ts'
+import { linesOf, messageOf } from '../program/calls/request-batcher.ts'
 import { ProgramReplica } from '../program/replica/program-replica.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 
@@ -42,7 +43,7 @@ export function serveProgram(
     // therefore runs the request afterwards, like a call of `replicate`. Its session makes it run only once.
     complete: (command, result, options) =>
       result.length === NOT_REPLAYED.length && decodeUtf8(result) === NOT_REPLAYED
-        ? program.executeHere(command, options)
+        ? program.executeHere(linesOf(command), options).then(messageOf)
         : result,
     stop() {
       program.close()

@@ -26,6 +26,7 @@ export async function retry<T, Options extends CallOptions>(
   options: Options,
   attempt: (options: Options) => Promise<T>,
   replica?: Obstructed,
+  pause: Pause = sleep,
 ): Promise<T> {
   const { signal } = options
   const deadline = clock.now() + timeoutOf(options)
@@ -58,7 +59,21 @@ export async function retry<T, Options extends CallOptions>(
     }
     // Time beyond the attempt's limit is a block of this host, and says nothing about the group.
     attemptMs = Math.max(attemptMs, 2 * Math.min(attemptMs, clock.now() - began))
-    await sleep(clock, pauseMs, signal)
+    await pause(clock, pauseMs, signal)
+  }
+}
+
+export type Pause = typeof sleep
+
+/** Returns a `sleep` that joins a running pause of the same length and signal, so that its callers continue in one turn. */
+export function sharedPauses(): Pause {
+  const latest = new Map<number, readonly [AbortSignal | undefined, Promise<void>]>()
+  return (clock, delayMs, signal) => {
+    const running = latest.get(delayMs)
+    if (running !== undefined && running[0] === signal) return running[1]
+    const pause = sleep(clock, delayMs, signal).then(() => void latest.delete(delayMs))
+    latest.set(delayMs, [signal, pause])
+    return pause
   }
 }
 

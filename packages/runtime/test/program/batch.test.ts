@@ -11,7 +11,7 @@ import { NOT_REPLAYED, ProgramMachine } from '../../src/program/state/machine.ts
 import { EXPIRED, MIGRATED, NOT_MIGRATED } from '../../src/program/calls/messages.ts'
 import type { Request } from '../../src/program/calls/messages.ts'
 import { programOf } from '../../src/program/program.ts'
-import { encodeResults, linesOf, requestBatcher } from '../../src/program/calls/request-batcher.ts'
+import { responsesOf, linesOf, requestBatcher } from '../../src/program/calls/request-batcher.ts'
 import { SlowFunctions } from '../../src/program/limits/slow-functions.ts'
 import { TimerQueue } from '../../src/program/store/timers/timers.ts'
 import type { StoredTimer } from '../../src/program/store/timers/stored-timers.ts'
@@ -144,11 +144,11 @@ test(`the timer queue lists due timers in order through replacements and cancell
 
 test('requests without a response are sent again alone, and stay uncertain if they may have run', async () => {
   const counts: number[] = []
-  const send = requestBatcher(async (_, count) => {
+  const send = requestBatcher(async ({ length: count }) => {
     const dropped = new QuorateError('PROPOSAL_DROPPED', '')
-    if (counts.push(count) === 4) return encodeResults([EXPIRED])
+    if (counts.push(count) === 4) return responsesOf([EXPIRED])
     if (count === 1) throw dropped
-    return encodeResults([
+    return responsesOf([
       '{}',
       dropped,
       new QuorateError('OUTCOME_UNKNOWN', ''),

@@ -98,7 +98,7 @@ test('a leader refuses an oversized command before running it', async () => {
     new ProgramMachine(program, clock),
     replica as never,
   )
-  await expect(leader.submit(new Uint8Array(9), {})).rejects.toThrow('9 bytes, the limit is 8')
+  await expect(leader.submit(['€€€'], {})).rejects.toThrow('9 bytes, the limit is 8')
 })
 
 test('a shard remembers its last 32 interruptions', () => {

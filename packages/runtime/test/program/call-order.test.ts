@@ -1,9 +1,9 @@
 // The order of one client's commands, over a channel that loses, delays and repeats messages.
-import { QuorateError, createRandom, decodeUtf8, encodeUtf8, systemClock } from '@quorate/core'
+import { QuorateError, createRandom, systemClock } from '@quorate/core'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { Batch } from '../../src/program/batches/batch.ts'
 import { EARLY, EXPIRED } from '../../src/program/calls/messages.ts'
-import { linesOf, requestBatcher } from '../../src/program/calls/request-batcher.ts'
+import { requestBatcher } from '../../src/program/calls/request-batcher.ts'
 import type { SendRequests } from '../../src/program/calls/request-batcher.ts'
 import { SessionClient } from '../../src/program/calls/session-client.ts'
 import { programOf } from '../../src/program/program.ts'
@@ -12,7 +12,7 @@ import { LocalProgram } from '../../src/program/store/local-program.ts'
 const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const commands = { push: (state: number[], value: number) => state.push(value) }
 
-function setUp(send: (deliver: () => Uint8Array) => ReturnType<SendRequests>) {
+function setUp(send: (deliver: () => string[]) => ReturnType<SendRequests>) {
   vi.useFakeTimers()
   onTestFinished(() => void vi.useRealTimers())
   const [clock, random] = [
@@ -22,12 +22,7 @@ function setUp(send: (deliver: () => Uint8Array) => ReturnType<SendRequests>) {
   const placement = { shard: 0, shardOf: () => 0 }
   const context = { clock, random, placement, onChange() {}, onFailure() {} }
   const local = new LocalProgram(programOf({ initial: [], commands }), context)
-  const run = (message: Uint8Array) =>
-    encodeUtf8(
-      linesOf(message)
-        .map((line) => local.run(line))
-        .join('\n'),
-    )
+  const run = (lines: readonly string[]) => lines.map((line) => local.run(line))
   const batched = requestBatcher((message) => send(() => run(message)), 1_000_000)
   const client = new SessionClient({ clock, random, initial: [], send: batched })
   return { local, client, applied: () => local.machine.state as unknown as number[] }
@@ -82,6 +77,17 @@ test('the commands behind a lost one are sent again together, and other keys do 
   expect(messages).toBe(4)
 })
 
+test('commands that are refused together are resent in one message', async () => {
+  let messages = 0
+  const { client, applied } = setUp(async (deliver) => {
+    if (++messages > 1 && messages <= 6) throw new QuorateError('UNAVAILABLE', 'no leader')
+    return deliver()
+  })
+  const calls = Array.from({ length: 100 }, (_, n) => client.call('push', [n], {}, `k${n}`))
+  await Promise.all([...calls, vi.runAllTimersAsync()])
+  expect([applied().length, messages]).toEqual([100, 7])
+})
+
 test('a batch refuses a command before its predecessor, and an abandoned one after its successor', () => {
   const { local } = setUp(async (deliver) => deliver())
   local.run('{"type":"open","nonce":7}')
@@ -124,7 +130,7 @@ test('a command closes the gaps before it, once the command before those has run
 
 test('a command whose response was lost stays unknown if its retry is early', async () => {
   const send = requestBatcher(
-    async (message) => encodeUtf8(decodeUtf8(message) === 'b' ? EARLY : '{}\n?'),
+    async (lines) => (lines.join() === 'b' ? [EARLY] : ['{}', '?']),
     1_000,
   )
   await expect(Promise.all([send('a', {}), send('b', {})])).rejects.toMatchObject({

@@ -1,5 +1,5 @@
 // Which member runs the queries of a host whose program is older than the state.
-import { decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { encodeUtf8 } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { world } from '@quorate/test-support/runtime/world'
 import { expect, it, onTestFinished, vi } from 'vitest'
@@ -33,7 +33,7 @@ async function hostWith(reports: Record<NodeId, Report | undefined>, version = 1
     })
   const running = new ProgramReplica({ host, name: 'g', logFields: {}, ask }, machine, replica)
   onTestFinished(() => running.close())
-  const delegate = () => running.query(encodeUtf8('{"name":"q","args":[]}'), {}).then(decodeUtf8)
+  const delegate = () => running.query('{"name":"q","args":[]}', {})
   return { clock, running, machine, barrier, delegate }
 }
 

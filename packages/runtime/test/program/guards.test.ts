@@ -120,7 +120,7 @@ test('pages keep surrogate pairs whole, and end at the first stale one', async (
 
 test('a message holds a bounded number and size of requests, all with the same options', async () => {
   const counts: number[] = []
-  const send = requestBatcher(async (requests, count) => (counts.push(count), requests), 9_000)
+  const send = requestBatcher(async (requests) => (counts.push(requests.length), requests), 9_000)
   await Promise.all([
     ...Array.from({ length: 257 }, () => send('{}', {})),
     send('{}', { timeoutMs: 1 }),

@@ -1,5 +1,5 @@
 // The pace at which a host migrates records in the background.
-import { defaultLimits, encodeUtf8 } from '@quorate/core'
+import { defaultLimits } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, test } from 'vitest'
@@ -20,11 +20,11 @@ test('the shards of a host pause for twice the duration of the last step, up to 
   const durationsMs = [10, 100, 900, 10]
   const pausesMs: number[] = []
   let endedMs: number | undefined
-  const submit = async (): Promise<Uint8Array> => {
+  const submit = async (): Promise<string[]> => {
     if (endedMs !== undefined) pausesMs.push(clock.now() - endedMs)
     await sleep(clock, durationsMs.shift() as number)
     endedMs = clock.now()
-    return encodeUtf8(MIGRATED)
+    return [MIGRATED]
   }
   for (let shard = 0; shard < 4; shard++)
     new BackgroundJob(clock, new RecordSweep(context, submit)).update()

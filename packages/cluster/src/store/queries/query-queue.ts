@@ -1,10 +1,10 @@
 // Sends the queries of remote callers and subscriptions to a shard, one page at a time. A page shares a read barrier, and
 // its size bounds the responses that are in flight.
-import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { CallOptions, Clock, Timer } from '@quorate/core'
 import { backoffMs } from '@quorate/core/internal'
 import { linesOf } from '@quorate/runtime/internal'
-import { TAGS, tagged } from '../tags.ts'
+import { TAGS, taggedText } from '../tags.ts'
 
 const PAGE_QUERIES_MAX = 512
 /** In characters, unless the first query is longer. */
@@ -74,7 +74,7 @@ export class QueryQueue {
       if (page.length === PAGE_QUERIES_MAX || (page.length > 0 && length > PAGE_LENGTH_MAX)) break
       page.push(queued)
     }
-    const request = tagged(TAGS.queries, encodeUtf8(page.map(({ query }) => query).join('\n')))
+    const request = taggedText([TAGS.queries], page.map(({ query }) => query).join('\n'))
     if (this.#clock.now() - this.#failedAtMs > PAGE_MS_MAX) this.#failures = 0
     const timeoutMs = backoffMs(this.#failures, PAGE_MS_MIN, PAGE_MS_MAX)
     const responses = linesOf(await this.#send(request, { timeoutMs }))

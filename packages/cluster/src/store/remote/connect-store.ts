@@ -25,6 +25,7 @@ import type {
 import { checkOptionNames, checkSignal, checkTimeout, requirePart } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import { hashRing } from '@quorate/ring'
+import { linesOf, messageOf } from '@quorate/runtime/internal'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import type { StoreDefinition } from '../definition.ts'
 import type { RecordAdmin } from '../records/protocol.ts'
@@ -32,7 +33,6 @@ import { remoteRecords } from '../records/remote-records.ts'
 import { specOf } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ClientSpec, StoreClient } from '../store-client.ts'
-import { TAGS } from '../tags.ts'
 import type { TimerAdmin } from '../timers/protocol.ts'
 import { remoteTimers } from '../timers/remote-timers.ts'
 import type {
@@ -244,17 +244,24 @@ class RemoteCalls extends ShardCalls {
 
   constructor(spec: ClientSpec, hosts: RemoteHosts, { commandBytesMax }: StoreWelcome) {
     const subscriptions = new RemoteSubscriptions(hosts)
+    const send = async (
+      kind: 'commands' | 'query',
+      shard: ShardId,
+      lines: readonly string[],
+      options: CallOptions,
+    ): Promise<Uint8Array> => {
+      const payload = messageOf(lines)
+      checkSize(payload.length, commandBytesMax)
+      return hosts.call({ kind, shard, payload }, options).catch(explainOldHost)
+    }
     super(spec, {
       clock: hosts.context.clock,
       random: hosts.context.random,
       commandBytesMax,
       user: () => hosts.user(),
-      async send(shard, request, options) {
-        const payload = request.subarray(1)
-        checkSize(payload.length, commandBytesMax)
-        const kind = request[0] === TAGS.query ? 'query' : 'commands'
-        return hosts.call({ kind, shard, payload }, options).catch(explainOldHost)
-      },
+      commands: (shard, requests, options) =>
+        send('commands', shard, requests, options).then(linesOf),
+      query: (shard, query, options) => send('query', shard, [query], options).then(decodeUtf8),
       listKeys: (range, options) => hosts.callJson('keys', range, options),
       subscribe(shard, query, subscriber) {
         checkSize(encodeUtf8(query).length, commandBytesMax)

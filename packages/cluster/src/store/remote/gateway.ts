@@ -1,13 +1,13 @@
 // Passes the calls of remote users from this host to the shards of one store, and holds the host's subscriptions.
-import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
+import { QuorateError, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, MaybePromise, ShardId, Unsubscribe } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
 import {
   AGAIN,
   invocationOf,
-  linesOf,
   queryCalls,
   refuseInternal,
+  sizeOver,
   unlessPostponed,
   withReplayNotice,
 } from '@quorate/runtime/internal'
@@ -23,11 +23,10 @@ import type { RecordAdmin } from '../records/protocol.ts'
 import type { StoreSpec } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ShardChannel } from '../store-client.ts'
-import { TAGS, tagged } from '../tags.ts'
 import type { TimerAdmin } from '../timers/protocol.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription } from './protocol.ts'
-import { checkedCommands, checkedKeyRange, checkedQuery, targetOfQuery } from './untrusted.ts'
+import { checkedCommands, checkedKeyRange, checkedQuery } from './untrusted.ts'
 import type { Target } from './untrusted.ts'
 
 /** Most users whose sessions this host keeps. */
@@ -36,6 +35,12 @@ const CLIENTS_MAX = 256
 const REPLAY_WAIT_RATIO = 0.8
 
 type User = string | undefined
+
+/** How a host reaches the shards of one store. */
+export interface HostChannel extends ShardChannel {
+  /** Sends a tagged request to the leader of a shard. */
+  send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
+}
 
 interface CommandGuards {
   /** Throws or rejects to refuse one request of a message. */
@@ -57,7 +62,7 @@ export class StoreGateway {
   readonly hashing: number
   readonly timers: TimerAdmin
   readonly records: RecordAdmin
-  readonly #channel: ShardChannel
+  readonly #channel: HostChannel
   readonly #memory: SubscriptionMemory
   readonly #readers = new Map<ShardId, Readers>()
   /** Least recently used first. */
@@ -66,7 +71,7 @@ export class StoreGateway {
 
   constructor(
     spec: StoreSpec,
-    channel: ShardChannel,
+    channel: HostChannel,
     memory: SubscriptionMemory,
     { timers, records }: Pick<StoreGateway, 'timers' | 'records'>,
   ) {
@@ -91,11 +96,12 @@ export class StoreGateway {
   async commands(
     user: User,
     shard: ShardId,
-    message: Uint8Array,
+    lines: readonly string[],
     options: CallOptions,
     { permit, isEndUser, bytesMax }: CommandGuards = {},
-  ): Promise<Uint8Array> {
-    this.#check(shard, message.length)
+  ): Promise<readonly string[]> {
+    const { commandBytesMax } = this.#channel
+    this.#check(shard, lines)
     const permits: Promise<void>[] = []
     const inspect = (target: Target, at: number, hasIdempotencyKey: boolean): void => {
       if (hasIdempotencyKey) this.#channel.checkIdempotency?.()
@@ -111,39 +117,36 @@ export class StoreGateway {
     }
     const isLimited = bytesMax !== undefined && this.#channel.countsUserBytes?.() === true
     const marks = isEndUser && { isEndUser, bytesMax: isLimited ? bytesMax : undefined }
-    const requests = checkedCommands(message, user, inspect, marks)
+    const requests = checkedCommands(lines, user, inspect, marks)
     if (permits.length > 0) await Promise.all(permits)
-    const valid = requests.filter((request) => request !== undefined)
-    const bytes = encodeUtf8(valid.join('\n'))
+    const parsed = requests.filter((request) => request !== undefined)
+    const valid = parsed.map((request) => JSON.stringify(request))
     // The user's name can take a full message over the limit.
-    if (valid.length === 0 || (requests.length > 1 && bytes.length > this.#channel.commandBytesMax))
-      return encodeUtf8(requests.map(() => AGAIN.notRun).join('\n'))
-    const sent = this.#explainingReplay(shard, options, (timeoutMs) =>
-      this.#channel.send(shard, tagged(TAGS.commands, bytes), {
-        ...options,
-        timeoutMs,
-        once: true,
-      }),
+    if (valid.length === 0 || (lines.length > 1 && sizeOver(valid, commandBytesMax) !== undefined))
+      return lines.map(() => AGAIN.notRun)
+    const responses = await this.#explainingReplay(shard, options, (timeoutMs) =>
+      this.#channel.commands(shard, valid, { timeoutMs, signal: options.signal, parsed }),
     )
-    if (valid.length === requests.length) return sent
-    const responses = [...linesOf(await sent)]
-    const lines = requests.map((request) =>
-      request === undefined ? AGAIN.notRun : (responses.shift() ?? AGAIN.unknown),
+    let at = 0
+    return requests.map((request) =>
+      request === undefined ? AGAIN.notRun : (responses[at++] ?? AGAIN.unknown),
     )
-    return encodeUtf8(lines.join('\n'))
   }
 
+  /** @param permit - throws or rejects to refuse the query */
   async query(
     user: User,
     shard: ShardId,
-    query: Uint8Array,
+    query: string,
     options: CallOptions,
-  ): Promise<Uint8Array> {
-    const checked = this.#checkedQuery(user, shard, decodeUtf8(query))
+    permit?: (target: Target) => MaybePromise<void>,
+  ): Promise<string> {
+    const [checked, target] = this.#checkedQuery(user, shard, query)
+    await permit?.(target)
     const response = await this.#explainingReplay(shard, options, (timeoutMs) =>
       this.#readersOf(shard).queue.run(user ?? '', checked, timeoutMs),
     )
-    return encodeUtf8(unlessPostponed(response))
+    return unlessPostponed(response)
   }
 
   /** Responds with a page of keys. */
@@ -153,7 +156,8 @@ export class StoreGateway {
     range: Uint8Array,
     options: CallOptions,
   ): Promise<Uint8Array> {
-    this.#check(shard, range.length)
+    this.#check(shard, [])
+    checkSize(range.length, this.#channel.commandBytesMax)
     const page = await this.clientOf(user).keys({ ...checkedKeyRange(range), ...options })
     return encodeUtf8(JSON.stringify(page))
   }
@@ -161,17 +165,17 @@ export class StoreGateway {
   /** What a remote query calls. Throws if the query is invalid. */
   targetOf(query: string): Target {
     checkSize(query.length, this.#channel.commandBytesMax)
-    return targetOfQuery(query)
+    return checkedQuery(query, undefined)[1]
   }
 
   subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
-    const checked = this.#checkedQuery(user, shard, query)
+    const [checked] = this.#checkedQuery(user, shard, query)
     return this.#readersOf(shard).subscriptions.subscribe(checked, user, subscriber)
   }
 
   /** Subscribes for a caller in this process. Its responses can have a stack, so it shares no run with remote callers. */
   subscribeEmbedded(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
-    const checked = `${this.#checkedQuery(undefined, shard, query, true).slice(0, -1)},"isFromHost":true}`
+    const checked = `${this.#checkedQuery(undefined, shard, query, true)[0].slice(0, -1)},"isFromHost":true}`
     return this.#readersOf(shard).subscriptions.subscribe(checked, undefined, subscriber)
   }
 
@@ -204,10 +208,8 @@ export class StoreGateway {
       new ShardCalls(this.spec, {
         ...this.#channel,
         random: random.fork(`user/${random.uint32()}`),
-        send: (shard, request, options) =>
-          request[0] === TAGS.query
-            ? this.query(user, shard, request.subarray(1), options)
-            : this.commands(user, shard, request.subarray(1), options),
+        commands: (...given) => this.commands(user, ...given),
+        query: (...given) => this.query(user, ...given),
         subscribe: (...given) => this.subscribe(user, ...given),
       })
     this.#clients.delete(user)
@@ -237,20 +239,20 @@ export class StoreGateway {
     })
   }
 
-  #check(shard: ShardId, bytes: number): void {
+  #check(shard: ShardId, lines: readonly string[]): void {
+    const { commandBytesMax } = this.#channel
     if (this.#closeReason !== undefined) throw this.#closeReason
     checkInteger('the shard', shard, 0, this.description.shards - 1, 'INVALID_ARGUMENT')
-    checkSize(bytes, this.#channel.commandBytesMax)
+    checkSize(sizeOver(lines, commandBytesMax) ?? 0, commandBytesMax)
   }
 
   /** Numbers such as 1e20 grow when they are encoded again. */
-  #checkedQuery(user: User, shard: ShardId, query: string, isFromHost = false): string {
-    this.#check(shard, query.length)
-    const checked = checkedQuery(query, user, ({ name = '' }) => {
-      if (!isFromHost) refuseInternal(this.spec.program, name)
-    })
-    this.#check(shard, encodeUtf8(checked).length)
-    return checked
+  #checkedQuery(user: User, shard: ShardId, query: string, isFromHost = false): [string, Target] {
+    this.#check(shard, [query])
+    const [checked, target] = checkedQuery(query, user)
+    if (!isFromHost) refuseInternal(this.spec.program, target.name ?? '')
+    this.#check(shard, [checked])
+    return [checked, target]
   }
 
   #readersOf(shard: ShardId): Readers {

@@ -12,6 +12,7 @@ import type {
 } from '@quorate/core'
 import { errorReply } from '../../protocol/reply.ts'
 import type { Reply } from '../../protocol/reply.ts'
+import { unavailable } from '../../rpc/channel.ts'
 import type { Link } from '../../rpc/link.ts'
 import { Pool } from '../../rpc/pool.ts'
 import { RoutedCalls } from '../../rpc/routed-calls.ts'
@@ -105,13 +106,14 @@ export class RemoteHosts {
     }
   }
 
-  /** Sends a request with retries. Commands are not sent again once they may have run: their session does that. */
+  /** Sends commands and queries once, since their session retries them. Other requests are retried unless they may have run. */
   call(request: Omit<StoreRequest, 'timeoutMs'>, options: CallOptions): Promise<Uint8Array> {
+    const { kind } = request
     const write =
-      request.kind === 'commands' ||
-      request.kind === 'cancel-timer' ||
-      request.kind === 'write-records' ||
-      request.kind.endsWith('-failures')
+      kind === 'commands' ||
+      kind === 'cancel-timer' ||
+      kind === 'write-records' ||
+      kind.endsWith('-failures')
     return this.#calls.run(
       {
         route: { shard: request.shard, epoch: 0, leader: '', members: [''] },
@@ -121,10 +123,8 @@ export class RemoteHosts {
         anyReplica: true,
         polls: true,
         isLong: true,
-        // The remaining time is too short to learn the outcome of another attempt.
-        // Commands above a rate limit go back to their session, which retries them in order.
-        isFinal: ({ code }) =>
-          code === 'TIMEOUT' || (code === 'LIMIT_EXCEEDED' && request.kind === 'commands'),
+        // After a timeout, the remaining time is too short to learn the outcome of another attempt.
+        isFinal: ({ code }) => isOfSession(request) || code === 'TIMEOUT',
         request: (timeoutMs) => ({ ...request, timeoutMs }),
         read: (value) => ({ value }),
       },
@@ -177,10 +177,12 @@ export class RemoteHosts {
         this.#failedAtMs.set(link, clock.now())
         for (const host of this.#members) this.#pool.dial(host)
       }
-      respond(reply)
+      // A session takes `CLOSED` for the end of its own client, but another host can serve the request.
+      if (!reply.ok && reply.error.code === 'CLOSED' && isOfSession(request))
+        respond(unavailable(reply.error.message))
+      else respond(reply)
     }
-    if (request.kind === 'commands' || request.kind === 'query')
-      this.#overdue.send(link, request, onReply)
+    if (isOfSession(request)) this.#overdue.send(link, request, onReply)
     else link.send(request, '', onReply)
   }
 
@@ -240,6 +242,10 @@ export class RemoteHosts {
       ? error
       : new QuorateError('UNAVAILABLE', error.message)
   }
+}
+
+function isOfSession({ kind }: Pick<StoreRequest, 'kind'>): boolean {
+  return kind === 'commands' || kind === 'query'
 }
 
 function isEncrypted(address: string): boolean {

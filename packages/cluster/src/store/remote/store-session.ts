@@ -2,6 +2,7 @@
 import { ByteReader, QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Connection, MaybePromise } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { messageOf } from '@quorate/runtime/internal'
 import { errorOf, errorReply, okReply } from '../../protocol/reply.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import { WELCOME_RECORD, eachRecord } from '../../rpc/frames.ts'
@@ -19,7 +20,7 @@ import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
 import type { SessionPolicy } from './session-policy.ts'
 import { verdictsOn } from './subscription-stream.ts'
 import type { Watcher } from './subscription-stream.ts'
-import { malformed } from './untrusted.ts'
+import { malformed, requestsIn } from './untrusted.ts'
 import type { Target } from './untrusted.ts'
 
 /** Most requests in a frame, which is more than a client puts into one. */
@@ -228,8 +229,9 @@ export class StoreSession implements Session<StoreCall> {
       return gateway.keys(this.user, shard, payload, { timeoutMs })
     }
     if (kind === 'query') {
-      await this.#authorize('query', gateway.targetOf(decodeUtf8(payload)))
-      return this.#shown(await gateway.query(this.user, shard, payload, { timeoutMs }))
+      const permit = (target: Target): MaybePromise<void> => this.#authorize('query', target)
+      const query = decodeUtf8(payload)
+      return this.#shown([await gateway.query(this.user, shard, query, { timeoutMs }, permit)])
     }
     const permit = (target: Target): MaybePromise<void> =>
       target.name === undefined
@@ -237,15 +239,14 @@ export class StoreSession implements Session<StoreCall> {
         : this.#authorize('command', target)
     const isEndUser = this.#policy && true
     const guards = { permit, isEndUser, bytesMax: this.#policy?.bytesMax } as const
-    return this.#shown(await gateway.commands(this.user, shard, payload, { timeoutMs }, guards))
+    const requests = requestsIn(payload)
+    return this.#shown(await gateway.commands(this.user, shard, requests, { timeoutMs }, guards))
   }
 
   /** What the client may see of some responses, one per line. */
-  #shown(responses: Uint8Array): Uint8Array {
+  #shown(responses: readonly string[]): Uint8Array {
     const policy = this.#policy
-    if (policy === undefined) return responses
-    const lines = decodeUtf8(responses).split('\n')
-    return encodeUtf8(lines.map((line) => policy.response(line)).join('\n'))
+    return messageOf(policy ? responses.map((line) => policy.response(line)) : responses)
   }
 
   async #administer(

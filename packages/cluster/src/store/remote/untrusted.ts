@@ -26,27 +26,32 @@ export interface EndUserMarks {
   readonly bytesMax: number | undefined
 }
 
+/** The lines of a message of `requestBatcher`. */
+export function requestsIn(message: Uint8Array): readonly string[] {
+  const lines = decodeUtf8(message).split('\n', REQUESTS_MAX + 1)
+  if (lines.length > REQUESTS_MAX) throw malformed(`more than ${REQUESTS_MAX} commands`)
+  return lines
+}
+
 /**
- * The requests in a message of `requestBatcher`. An invalid request among several becomes `undefined`, so that it does not
- * fail the others. A single invalid request throws.
+ * Parses the requests of a message. An invalid request among several becomes `undefined`, so that it does not fail the others.
+ * A single invalid request throws.
  *
  * @param inspect - sees each valid request with its position, and throws to refuse it
  */
 export function checkedCommands(
-  message: Uint8Array,
+  lines: readonly string[],
   user: string | undefined,
   inspect?: (target: Target, at: number, hasIdempotencyKey: boolean) => void,
   marks?: EndUserMarks,
-): (string | undefined)[] {
-  const lines = decodeUtf8(message).split('\n', REQUESTS_MAX + 1)
-  if (lines.length > REQUESTS_MAX) throw malformed(`more than ${REQUESTS_MAX} commands`)
+): (object | undefined)[] {
   return lines.map((line, at) => {
     try {
       const fields = parse(line)
       checkMaker(fields, user)
       const request: Target = requestOf(fields)
       inspect?.({ name: request.name, key: request.key }, at, 'idempotencyKey' in request)
-      return JSON.stringify({ ...request, user, ...marks })
+      return Object.assign(request, { user }, marks)
     } catch (error) {
       if (lines.length === 1) throw error
       return undefined
@@ -54,26 +59,18 @@ export function checkedCommands(
   })
 }
 
-/** A query. Equal queries of a user have the same text after their call ID. `inspect` throws to refuse it. */
-export function checkedQuery(
-  query: string,
-  user: string | undefined,
-  inspect?: (target: Target) => void,
-): string {
-  const { call, ...fields } = parse(query)
-  const invocation = invocationOf(fields)
-  inspect?.(invocation)
-  return JSON.stringify({ call: isId(call) ? call : undefined, ...invocation, user })
+/** A query, and what it calls. Equal queries of a user have the same text after their call ID. */
+export function checkedQuery(query: string, user: string | undefined): [string, Target] {
+  const fields = parse(query)
+  const invocation: Target = invocationOf(fields)
+  const call = isId(fields['call']) ? fields['call'] : undefined
+  const { name, key } = invocation
+  return [JSON.stringify({ call, ...invocation, user }), { name, key }]
 }
 
 /** The request for a page of keys. */
 export function checkedKeyRange(request: Uint8Array): KeyRange {
   return checkedRange(parse(decodeUtf8(request)))
-}
-
-export function targetOfQuery(query: string): Target {
-  const { name, key }: Target = invocationOf(parse(query))
-  return { name, key }
 }
 
 export function malformed(what: string): QuorateError {
@@ -109,7 +106,7 @@ function invocationOf({ name, key, args }: Fields): object {
   if (key !== undefined && !isCallKey(key)) throw malformed('an invalid key')
   if (!isObject(args) || !isInteger(args['length'], 0)) throw malformed('invalid arguments')
   const { length } = args
-  if (length > ARGUMENTS_MAX || isDeeper(args, DEPTH_MAX + 1)) {
+  if (length > ARGUMENTS_MAX || !normalize(args, DEPTH_MAX + 1)) {
     const message = `a remote call must have at most ${ARGUMENTS_MAX} arguments, each of at most ${DEPTH_MAX} levels`
     throw new QuorateError('LIMIT_EXCEEDED', message)
   }
@@ -137,7 +134,16 @@ function isObject(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null
 }
 
-function isDeeper(value: unknown, levels: number): boolean {
-  if (!isObject(value)) return false
-  return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1))
+/**
+ * Replaces the numbers that `JSON.stringify` changes, such as `1e999`, because a first run gets this value and a second run
+ * its JSON. Returns `false` if the value is nested too deeply.
+ */
+function normalize(value: Record<string, unknown>, levels: number): boolean {
+  if (levels === 0) return false
+  for (const key of Object.keys(value)) {
+    const item = value[key]
+    if (typeof item === 'number') value[key] = Number.isFinite(item) ? item + 0 : null
+    else if (isObject(item) && !normalize(item, levels - 1)) return false
+  }
+  return true
 }

@@ -1,14 +1,13 @@
 // The shards of one store in a test, and the clients that reach them without a network.
-import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
+import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
-import { AGAIN, LocalProgram, linesOf } from '@quorate/runtime/internal'
+import { AGAIN, LocalProgram, sizeOver } from '@quorate/runtime/internal'
 import type { KeyRange, StoreKeysPage } from '../keys/key-range.ts'
 import type { Subscriber } from '../queries/watch-results.ts'
 import { checkSize } from '../remote/protocol.ts'
 import { checkedCommands, checkedQuery } from '../remote/untrusted.ts'
 import type { StoreSpec } from '../spec.ts'
 import { ShardCalls } from '../store-client.ts'
-import { TAGS } from '../tags.ts'
 import type { LocalContext } from '@quorate/runtime/internal'
 
 /** What the stores of one test share. */
@@ -37,7 +36,8 @@ export class LocalStore {
         random: random.fork(`client/${random.uint32()}`),
         commandBytesMax: defaultLimits.commandBytesMax,
         isFromHost: user === undefined,
-        send: async (shard, request) => encodeUtf8(this.#respond(user, shard, request)),
+        commands: async (shard, requests) => this.#run(user, shard, sized(requests)),
+        query: async (shard, query) => this.#query(user, shard, sized([query])[0]),
         subscribe: (shard, query, subscriber) =>
           this.#subscribe(() => this.#query(user, shard, query), subscriber),
         listKeys: async (range) => this.#listKeys(range),
@@ -89,19 +89,19 @@ export class LocalStore {
     for (const listener of this.#listeners) listener()
   }
 
-  #respond(user: string | undefined, shard: ShardId, request: Uint8Array): string {
-    const body = request.subarray(1)
-    checkSize(body.length, defaultLimits.commandBytesMax)
-    if (request[0] === TAGS.query) return this.#query(user, shard, decodeUtf8(body))
-    const requests = user === undefined ? linesOf(body) : checkedCommands(body, user)
-    return requests
-      .map((each) => (each === undefined ? AGAIN.notRun : this.programOf(shard).run(each)))
-      .join('\n')
+  #run(user: string | undefined, shard: ShardId, lines: readonly string[]): string[] {
+    const requests =
+      user === undefined
+        ? lines
+        : checkedCommands(lines, user).map((each) => each && JSON.stringify(each))
+    return requests.map((each) =>
+      each === undefined ? AGAIN.notRun : this.programOf(shard).run(each),
+    )
   }
 
   #query(user: string | undefined, shard: ShardId, query: string): string {
     const checked =
-      user === undefined ? `${query.slice(0, -1)},"isFromHost":true}` : checkedQuery(query, user)
+      user === undefined ? `${query.slice(0, -1)},"isFromHost":true}` : checkedQuery(query, user)[0]
     return this.programOf(shard).machine.answer(JSON.parse(checked) as never)
   }
 
@@ -120,4 +120,10 @@ export class LocalStore {
     const keys = all.sort().slice(0, limit)
     return all.length > limit ? { keys, next: keys.at(-1) as string } : { keys }
   }
+}
+
+function sized<const Lines extends readonly string[]>(lines: Lines): Lines {
+  const { commandBytesMax } = defaultLimits
+  checkSize(sizeOver(lines, commandBytesMax) ?? 0, commandBytesMax)
+  return lines
 }

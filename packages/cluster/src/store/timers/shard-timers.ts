@@ -1,7 +1,7 @@
 // Lists and cancels the timers and tasks of one shard, on its leader.
-import { decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Replica } from '@quorate/core'
-import { EXPIRED, timerRows, withKeptWork } from '@quorate/runtime/internal'
+import { EXPIRED, messageOf, timerRows, withKeptWork } from '@quorate/runtime/internal'
 import type { CancelRequest, ProgramReplica } from '@quorate/runtime/internal'
 import {
   cursorAfter,
@@ -46,9 +46,9 @@ export async function cancelShardTimer(
 ): Promise<Uint8Array> {
   const { id, key } = parseTimerMessage<TimerRef>(request)
   const cancel: CancelRequest = { type: 'cancel', id, key }
-  const response = await program.submit(encodeUtf8(JSON.stringify(cancel)), options)
-  if (decodeUtf8(response) === EXPIRED) throw timersNotSupported()
-  return response
+  const responses = await program.submit([JSON.stringify(cancel)], options)
+  if (responses[0] === EXPIRED) throw timersNotSupported()
+  return messageOf(responses)
 }
 
 /** The first rows that fit a page. */

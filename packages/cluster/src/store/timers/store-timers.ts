@@ -1,11 +1,11 @@
 // Lists, cancels and retries the timers of a whole store, from any host. It validates requests, and leaves permissions to its callers.
 import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
-import { EXPIRED, RESOLVED, requestBatcher } from '@quorate/runtime/internal'
+import { EXPIRED, RESOLVED, linesOf, requestBatcher } from '@quorate/runtime/internal'
 import type { ResolveRequest } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { checkSize } from '../remote/protocol.ts'
-import { TAGS, tagged } from '../tags.ts'
+import { TAGS, tagged, taggedText } from '../tags.ts'
 import {
   checkFilter,
   checkRef,
@@ -82,7 +82,8 @@ export class StoreTimers implements TimerAdmin {
     const options = left()
     const sent = [...new Set(chosen.map(({ shard }) => shard))].flatMap((shard) => {
       const submit = requestBatcher(
-        (requests) => send(shard, tagged(TAGS.commands, requests), left()),
+        (requests) =>
+          send(shard, taggedText([TAGS.commands], requests.join('\n')), left()).then(linesOf),
         cluster.host.limits.commandBytesMax,
       )
       return chosen

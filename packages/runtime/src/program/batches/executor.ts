@@ -37,14 +37,17 @@ const BATCH_MS_MAX = 20
 const PROPOSAL_MS_MIN = 1_000
 /** After this long, the watchdog may have announced a batch, and other hosts wait for it. */
 const SLOW_MS = 200
+/** A longer queue keeps only text, because parsed JSON can be thirty times as large. */
+const PARSED_BYTES_MAX = 262_144
 
 /** The response to a request, or why it has not run. */
 export type Result = string | Error
 
 /** Requests that arrived together. Without any, the job only runs due timers. */
 interface Job {
-  /** Parsed for each run, because a command may change its arguments. */
   readonly requests: readonly string[]
+  /** The requests that are parsed already. Each serves only one run, because a command may change its arguments. */
+  readonly parsed: (object | undefined)[]
   readonly user: string | undefined
   readonly bytes: number
   readonly untilMs: number
@@ -89,10 +92,16 @@ export class Executor {
   }
 
   /** Resolves with a result for each request. No request starts after `timeoutMs`. */
-  run(requests: readonly string[], bytes: number, timeoutMs: number): Promise<readonly Result[]> {
+  run(
+    requests: readonly string[],
+    bytes: number,
+    timeoutMs: number,
+    parsed: (object | undefined)[] = [],
+  ): Promise<readonly Result[]> {
     const { clock, limits } = this.#context.host
     const [first = ''] = requests
-    const user = first.includes('"user"') ? (JSON.parse(first) as Request).user : undefined
+    if (first.includes('"user"')) parsed[0] ??= JSON.parse(first) as Request
+    const user = (parsed[0] as Request | undefined)?.user
     const load = Math.max(
       this.#requests / limits.pendingCallsMax,
       this.#bytes / limits.uncommittedBytesMax,
@@ -106,6 +115,7 @@ export class Executor {
     return new Promise((resolve) => {
       this.#jobs.push({
         requests,
+        parsed: this.#bytes <= PARSED_BYTES_MAX ? parsed : [],
         user,
         bytes,
         untilMs: clock.now() + timeoutMs,
@@ -267,8 +277,8 @@ export class Executor {
     for (const job of this.#jobs) {
       const results: Result[] = []
       pending.set(job, results)
-      for (const request of job.requests.slice(job.results.length)) {
-        results.push(this.#resultOf(round, request))
+      for (let at = job.results.length; at < job.requests.length; at++) {
+        results.push(this.#resultOf(round, job, at))
         if (round.running?.[0].type === 'migrate' && isFull(0.5)) {
           // Commands must not queue behind background work. The sweep submits the rest again.
           while (job.results.length + results.length < job.requests.length)
@@ -280,10 +290,11 @@ export class Executor {
     }
   }
 
-  #resultOf(round: Round, text: string): Result {
+  #resultOf(round: Round, { requests, parsed }: Job, at: number): Result {
     try {
       round.running = undefined
-      const request = JSON.parse(text) as BatchRequest
+      const request = (parsed[at] ?? JSON.parse(requests[at] as string)) as BatchRequest
+      parsed[at] = undefined
       if (request.type === 'migrate') return this.#perform(round, request) ?? NOT_MIGRATED
       if (request.type === 'call')
         return (

@@ -8,13 +8,13 @@ import { retry } from '../../time/retry.ts'
 
 /** Proposes once, and resolves with whether the entry took effect. */
 export async function propose(
-  { replica, wrap, isLeader }: ProgramContext,
+  { replica, entryPrefix, isLeader }: ProgramContext,
   header: Header,
   text: string | undefined,
   options: CallOptions,
 ): Promise<boolean> {
-  const entry = encodeEntry(header, text)
-  const result = await replica.propose(wrap?.(entry) ?? entry, { ...options, forward: !isLeader() })
+  const entry = encodeEntry(header, text, entryPrefix)
+  const result = await replica.propose(entry, { ...options, forward: !isLeader() })
   return result[0] === APPLIED[0]
 }
 

@@ -1,5 +1,5 @@
 // Sends the requests that a client makes at one moment as one message: a line of JSON for each, and a line for each response.
-import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { Result } from '../batches/executor.ts'
 import { EARLY, EXPIRED, RESPONSES_LENGTH_MAX, bytesOf } from './messages.ts'
@@ -9,11 +9,11 @@ const REQUESTS_MAX = 256
 export const AGAIN: Readonly<Record<'notRun' | 'unknown', string>> = { notRun: '-', unknown: '?' }
 
 /** Sends `count` requests once. If one may have run, it must fail with `OUTCOME_UNKNOWN`. */
+/** Sends the requests of one message, and resolves with a response or one of {@link AGAIN} for each. */
 export type SendRequests = (
-  requests: Uint8Array,
-  count: number,
+  requests: readonly string[],
   options: CallOptions,
-) => Promise<Uint8Array>
+) => Promise<readonly string[]>
 
 interface Message {
   readonly options: CallOptions
@@ -35,7 +35,7 @@ export function requestBatcher(
   const flush = async ({ requests, options }: Message): Promise<readonly string[]> => {
     if (open?.requests === requests) open = undefined
     try {
-      return linesOf(await send(bytesOf(requests.join('\n')), requests.length, options))
+      return await send(requests, options)
     } catch (error) {
       // Release 0.2.0 takes only single requests.
       if (requests.length === 1 || !isQuorateError(error, 'NOT_SUPPORTED')) throw error
@@ -61,7 +61,7 @@ export function requestBatcher(
     message.length += request.length + 1
     const response = (await message.responses)[at] ?? AGAIN.unknown
     if (response.length > 1) return response
-    const again = send(encodeUtf8(request), 1, options).then(decodeUtf8)
+    const again = send([request], options).then(([line = '']) => line)
     if (response === AGAIN.notRun) return again
     // The first attempt may have run. Passing on an error or a refusal would tell the client that the call has not run,
     // and the client could then repeat it in a new session.
@@ -76,16 +76,30 @@ export function linesOf(message: Uint8Array): readonly string[] {
   return message.length === 0 ? [] : decodeUtf8(message).split('\n')
 }
 
-/** The message for the results of requests. If all have the same error, throws it. */
-export function encodeResults(results: readonly Result[]): Uint8Array {
+export function messageOf(lines: readonly string[]): Uint8Array {
+  return bytesOf(lines.join('\n'))
+}
+
+/** The characters of a message. */
+export function lengthOf(lines: readonly string[]): number {
+  return lines.reduce((sum, line) => sum + line.length + 1, 0)
+}
+
+/** The bytes of a message, if they are more than `limit`. Only a message that is near the limit is encoded for that. */
+export function sizeOver(lines: readonly string[], limit: number): number | undefined {
+  const size = 3 * lengthOf(lines) > limit ? messageOf(lines).length : 0
+  return size > limit ? size : undefined
+}
+
+/** The lines for the results of requests. If all have the same error, throws it. */
+export function responsesOf(results: readonly Result[]): readonly string[] {
   const [first] = results
   if (typeof first === 'object' && results.every((result) => result === first)) throw first
   let length = 0
-  const lines = results.map((result, at) => {
+  return results.map((result, at) => {
     if (typeof result !== 'string')
       return isQuorateError(result, 'OUTCOME_UNKNOWN') ? AGAIN.unknown : AGAIN.notRun
     length += result.length
     return at === 0 || length <= RESPONSES_LENGTH_MAX ? result : AGAIN.unknown
   })
-  return encodeUtf8(lines.join('\n'))
 }

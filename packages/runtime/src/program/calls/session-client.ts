@@ -1,16 +1,16 @@
 // The caller's side of a program: numbers the calls of a session and retries them, so that each
 // takes effect only once, and in call order. `machine.ts` describes the whole path of a command.
-import { QuorateError, abortError, decodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+import { QuorateError, abortError, exactJson, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { answered, timeoutOf, within } from '../../time/waiting.ts'
 import { ApplicationError } from './application-error.ts'
 import { CallOrder, orderOf } from './call-order.ts'
 import type { OrderedCall } from './call-order.ts'
 import { repeatsRefusal } from './retried-refusals.ts'
-import { EARLY, EXPIRED, POSTPONED, bytesOf } from './messages.ts'
+import { EARLY, EXPIRED, POSTPONED } from './messages.ts'
 import type { Request, Response } from './messages.ts'
-import { retry } from '../../time/retry.ts'
-import type { Obstructed } from '../../time/retry.ts'
+import { retry, sharedPauses } from '../../time/retry.ts'
+import type { Obstructed, Pause } from '../../time/retry.ts'
 
 /** Most concurrent calls of one client. */
 const CALLS_MAX = 65_536
@@ -32,7 +32,7 @@ export interface SessionChannel {
   readonly checkIdempotency?: (() => void) | undefined
   /** Sends a request once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
   send(request: string, options: CallOptions): Promise<string>
-  query?: ((query: Uint8Array, options: CallOptions) => Promise<Uint8Array>) | undefined
+  query?: ((query: string, options: CallOptions) => Promise<string>) | undefined
 }
 
 /** A command across its attempts. */
@@ -52,6 +52,8 @@ export class SessionClient {
   readonly #pending = new Set<number>()
   readonly #order = new CallOrder()
   readonly #newCall: (query: string) => string
+  /** Calls that have failed together are resent together, in order and in one message. */
+  readonly #pause: Pause = sharedPauses()
   #seq = 0
   #session: string | undefined
   #opening: Promise<void> | undefined
@@ -96,7 +98,7 @@ export class SessionClient {
     this.#pending.add(place.seq)
     let response: string | undefined
     try {
-      response = await retry(clock, name, options, attempt, replica)
+      response = await retry(clock, name, options, attempt, replica, this.#pause)
     } catch (cause) {
       if (command.pinnedSession === undefined) throw cause
       // The last error describes only the last attempt. An earlier attempt may still take effect.
@@ -116,16 +118,11 @@ export class SessionClient {
     options: CallOptions = {},
     key?: string,
   ): Promise<unknown> {
-    const { query } = this.#channel
+    const { clock, query, replica } = this.#channel
     if (query === undefined) throw new TypeError('commandClient needs the option query for this')
-    const bytes = bytesOf(this.#newCall(`{${this.#invocationOf(name, args, key)}}`))
-    const response = await retry(
-      this.#channel.clock,
-      name,
-      options,
-      async (left) => unlessPostponed(decodeUtf8(await query(bytes, left))),
-      this.#channel.replica,
-    )
+    const text = this.#newCall(`{${this.#invocationOf(name, args, key)}}`)
+    const attempt = (left: CallOptions): Promise<string> => query(text, left).then(unlessPostponed)
+    const response = await retry(clock, name, options, attempt, replica, this.#pause)
     return parsedValueOf(response)
   }
 

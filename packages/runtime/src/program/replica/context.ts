@@ -19,8 +19,8 @@ export interface ProgramEnvironment {
   readonly tasks?: readonly string[] | undefined
   /** Sends a request once to `ProgramReplica.answer` on another host. */
   ask(to: NodeId, request: Uint8Array, options: CallOptions): Promise<Uint8Array>
-  /** Adds what the state machines around the program's expect of an entry. */
-  wrap?(entry: Uint8Array): Uint8Array
+  /** What the state machines around the program's expect at the start of an entry, in ASCII. */
+  readonly entryPrefix?: string
   /** The hosts that may become members of the group. */
   candidates?(): readonly NodeId[]
   /** The time for timers, in milliseconds since 1970; `undefined` while it is unknown. */

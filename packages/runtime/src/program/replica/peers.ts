@@ -1,7 +1,10 @@
 // The requests between the replicas of a program, and the survey of which version each member runs.
-import { ByteWriter, QuorateError, isQuorateError, membersOf } from '@quorate/core'
+import { ByteWriter, QuorateError, abortError, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
-import { timeoutOf } from '../../time/waiting.ts'
+import type { Host } from '../../api/host.ts'
+import { failureOf } from '../../rpc/frame.ts'
+import { answered, ignore, timeoutOf } from '../../time/waiting.ts'
+import type { WaitEnds } from '../../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
 import { parse } from '../calls/messages.ts'
 
@@ -50,9 +53,34 @@ export async function askPeer(
   try {
     return await ask(to, writer.finish(), options)
   } catch (cause) {
-    if (!isQuorateError(cause) || !REPLICA_FAILURES.has(cause.code)) throw cause
-    throw new QuorateError('UNAVAILABLE', `host ${to}: ${cause.message}`, { cause })
+    throw failureOn(to, cause)
   }
+}
+
+/** Like {@link askPeer} for work on this host's replica, which itself knows no signal and may exceed its timeout. */
+export function askHere<T>(
+  { id, clock }: Pick<Host, 'id' | 'clock'>,
+  options: CallOptions,
+  work: () => Promise<T>,
+): Promise<T> {
+  if (options.signal?.aborted === true)
+    return Promise.reject(abortError(options.signal, 'the call'))
+  const unknown = (why: string, cause?: unknown): QuorateError =>
+    new QuorateError('OUTCOME_UNKNOWN', `the request to host ${id} ${why}`, { cause })
+  const ends: WaitEnds = {
+    late: (timeoutMs) => unknown(`had no answer in ${timeoutMs} ms`),
+    aborted: (cause) => unknown('was aborted', cause),
+    settled: ignore,
+  }
+  return answered<T>(clock, options, ends, ({ resolve, reject }) => {
+    work().then(resolve, (cause: unknown) => reject(failureOn(id, cause)))
+  })
+}
+
+function failureOn(host: NodeId, error: unknown): QuorateError {
+  const cause = failureOf(error)
+  if (!REPLICA_FAILURES.has(cause.code)) return cause
+  return new QuorateError('UNAVAILABLE', `host ${host}: ${cause.message}`, { cause })
 }
 
 /**

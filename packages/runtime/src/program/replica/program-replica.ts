@@ -18,14 +18,21 @@ import { abandonedClaims } from '../limits/interruptions.ts'
 import type { ProgramMachine } from '../state/machine.ts'
 import { RESPONSES_LENGTH_MAX } from '../calls/messages.ts'
 import { Migrator } from '../store/migrations/migrator.ts'
-import { PEER_REQUESTS, approvedVersion, askPeer, noHostError, surveyMembers } from './peers.ts'
+import {
+  PEER_REQUESTS,
+  approvedVersion,
+  askHere,
+  askPeer,
+  noHostError,
+  surveyMembers,
+} from './peers.ts'
 import type { Report, Survey } from './peers.ts'
 import { catchUp, declare } from '../batches/proposer.ts'
 import { Queries } from './queries.ts'
 import type { WriteRequest } from '../store/records/record-admin.ts'
 import { FailureExpiry } from '../store/timers/failure-expiry.ts'
 import { RecordSweep } from '../store/records/record-sweep.ts'
-import { encodeResults, linesOf } from '../calls/request-batcher.ts'
+import { lengthOf, linesOf, messageOf, responsesOf, sizeOver } from '../calls/request-batcher.ts'
 import { slowFunctionsOf } from '../limits/slow-functions.ts'
 import { logFailure } from '../calls/stacks.ts'
 import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
@@ -37,6 +44,11 @@ const OVERDUE_MS = 1_000
 const BACKGROUND: CallOptions = { timeoutMs: 2_000 }
 /** Most queries of a page that are sent to a delegate. */
 const DELEGATED_MAX = 16
+
+export interface SubmitOptions extends CallOptions {
+  /** The requests as a gateway has parsed them. The executor takes the array over. */
+  readonly parsed?: object[] | undefined
+}
 
 export class ProgramReplica {
   readonly machine: ProgramMachine
@@ -150,7 +162,7 @@ export class ProgramReplica {
    *
    * @throws QuorateError `OUTCOME_UNKNOWN` if a request may have run; any other code if none has
    */
-  async submit(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+  async submit(requests: readonly string[], options: SubmitOptions): Promise<readonly string[]> {
     this.#checkSize(requests)
     return this.#submit(requests, options)
   }
@@ -158,7 +170,7 @@ export class ProgramReplica {
   /** Like {@link ProgramReplica.submit}, for an operator's write. A record can be larger than any command. */
   async writeRecords(request: WriteRequest, options: CallOptions): Promise<Uint8Array> {
     try {
-      return await this.#submit(encodeUtf8(JSON.stringify(request)), options)
+      return messageOf(await this.#submit([JSON.stringify(request)], options))
     } finally {
       // The sweep may have passed these keys already.
       if (request.documents.some(({ version = Infinity }) => version < this.machine.version)) {
@@ -168,27 +180,31 @@ export class ProgramReplica {
     }
   }
 
-  async #submit(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+  async #submit(requests: readonly string[], options: SubmitOptions): Promise<readonly string[]> {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
-      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+      return this.#replay(requests, options)
     if ((machine.version || 1) === machine.program.version) return this.#execute(requests, options)
-    return this.#askDelegate('execute', requests, options)
+    return linesOf(await this.#askDelegate('execute', messageOf(requests), options))
   }
 
   /** Like {@link ProgramReplica.submit} on any replica, and within `timeoutMs`. */
-  async submitToLeader(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+  async submitToLeader(
+    requests: readonly string[],
+    options: CallOptions,
+  ): Promise<readonly string[]> {
     const { host, machine, replica } = this.#context
     // On a closed or failed replica, the barrier throws the error that explains why.
     if (replica.status !== 'open') await replica.readBarrier('local')
     const leader = this.#leader
     if (leader === undefined) throw this.#notLeader()
+    if (leader === host.id) return askHere(host, options, () => this.submit(requests, options))
     // A leader of release 0.2.0 has no executor, but accepts forwarded proposals.
     if (machine.ledger === undefined && (await releaseOf(host, leader)) === 'old')
-      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+      return this.#replay(requests, options)
     try {
-      return await askPeer(this.#context, leader, 'submit', requests, options)
+      return linesOf(await askPeer(this.#context, leader, 'submit', messageOf(requests), options))
     } catch (error) {
       this.#wakeGroup()
       if (!lacksService(error)) throw error
@@ -196,18 +212,19 @@ export class ProgramReplica {
     // The leader only applies entries: it is a `commandMachine` of release 0.3.0, or one inside another state machine.
     this.#checkSize(requests)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
-      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+      return this.#replay(requests, options)
     return this.executeHere(requests, options)
   }
 
   /** Runs requests on this host, whether or not it leads, within `timeoutMs`. The group must be able to apply effects. */
-  executeHere(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    return askPeer(this.#context, this.#context.host.id, 'execute', requests, options)
+  executeHere(requests: readonly string[], options: CallOptions): Promise<readonly string[]> {
+    return askHere(this.#context.host, options, () => this.#execute(requests, options))
   }
 
   /** Runs a linearizable query, here or on a member that runs the version of the state. */
-  async query(query: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    return (await this.#queryHere(query, options)) ?? this.#askDelegate('query', query, options)
+  async query(query: string, options: CallOptions): Promise<string> {
+    const response = await this.#queryHere(query, options)
+    return response ?? decodeUtf8(await this.#askDelegate('query', encodeUtf8(query), options))
   }
 
   /** Runs the first of several queries, one per line, and responds with a line for each that has run. */
@@ -244,12 +261,12 @@ export class ProgramReplica {
       case PEER_REQUESTS.report:
         return encodeUtf8(JSON.stringify(this.report))
       case PEER_REQUESTS.submit:
-        return this.submit(body, options)
+        return messageOf(await this.submit(linesOf(body), options))
       case PEER_REQUESTS.execute:
-        return this.#execute(body, options)
+        return messageOf(await this.#execute(linesOf(body), options))
       case PEER_REQUESTS.query: {
-        const response = await this.#queryHere(body, options)
-        if (response !== undefined) return response
+        const response = await this.#queryHere(decodeUtf8(body), options)
+        if (response !== undefined) return encodeUtf8(response)
         throw new QuorateError('UNAVAILABLE', `the version of ${this.#context.name} has changed`)
       }
       case PEER_REQUESTS.keep:
@@ -266,23 +283,26 @@ export class ProgramReplica {
     this.#migrator.close()
   }
 
-  #checkSize({ length: size }: Uint8Array): void {
+  #checkSize(requests: readonly string[]): void {
     const { commandBytesMax: limit } = this.#context.host.limits
-    if (size <= limit) return
+    const size = sizeOver(requests, limit)
+    if (size === undefined) return
     const message = `the command has ${size} bytes, the limit is ${limit}`
     throw new QuorateError('LIMIT_EXCEEDED', message, { details: { limit, size } })
   }
 
-  async #execute(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const requests = linesOf(message)
-    return encodeResults(await this.#executor.run(requests, message.length, timeoutOf(options)))
+  async #execute(requests: readonly string[], options: SubmitOptions): Promise<readonly string[]> {
+    const [length, timeoutMs] = [lengthOf(requests), timeoutOf(options)]
+    return responsesOf(await this.#executor.run(requests, length, timeoutMs, options.parsed))
   }
 
-  async #queryHere(query: Uint8Array, options: CallOptions): Promise<Uint8Array | undefined> {
-    const text = decodeUtf8(query)
+  async #replay(requests: readonly string[], options: CallOptions): Promise<readonly string[]> {
+    return responsesOf(await proposeForReplay(this.#context, requests, options))
+  }
+
+  async #queryHere(query: string, options: CallOptions): Promise<string | undefined> {
     await this.#context.replica.readBarrier('quorum', options)
-    const response = await this.#queries.runOne(text, options)
-    return response === undefined ? undefined : encodeUtf8(response)
+    return this.#queries.runOne(query, options)
   }
 
   /**
@@ -372,7 +392,7 @@ export class ProgramReplica {
    */
   async #fireTimers(): Promise<void> {
     const { ledger } = this.machine
-    await this.submit(new Uint8Array(0), BACKGROUND)
+    await this.submit([], BACKGROUND)
     // The delegate may have been restarted with another version.
     if (ledger === this.machine.ledger) this.#delegate = undefined
   }

@@ -70,15 +70,15 @@ export async function proposeForReplay(
   requests: readonly string[],
   options: CallOptions,
 ): Promise<readonly Result[]> {
-  const { replica, machine, wrap, name } = context
+  const { replica, machine, entryPrefix = '', name } = context
   if (machine.program.hasContext) {
     const message = `${name} waits for host ${await blockingHost(context)}: start it with a release of Quorate after 0.2.0, or remove it`
     throw new QuorateError('UNAVAILABLE', message)
   }
   const results = requests.map(async (request) => {
-    const entry = encodeUtf8(request)
+    const entry = encodeUtf8(entryPrefix + request)
     const how = { ...options, forward: true }
-    const response = decodeUtf8(await replica.propose(wrap?.(entry) ?? entry, how))
+    const response = decodeUtf8(await replica.propose(entry, how))
     if (response !== NOT_REPLAYED) return response
     throw new QuorateError('PROPOSAL_DROPPED', `${name} has just been upgraded`)
   })

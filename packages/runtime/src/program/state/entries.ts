@@ -58,8 +58,8 @@ export const APPLIED: Uint8Array = Uint8Array.of(1)
 /** The result of an entry that was made for another revision, and was ignored. */
 export const STALE: Uint8Array = Uint8Array.of(0)
 
-export function encodeEntry(header: Header, text?: string): Uint8Array {
-  return bytesOf(JSON.stringify(header) + (text === undefined ? '' : `\n${text}`))
+export function encodeEntry(header: Header, text?: string, prefix: string = ''): Uint8Array {
+  return bytesOf(prefix + JSON.stringify(header) + (text === undefined ? '' : `\n${text}`))
 }
 
 export function decodeEntry(entry: Uint8Array): readonly [Header | Request, text: string] {

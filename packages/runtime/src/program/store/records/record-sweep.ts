@@ -3,7 +3,6 @@
 //
 // No position is stored, since each record says whether it is outdated. A new leader, version or snapshot starts another
 // pass. A pass tries a failed record once, which is how a corrected release repairs it.
-import { encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { Exclusive } from '../../../time/exclusive.ts'
 import type { BackgroundWork } from '../../replica/background.ts'
@@ -12,7 +11,7 @@ import { pageLength } from '../../state/entries.ts'
 import { MIGRATED } from '../../calls/messages.ts'
 import type { MigrateRequest } from '../../calls/messages.ts'
 import { catchUp } from '../../batches/proposer.ts'
-import { linesOf } from '../../calls/request-batcher.ts'
+import type { SendRequests } from '../../calls/request-batcher.ts'
 import { fieldsToAdd } from './default-fields.ts'
 import type { RecordIndex } from './record-index.ts'
 import { needsMigration } from './record.ts'
@@ -38,8 +37,6 @@ interface HostSteps {
 
 const stepsOfHosts = new WeakMap<object, HostSteps>()
 
-type Submit = (requests: Uint8Array, options: CallOptions) => Promise<Uint8Array>
-
 interface Pass {
   /** Weak, so that a replaced state can be collected. */
   readonly records: WeakRef<RecordIndex>
@@ -52,11 +49,11 @@ interface Pass {
 
 export class RecordSweep implements BackgroundWork {
   readonly #context: ProgramContext
-  readonly #submit: Submit
+  readonly #submit: SendRequests
   readonly #steps: HostSteps
   #pass: Pass | undefined
 
-  constructor(context: ProgramContext, submit: Submit) {
+  constructor(context: ProgramContext, submit: SendRequests) {
     this.#context = context
     this.#submit = submit
     this.#steps = stepsOfHosts.get(context.host) ?? { queue: new Exclusive(), notBeforeMs: 0 }
@@ -94,7 +91,7 @@ export class RecordSweep implements BackgroundWork {
     const beganMs = clock.now()
     if (beganMs < this.#steps.notBeforeMs) return this.#steps.notBeforeMs - beganMs
     const { requests } = pass
-    const responses = linesOf(await this.#submit(encodeUtf8(requests.join('\n')), WITHIN))
+    const responses = await this.#submit(requests, WITHIN)
     const pauseMs = Math.min(PAUSE.msMax, PAUSE.factor * (clock.now() - beganMs))
     this.#steps.notBeforeMs = clock.now() + pauseMs
     pass.requests = requests.filter((_, at) => responses[at] !== MIGRATED)

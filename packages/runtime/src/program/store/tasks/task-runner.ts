@@ -31,7 +31,11 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
   readonly random: Random
   readonly use: UseStore
   /** Sends a message of `requestBatcher` to the leader of a shard. */
-  submit(shard: ShardId, requests: Uint8Array, options: CallOptions): Promise<Uint8Array>
+  submit(
+    shard: ShardId,
+    requests: readonly string[],
+    options: CallOptions,
+  ): Promise<readonly string[]>
   /** An attempt is about to start. */
   onStart(outcomeCommands: readonly (string | undefined)[]): void
   /** An attempt has returned, thrown or timed out. */
@@ -108,7 +112,7 @@ export class TaskRunner {
       local,
     )
     const send = requestBatcher(
-      (requests, _, options) => submit(local.shard, requests, options),
+      (requests, options) => submit(local.shard, requests, options),
       host.limits.commandBytesMax,
     )
     const source: Source = { tasks, send, attempts: new Map(), starting: 0 }

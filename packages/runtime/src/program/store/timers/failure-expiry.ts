@@ -3,6 +3,7 @@ import type { CallOptions } from '@quorate/core'
 import { RESOLVED } from '../../calls/messages.ts'
 import type { ResolveRequest } from '../../calls/messages.ts'
 import { requestBatcher } from '../../calls/request-batcher.ts'
+import type { SendRequests } from '../../calls/request-batcher.ts'
 import type { BackgroundWork } from '../../replica/background.ts'
 import type { ProgramContext } from '../../replica/context.ts'
 import { shareOf } from './failure-index.ts'
@@ -13,8 +14,6 @@ const FAILURES_MAX = 10_000
 const REQUESTS_MAX = 256
 const PAUSE_MS = 1_000
 const WITHIN: CallOptions = { timeoutMs: 2_000 }
-
-type Submit = (requests: Uint8Array, options: CallOptions) => Promise<Uint8Array>
 
 /**
  * The failures to drop. Failures that can be retried are kept first, and the functions share the space equally, so that one
@@ -52,12 +51,12 @@ export function surplusOf(
 
 export class FailureExpiry implements BackgroundWork {
   readonly #context: ProgramContext
-  readonly #submit: Submit
+  readonly #submit: SendRequests
   /** The failures that were last found within their limits, and when the first of them expires. */
   #checked: { readonly stamp: object; readonly untilMs: number } | undefined
   #comparedAtMs = -Infinity
 
-  constructor(context: ProgramContext, submit: Submit) {
+  constructor(context: ProgramContext, submit: SendRequests) {
     this.#context = context
     this.#submit = submit
   }
@@ -102,7 +101,7 @@ export class FailureExpiry implements BackgroundWork {
   /** Resolves with the number of dismissed failures that could have been retried. */
   async #dismiss(failures: readonly IndexedFailure[]): Promise<number> {
     const { commandBytesMax } = this.#context.host.limits
-    const send = requestBatcher((requests) => this.#submit(requests, WITHIN), commandBytesMax)
+    const send = requestBatcher(this.#submit, commandBytesMax)
     const losses = failures.map(async ({ id, key, failed: { at, work } }) => {
       const request: ResolveRequest = { type: 'resolve', action: 'dismiss', id, key, at }
       return (await send(JSON.stringify(request), WITHIN)) === RESOLVED && work !== undefined
