@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'program-bounds-command-size',
     file: `${source}/replica/program-replica.ts`,
-    find: 'if (size <= limit) return',
+    find: 'if (size === undefined) return',
     replace: 'if (true) return',
     breaks: 'An oversized command is refused.',
     killedBy: [{ file: bounds, name: 'oversized' }],

@@ -148,8 +148,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'records-old-leader',
     file: 'packages/cluster/src/store/form-protocol.ts',
-    find: 'tagged(TAGS.records, request)',
-    replace: 'request',
+    find: 'wrapper: [TAGS.records]',
+    replace: 'wrapper: []',
     breaks: 'A leader of 0.3.0 runs no command on records.',
     killedBy: [{ file: upgrade, name: 'perKey' }],
   },
