@@ -148,6 +148,11 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
     )
   }
 
+  /** Like {@link local}, unless the host has stopped taking requests. Its replicas close a little later. */
+  serving(set: number, shard: ShardId): Open | undefined {
+    return this.#context.channel.isClosed ? undefined : this.local(set, shard)
+  }
+
   /** Says so if this host has yet to load or replay a shard that a call waits for. */
   replayNotice(set: number, shard: ShardId): string | undefined {
     const replica = this.local(set, shard)?.replica as

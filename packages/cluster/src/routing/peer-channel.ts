@@ -76,6 +76,10 @@ export class PeerChannel implements LeaderRouter {
     })
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
   /** Sends a request once. Resolves with the reply, also if that is an error. */
   async ask(
     to: NodeId,

@@ -5,6 +5,7 @@ import { TaskRunner, linesOf } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
+import type { RegisteredKind } from '../compose/kind-handle.ts'
 import { CallerSupport } from './caller-support.ts'
 import { DefinitionCheck } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
@@ -163,7 +164,7 @@ export class CustomStore extends ShardCalls {
     this.#leaders = new ShardLeaders({
       host: cluster.host,
       spec,
-      handle: () => this.handle,
+      handle: () => this.handle as RegisteredKind<StoreShard>,
       set: (within) => this.#set(within),
     })
     this.#hashing = protocolOf(spec).storedHashing(this.gateway.hashing)
@@ -223,10 +224,7 @@ export class CustomStore extends ShardCalls {
 
   #replayNotice(shard: ShardId): string | undefined {
     const [set] = this.handle.sets()
-    const handle = this.handle as KindHandle<StoreShard> & {
-      replayNotice?(set: number, shard: ShardId): string | undefined
-    }
-    return set && handle.replayNotice?.(set.id, shard)
+    return set && (this.handle as RegisteredKind<StoreShard>).replayNotice(set.id, shard)
   }
 
   /** A sole voter needs no majority. Until the shard map is loaded, the host's other groups show whether it is one. */

@@ -1,11 +1,12 @@
-// Takes the requests of a host to the leaders of a store's shards. Commands and queries stay text, and reach a leader on this
-// host by a function call. They are encoded only for another host.
+// Takes the requests of a host to the leaders of a store's shards. The commands and queries of a session stay text, and
+// reach a leader on this host by a function call.
 import { decodeUtf8 } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { askHere, linesOf } from '@quorate/runtime/internal'
 import type { SubmitOptions } from '@quorate/runtime/internal'
-import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
+import type { ShardCallOptions, ShardSet } from '../api/sets.ts'
+import type { RegisteredKind } from '../compose/kind-handle.ts'
 import { protocolOf } from './form-protocol.ts'
 import type { StoreSpec } from './spec.ts'
 import type { StoreShard } from './store-shard.ts'
@@ -14,7 +15,7 @@ import { TAGS, tagged, taggedText } from './tags.ts'
 interface LeadersContext {
   readonly host: Host
   readonly spec: StoreSpec
-  handle(): KindHandle<StoreShard>
+  handle(): RegisteredKind<StoreShard>
   /** The store's set, which the first call creates. */
   set(options: CallOptions): Promise<ShardSet>
 }
@@ -35,22 +36,23 @@ export class ShardLeaders {
     options: SubmitOptions,
   ): Promise<readonly string[]> {
     const { host, spec, handle, set } = this.#context
+    const { timeoutMs, signal, parsed } = options
     const { id } = await set(options)
-    const local = handle().local(id, shard)
+    const local = handle().serving(id, shard)
     if (local?.program.isLeader)
-      return askHere(host, options, () => local.submit(requests, options))
+      return askHere(host, options, () => local.submit(requests, { timeoutMs, parsed }))
     // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
     const tag = requests.length > 1 || spec.program.hasContext ? TAGS.commands : TAGS.command
     const message = taggedText([...this.#wrapper, tag], requests.join('\n'))
-    const { timeoutMs, signal } = options
     return linesOf(await handle().call(id, shard, message, { timeoutMs, signal, once: true }))
   }
 
   async query(shard: ShardId, query: string, options: CallOptions): Promise<string> {
     const { host, handle, set } = this.#context
     const { id } = await set(options)
-    const local = handle().local(id, shard)
-    if (local?.program.isLeader) return askHere(host, options, () => local.query(query, options))
+    const local = handle().serving(id, shard)
+    if (local?.program.isLeader)
+      return askHere(host, options, (within) => local.query(query, within))
     const message = taggedText([...this.#wrapper, TAGS.query], query)
     return decodeUtf8(await handle().call(id, shard, message, options))
   }

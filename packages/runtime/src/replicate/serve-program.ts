@@ -4,7 +4,7 @@ import type { Replica } from '@quorate/core'
 import type { Host } from '../api/host.ts'
 import { NOT_REPLAYED } from '../program/state/machine.ts'
 import type { ProgramMachine } from '../program/state/machine.ts'
-import { linesOf, messageOf } from '../program/calls/request-batcher.ts'
+import { linesOf } from '../program/calls/request-batcher.ts'
 import { ProgramReplica } from '../program/replica/program-replica.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 
@@ -43,7 +43,10 @@ export function serveProgram(
     // therefore runs the request afterwards, like a call of `replicate`. Its session makes it run only once.
     complete: (command, result, options) =>
       result.length === NOT_REPLAYED.length && decodeUtf8(result) === NOT_REPLAYED
-        ? program.executeHere(linesOf(command), options).then(messageOf)
+        ? // The application may transfer the buffer, so it must not be pooled.
+          program
+            .executeHere(linesOf(command), options)
+            .then((lines) => encodeUtf8(lines.join('\n')))
         : result,
     stop() {
       program.close()

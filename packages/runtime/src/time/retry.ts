@@ -67,12 +67,13 @@ export type Pause = typeof sleep
 
 /** Returns a `sleep` that joins a running pause of the same length and signal, so that its callers continue in one turn. */
 export function sharedPauses(): Pause {
-  const latest = new Map<number, readonly [AbortSignal | undefined, Promise<void>]>()
+  const none = {}
+  const bySignal = new WeakMap<object, Map<number, Promise<void>>>()
   return (clock, delayMs, signal) => {
-    const running = latest.get(delayMs)
-    if (running !== undefined && running[0] === signal) return running[1]
-    const pause = sleep(clock, delayMs, signal).then(() => void latest.delete(delayMs))
-    latest.set(delayMs, [signal, pause])
+    const running = bySignal.get(signal ?? none) ?? new Map<number, Promise<void>>()
+    const pause =
+      running.get(delayMs) ?? sleep(clock, delayMs, signal).then(() => void running.delete(delayMs))
+    bySignal.set(signal ?? none, running.set(delayMs, pause))
     return pause
   }
 }

@@ -143,6 +143,7 @@ export class StoreGateway {
   ): Promise<string> {
     const [checked, target] = this.#checkedQuery(user, shard, query)
     await permit?.(target)
+    refuseInternal(this.spec.program, target.name ?? '')
     const response = await this.#explainingReplay(shard, options, (timeoutMs) =>
       this.#readersOf(shard).queue.run(user ?? '', checked, timeoutMs),
     )
@@ -157,7 +158,6 @@ export class StoreGateway {
     options: CallOptions,
   ): Promise<Uint8Array> {
     this.#check(shard, [])
-    checkSize(range.length, this.#channel.commandBytesMax)
     const page = await this.clientOf(user).keys({ ...checkedKeyRange(range), ...options })
     return encodeUtf8(JSON.stringify(page))
   }
@@ -169,13 +169,14 @@ export class StoreGateway {
   }
 
   subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
-    const [checked] = this.#checkedQuery(user, shard, query)
+    const [checked, { name = '' }] = this.#checkedQuery(user, shard, query)
+    refuseInternal(this.spec.program, name)
     return this.#readersOf(shard).subscriptions.subscribe(checked, user, subscriber)
   }
 
   /** Subscribes for a caller in this process. Its responses can have a stack, so it shares no run with remote callers. */
   subscribeEmbedded(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
-    const checked = `${this.#checkedQuery(undefined, shard, query, true)[0].slice(0, -1)},"isFromHost":true}`
+    const checked = `${this.#checkedQuery(undefined, shard, query)[0].slice(0, -1)},"isFromHost":true}`
     return this.#readersOf(shard).subscriptions.subscribe(checked, undefined, subscriber)
   }
 
@@ -247,10 +248,9 @@ export class StoreGateway {
   }
 
   /** Numbers such as 1e20 grow when they are encoded again. */
-  #checkedQuery(user: User, shard: ShardId, query: string, isFromHost = false): [string, Target] {
+  #checkedQuery(user: User, shard: ShardId, query: string): [string, Target] {
     this.#check(shard, [query])
     const [checked, target] = checkedQuery(query, user)
-    if (!isFromHost) refuseInternal(this.spec.program, target.name ?? '')
     this.#check(shard, [checked])
     return [checked, target]
   }

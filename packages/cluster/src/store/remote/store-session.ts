@@ -224,6 +224,7 @@ export class StoreSession implements Session<StoreCall> {
 
   async #call(gateway: StoreGateway, request: StoreRequest): Promise<Uint8Array> {
     const { kind, shard, payload, timeoutMs } = request
+    checkSize(payload.length, this.#server.host.limits.commandBytesMax)
     if (kind === 'keys') {
       await this.#authorize('query', { name: 'keys()' })
       return gateway.keys(this.user, shard, payload, { timeoutMs })

@@ -140,7 +140,8 @@ function isObject(value: unknown): value is Fields {
  */
 function normalize(value: Record<string, unknown>, levels: number): boolean {
   if (levels === 0) return false
-  for (const key of Object.keys(value)) {
+  const keys = Array.isArray(value) ? value.keys() : Object.keys(value)
+  for (const key of keys) {
     const item = value[key]
     if (typeof item === 'number') value[key] = Number.isFinite(item) ? item + 0 : null
     else if (isObject(item) && !normalize(item, levels - 1)) return false

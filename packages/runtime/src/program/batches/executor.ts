@@ -112,10 +112,11 @@ export class Executor {
       throw new QuorateError('LIMIT_EXCEEDED', 'too many commands are pending', { retryable: true })
     this.#requests += requests.length
     this.#bytes += bytes
+    if (this.#bytes > PARSED_BYTES_MAX) parsed.length = 0
     return new Promise((resolve) => {
       this.#jobs.push({
         requests,
-        parsed: this.#bytes <= PARSED_BYTES_MAX ? parsed : [],
+        parsed,
         user,
         bytes,
         untilMs: clock.now() + timeoutMs,

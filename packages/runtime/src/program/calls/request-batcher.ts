@@ -8,8 +8,7 @@ const REQUESTS_MAX = 256
 /** The line for a request without a response, which has not run or may have run. The client sends it again, alone. */
 export const AGAIN: Readonly<Record<'notRun' | 'unknown', string>> = { notRun: '-', unknown: '?' }
 
-/** Sends `count` requests once. If one may have run, it must fail with `OUTCOME_UNKNOWN`. */
-/** Sends the requests of one message, and resolves with a response or one of {@link AGAIN} for each. */
+/** Sends requests once, and resolves with a line for each. If one may have run, it must fail with `OUTCOME_UNKNOWN`. */
 export type SendRequests = (
   requests: readonly string[],
   options: CallOptions,

@@ -52,7 +52,7 @@ export class SessionClient {
   readonly #pending = new Set<number>()
   readonly #order = new CallOrder()
   readonly #newCall: (query: string) => string
-  /** Calls that have failed together are resent together, in order and in one message. */
+  /** Lets calls that have failed together share a message again. */
   readonly #pause: Pause = sharedPauses()
   #seq = 0
   #session: string | undefined

@@ -57,11 +57,11 @@ export async function askPeer(
   }
 }
 
-/** Like {@link askPeer} for work on this host's replica, which itself knows no signal and may exceed its timeout. */
+/** Like {@link askPeer} for work on this host's replica, which gets no signal and may exceed its timeout. */
 export function askHere<T>(
   { id, clock }: Pick<Host, 'id' | 'clock'>,
   options: CallOptions,
-  work: () => Promise<T>,
+  work: (options: CallOptions) => Promise<T>,
 ): Promise<T> {
   if (options.signal?.aborted === true)
     return Promise.reject(abortError(options.signal, 'the call'))
@@ -73,7 +73,9 @@ export function askHere<T>(
     settled: ignore,
   }
   return answered<T>(clock, options, ends, ({ resolve, reject }) => {
-    work().then(resolve, (cause: unknown) => reject(failureOn(id, cause)))
+    work({ timeoutMs: options.timeoutMs }).then(resolve, (cause: unknown) =>
+      reject(failureOn(id, cause)),
+    )
   })
 }
 

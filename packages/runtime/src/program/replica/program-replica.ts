@@ -183,6 +183,8 @@ export class ProgramReplica {
   async #submit(requests: readonly string[], options: SubmitOptions): Promise<readonly string[]> {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
+    // Only the executor's queue limits the memory of parsed requests.
+    if (machine.ledger?.version !== machine.program.version) options.parsed?.splice(0)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return this.#replay(requests, options)
     if ((machine.version || 1) === machine.program.version) return this.#execute(requests, options)
@@ -199,7 +201,7 @@ export class ProgramReplica {
     if (replica.status !== 'open') await replica.readBarrier('local')
     const leader = this.#leader
     if (leader === undefined) throw this.#notLeader()
-    if (leader === host.id) return askHere(host, options, () => this.submit(requests, options))
+    if (leader === host.id) return askHere(host, options, (within) => this.submit(requests, within))
     // A leader of release 0.2.0 has no executor, but accepts forwarded proposals.
     if (machine.ledger === undefined && (await releaseOf(host, leader)) === 'old')
       return this.#replay(requests, options)
@@ -218,7 +220,7 @@ export class ProgramReplica {
 
   /** Runs requests on this host, whether or not it leads, within `timeoutMs`. The group must be able to apply effects. */
   executeHere(requests: readonly string[], options: CallOptions): Promise<readonly string[]> {
-    return askHere(this.#context.host, options, () => this.#execute(requests, options))
+    return askHere(this.#context.host, options, (within) => this.#execute(requests, within))
   }
 
   /** Runs a linearizable query, here or on a member that runs the version of the state. */
