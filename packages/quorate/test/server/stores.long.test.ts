@@ -176,7 +176,7 @@ it.each(['revoke', 'remove'] as const)(
 )
 
 it("HTTP calls share a session, and a function's own error has status 422", async () => {
-  const send = vi.spyOn(store.use(seats) as unknown as { send(): unknown }, 'send')
+  const send = vi.spyOn(gatewayOf(store.use(seats)), 'commands')
   expect(await http('/seats/hold?key=1A', '["1A"]')).toEqual([200, { value: 'nobody' }])
   send.mockClear()
   expect(await http('/seats/hold?key=1A', '["1A"]')).toEqual([
