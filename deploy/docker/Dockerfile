@@ -1,10 +1,10 @@
 # From the root of the repository: npm run pack && docker build -f deploy/docker/Dockerfile -t quorate .
-FROM node:22-trixie-slim AS install
+FROM node:24-trixie-slim AS install
 WORKDIR /app
 COPY packed/quorate.tgz .
 RUN npm install --omit=dev --ignore-scripts ./quorate.tgz && rm quorate.tgz && mkdir /data
 
-FROM gcr.io/distroless/nodejs22-debian13:nonroot
+FROM gcr.io/distroless/nodejs24-debian13:nonroot
 COPY --from=install /app /app
 COPY --from=install --chown=nonroot:nonroot /data /data
 ENV NODE_ENV=production QUORATE_DATA=/data QUORATE_BIND=0.0.0.0
