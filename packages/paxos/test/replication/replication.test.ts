@@ -350,6 +350,18 @@ describe('a follower', () => {
     expect(r.sent()).toMatchObject(acks)
   })
 
+  test('stores the decided index as a hint, unless it accepts a new ballot too', () => {
+    const r = follower({}, 2)
+    r.now += 1_000
+    const hint = r.from('b', accept(b1, [2, b1], entriesOf(3, b1), { decided: 1 })).persist
+    expect([decode(hardStateCodec, hint!.hardState!).decided, hint!.isHint]).toEqual([1, true])
+    r.now += 1_000
+    r.from('c', prepare(c2))
+    const vote = r.from('c', accept(c2, [3, b1], entriesOf(4, c2), { decided: 3 })).persist
+    expect(decode(hardStateCodec, vote!.hardState!)).toMatchObject({ accepted: c2, decided: 3 })
+    expect(vote!.isHint).toBeUndefined()
+  })
+
   test.each<(decided: number) => PaxosMessage>([
     (decided) => accept(b1, [0, 0], [], { decided }),
     (decided) => beat({ decided }),

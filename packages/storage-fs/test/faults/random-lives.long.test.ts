@@ -176,7 +176,8 @@ class Life {
     const truncates = part.snapshot === undefined && open > 0 && random.below(6) === 0
     const truncateFrom = truncates ? lastOf(state) - random.below(open) : undefined
     const hardState = random.below(3) === 0 ? Uint8Array.of(random.below(256)) : undefined
-    const rest = { seq: ++group.seq, truncateFrom, hardState, append: [], ...part }
+    const isHint = hardState !== undefined && hardState[0]! % 2 === 1
+    const rest = { seq: ++group.seq, truncateFrom, hardState, isHint, append: [], ...part }
     const last = lastOf(after(state, rest))
     const append = Array.from({ length: random.below(4) }, (_, at) => ({
       index: last + 1 + at,

@@ -132,6 +132,7 @@ export class Workload {
     }
     const hardState =
       random.below(4) === 0 ? Uint8Array.of(group.epoch, random.below(256)) : undefined
-    return { seq: group.seq, truncateFrom, snapshot, compactTo, append, hardState }
+    const isHint = hardState !== undefined && hardState[1]! % 2 === 1
+    return { seq: group.seq, truncateFrom, snapshot, compactTo, append, hardState, isHint }
   }
 }

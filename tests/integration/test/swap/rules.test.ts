@@ -56,6 +56,18 @@ describe.each<[string, string, ConsensusFactory, ConsensusFactory]>([
     expect(algorithmsOf(cores)).toEqual([from])
   })
 
+  test('a seal is not stored as a hint, although the commit index is due with it', () => {
+    const cores = started(both)
+    run(cores, 1_500)
+    const hints: unknown[] = []
+    cores.watch = (event) => {
+      if (event.type === 'persisted') hints.push(event.batch.isHint)
+    }
+    requestSwap(cores, to)
+    storeSeal(cores, 'b', 'c')
+    expect(hints).toEqual([false, false, false])
+  })
+
   test('restarted replicas commit a stored seal, and no entry after it', () => {
     const cores = started(both)
     requestSwap(cores, to)

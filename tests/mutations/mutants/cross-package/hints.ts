@@ -1,0 +1,102 @@
+// Bugs in hard states that are hints: a vote that is taken for one, a second sync, or a missing copy.
+import type { Mutant } from '../../src/mutant.ts'
+
+const JOURNAL = 'packages/storage-fs/src/log/journal.ts'
+const HINTS = 'packages/storage-fs/test/log/hints.test.ts'
+const LIGHT = 'tests/integration/test/composition/light-writes.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'hints-wait-for-copy',
+    file: 'packages/storage-fs/src/log/fs-log.ts',
+    find: ' && batch.isHint !== true',
+    replace: '',
+    breaks: 'A hint is acknowledged after one sync.',
+    killedBy: [
+      { file: HINTS, name: 'after one sync' },
+      { file: HINTS, name: 'looks unfinished' },
+      { file: HINTS, name: 'prevents the start' },
+      { file: LIGHT, name: 'one sync' },
+    ],
+  },
+  {
+    id: 'hints-vote-beside-hint',
+    file: JOURNAL,
+    find: 'writes.some(({ hardState }) => hardState)\n    if (!waits)',
+    replace: 'writes[0]?.hardState === true\n    if (!waits)',
+    breaks: 'A vote waits for its copy, also in one sync with a hint.',
+    killedBy: [{ file: HINTS, name: 'skip its copy' }],
+  },
+  {
+    id: 'hints-copy-only-when-idle',
+    file: JOURNAL,
+    find: '    this.#meta.note(group, position, bytes)\n    this.#copySoon()\n',
+    replace: '    this.#meta.note(group, position, bytes)\n',
+    breaks: 'A busy log copies its hints.',
+    killedBy: [{ file: HINTS, name: 'never idle' }],
+  },
+  {
+    id: 'hints-copy-not-noted',
+    file: JOURNAL,
+    find: '    this.#meta.note(group, position, bytes)\n',
+    replace: '    if (this.#meta.starts < 0) this.#meta.note(group, position, bytes)\n',
+    breaks: 'A damaged hint is replaced by its copy.',
+    killedBy: [{ file: HINTS, name: 'replaced by its copy' }],
+  },
+  {
+    id: 'hints-copy-repeated',
+    file: JOURNAL,
+    find: '  #writeMeta(): void {\n    this.#cancelCopy()\n',
+    replace: '  #writeMeta(): void {\n',
+    breaks: 'A vote costs no third sync.',
+    killedBy: [{ file: HINTS, name: 'not repeated' }],
+  },
+  {
+    id: 'hints-two-slots-at-once',
+    file: JOURNAL,
+    find: 'if (this.#meta.busy || this.#paused) this.#copySoon()',
+    replace: 'if (this.#paused) this.#copySoon()',
+    breaks: 'The two slots are never written at the same time.',
+    killedBy: [{ file: HINTS, name: 'being written' }],
+  },
+  {
+    id: 'hints-timer-after-close',
+    file: JOURNAL,
+    find: '    this.#cancelCopy()\n    try {',
+    replace: '    try {',
+    breaks: 'A closed storage has no timer.',
+    killedBy: [{ file: HINTS, name: 'made by a close' }],
+  },
+  {
+    id: 'hints-copy-after-failure',
+    file: JOURNAL,
+    find: '    this.#cancelCopy()\n    this.#endSpaceWaits()',
+    replace: '    this.#endSpaceWaits()',
+    breaks: 'A failed storage writes nothing.',
+    killedBy: [{ file: HINTS, name: 'failed sync' }],
+  },
+  {
+    id: 'hints-raft-vote',
+    file: 'packages/raft/src/core.ts',
+    find: 'if (mustSaveHardState(r)) return',
+    replace: 'if (mustSaveHardState(r) && !isHintDue(r)) return',
+    breaks: 'A new term is no hint, even if the commit index is due.',
+    killedBy: [{ file: 'packages/raft/test/replication/flow.test.ts', name: 'as a hint' }],
+  },
+  {
+    id: 'hints-paxos-ballot',
+    file: 'packages/paxos/src/core.ts',
+    find: 'if (r.out.hardStateChanged) return',
+    replace: 'if (r.out.hardStateChanged && !isHintDue(r)) return',
+    breaks: 'A new ballot is no hint, even if the decided index is due.',
+    killedBy: [{ file: 'packages/paxos/test/replication/replication.test.ts', name: 'as a hint' }],
+  },
+  {
+    id: 'hints-seal',
+    file: 'packages/runtime/src/switchable/inner.ts',
+    find: ' isHint: false,',
+    replace: '',
+    breaks: 'The position of a seal is no hint.',
+    killedBy: [{ file: 'tests/integration/test/swap/rules.test.ts', name: 'as a hint' }],
+  },
+]
