@@ -357,6 +357,7 @@ describe('a follower', () => {
     expect([decode(hardStateCodec, hint!.hardState!).decided, hint!.isHint]).toEqual([1, true])
     r.now += 1_000
     r.from('c', prepare(c2))
+    r.now += 1_000
     const vote = r.from('c', accept(c2, [3, b1], entriesOf(4, c2), { decided: 3 })).persist
     expect(decode(hardStateCodec, vote!.hardState!)).toMatchObject({ accepted: c2, decided: 3 })
     expect(vote!.isHint).toBeUndefined()

@@ -20,6 +20,22 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'hints-not-stored',
+    file: 'packages/storage-fs/src/log/log-view.ts',
+    find: 'if (batch.hardState !== undefined) small(',
+    replace: 'if (batch.hardState !== undefined && batch.isHint !== true) small(',
+    breaks: 'A hint is as durable as the entries of its batch.',
+    killedBy: [{ file: HINTS, name: 'after one sync' }],
+  },
+  {
+    id: 'hints-copy-overstates-log',
+    file: 'packages/storage-fs/src/log/meta-writer.ts',
+    find: 'durable,\n      hardStates:',
+    replace: 'durable: durable + 8,\n      hardStates:',
+    breaks: 'The copy of a hint does not call more of the log durable than is.',
+    killedBy: [{ file: HINTS, name: 'wherever the power fails' }],
+  },
+  {
     id: 'hints-vote-beside-hint',
     file: JOURNAL,
     find: 'writes.some(({ hardState }) => hardState)\n    if (!waits)',
