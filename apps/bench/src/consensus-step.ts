@@ -1,13 +1,17 @@
-// How fast Paxos's core alone is beside Raft's, in the same run: entries committed and applied per second
-// through three cores in one process, with writes that complete at once and messages as objects.
+// How fast the cores of Raft and Paxos are alone, beside etcd's Raft library: entries committed and applied per CPU
+// second through three cores in one process, with writes that complete at once and messages as objects.
+import { spawnSync } from 'node:child_process'
 import type { ConsensusCore, ConsensusFactory, Effects, Input, NodeId } from '@quorate/core'
 import { createRandom, defaultLimits, membershipOf, noTracer } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { startProgram } from './json-program.ts'
 import { median, record, round } from './record.ts'
+import { alternate, ratio } from './slices.ts'
 
 const ROUNDS = 7
 const SECONDS = 0.7
+const PAYLOAD_BYTES = 100
 
 interface Flight {
   readonly from: NodeId
@@ -118,24 +122,40 @@ function commitFor(trio: Trio, commands: readonly Uint8Array[]): number {
   return (entries * 1e6) / (user + system)
 }
 
-const results = [1, 16, 64, 256].map((batch) => {
-  const commands = Array.from({ length: batch }, () => new Uint8Array(100))
-  const trios = { raft: new Trio(raft()), paxos: new Trio(paxos()) }
-  const rates = { raft: [] as number[], paxos: [] as number[] }
-  for (const trio of Object.values(trios)) commitFor(trio, commands)
-  // In turns, so that whatever else the machine does falls on both.
-  for (let n = 0; n < ROUNDS; n++) {
-    rates.raft.push(commitFor(trios.raft, commands))
-    rates.paxos.push(commitFor(trios.paxos, commands))
-  }
-  const raftPerCpuSecond = median(rates.raft)
-  const paxosPerCpuSecond = median(rates.paxos)
+const hasPeer = spawnSync('etcd-raft', { input: '' }).status === 0
+if (!hasPeer)
+  console.error('a peer is left out: build etcd-raft, as apps/bench/README.md describes')
+const etcd = hasPeer ? await startProgram('etcd-raft') : undefined
+
+async function measure(batch: number): Promise<object> {
+  const commands = Array.from({ length: batch }, () => new Uint8Array(PAYLOAD_BYTES))
+  const sides = [new Trio(raft()), new Trio(paxos())].map(
+    (trio) => (): Promise<number> => Promise.resolve(commitFor(trio, commands)),
+  )
+  if (etcd !== undefined)
+    sides.push(() => etcd.send({ batch, payloadBytes: PAYLOAD_BYTES, seconds: SECONDS }))
+  for (const warmUp of sides) await warmUp()
+  const [ofRaft = [], ofPaxos = [], ofEtcd] = await alternate(sides, ROUNDS, async (run) => ({
+    rate: await run(),
+  }))
+  const middle = (slices: typeof ofRaft): number => round(median(slices.map(({ rate }) => rate)))
   return {
     batch,
-    raftPerCpuSecond: round(raftPerCpuSecond),
-    paxosPerCpuSecond: round(paxosPerCpuSecond),
-    paxosToRaft: round(paxosPerCpuSecond / raftPerCpuSecond),
+    raftPerCpuSecond: middle(ofRaft),
+    paxosPerCpuSecond: middle(ofPaxos),
+    etcdPerCpuSecond: ofEtcd && middle(ofEtcd),
+    raftToEtcd: ofEtcd && ratio(ofRaft, ofEtcd, 'rate'),
+    paxosToEtcd: ofEtcd && ratio(ofPaxos, ofEtcd, 'rate'),
   }
-})
+}
+
+const results: object[] = []
+for (const batch of [1, 16, 256]) results.push(await measure(batch))
+await etcd?.stop()
 console.table(results)
-record('consensus-step', { payloadBytes: 100, rounds: ROUNDS, results })
+record('consensus-step', {
+  payloadBytes: PAYLOAD_BYTES,
+  rounds: ROUNDS,
+  etcd: etcd?.version,
+  results,
+})

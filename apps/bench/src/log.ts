@@ -1,5 +1,7 @@
-// The log of a host: group commit against a bare loop of writev and fdatasync over the same
-// batches, beside two stores that people use for durable appends, and how fast a log is recovered.
+// Durable appends of storage-fs, beside two stores that people use for them and a bare loop of writev and fdatasync.
+// Each waits for one batch before it writes the next. Then how fast a log is recovered.
+//
+//   bench log [--rounds 7] [--seconds 0.5] [--recovery-megabytes 256] [--dir DIRECTORY]
 import {
   closeSync,
   fdatasyncSync,
@@ -11,16 +13,26 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { parseArgs } from 'node:util'
 import { noMetrics, silentLogger, systemClock } from '@quorate/core'
-import type { Entry, LogStorage, StorageContext } from '@quorate/core'
+import type { Entry, StorageContext } from '@quorate/core'
 import { fsStorage } from '@quorate/storage-fs'
 import { median, record, round } from './record.ts'
+import { alternate, ratio } from './slices.ts'
 
+const { values } = parseArgs({
+  options: {
+    rounds: { type: 'string', default: '7' },
+    seconds: { type: 'string', default: '0.5' },
+    'recovery-megabytes': { type: 'string', default: '256' },
+    dir: { type: 'string', default: tmpdir() },
+  },
+})
 const PAYLOAD = new Uint8Array(256).fill(7)
-const BATCHES = [1, 8, 64, 256] as const
-const ROUNDS = Number(process.argv[2] ?? 3)
-const SECONDS = Number(process.argv[3] ?? 1)
-const RECOVERY_BYTES = Number(process.argv[4] ?? 2 ** 30)
+const BATCHES = [1, 16, 256] as const
+const ROUNDS = Number(values.rounds)
+const SECONDS = Number(values.seconds)
+const RECOVERY_BYTES = Number(values['recovery-megabytes']) * 1e6
 const context: StorageContext = {
   cluster: 'bench',
   host: 'a',
@@ -32,7 +44,7 @@ const algorithm = { name: 'raft', format: 1 }
 const directories: string[] = []
 
 function temporary(): string {
-  const made = mkdtempSync(join(process.env['QUORATE_BENCH_DIR'] ?? tmpdir(), 'quorate-bench-'))
+  const made = mkdtempSync(join(values.dir, 'quorate-bench-'))
   directories.push(made)
   return made
 }
@@ -52,8 +64,6 @@ async function rate(size: number, batch: () => Promise<void> | void): Promise<nu
 const RECORD_BYTES = 48 + 32 + PAYLOAD.length
 const SEGMENT_BYTES = 32 * 2 ** 20
 const ZEROS = new Uint8Array(2 ** 20)
-/** How many batches are under way at most: one is synced, one waits, one is made. */
-const DEPTH = 3
 
 /** A file filled with zeros, durable. */
 function filled(bytes: number): number {
@@ -64,22 +74,18 @@ function filled(bytes: number): number {
 }
 
 /**
- * Writes each batch with one writev and one fdatasync: the physical limit of a single writer. With
- * `segments` it does what any log has to that must not change its file's size with a write: it
- * fills each segment with zeros first. Without, it writes the same filled file over and over.
+ * Writes each batch with one writev and one fdatasync, and blocks meanwhile: the limit of a single writer. Like the log,
+ * it fills each segment with zeros first, so that no write changes the size of a file.
  */
-async function bareLoop(size: number, segments: boolean): Promise<number> {
-  const bytes = segments ? SEGMENT_BYTES : 8 * SEGMENT_BYTES
-  let fd = filled(bytes)
+async function bare(size: number): Promise<number> {
+  let fd = filled(SEGMENT_BYTES)
   const buffers = Array.from({ length: size }, () => new Uint8Array(RECORD_BYTES).fill(7))
   let position = 0
   const result = await rate(size, () => {
-    if (position + size * RECORD_BYTES > bytes) {
+    if (position + size * RECORD_BYTES > SEGMENT_BYTES) {
       position = 0
-      if (segments) {
-        closeSync(fd)
-        fd = filled(bytes)
-      }
+      closeSync(fd)
+      fd = filled(SEGMENT_BYTES)
     }
     position += writevSync(fd, buffers, position)
     fdatasyncSync(fd)
@@ -88,86 +94,21 @@ async function bareLoop(size: number, segments: boolean): Promise<number> {
   return result
 }
 
-const bare = (size: number): Promise<number> => bareLoop(size, false)
-const bareSegments = (size: number): Promise<number> => bareLoop(size, true)
-
-async function withLog(
-  run: (log: LogStorage) => Promise<number>,
-  synced: (writes: number) => void = () => {},
-): Promise<number> {
-  const histogram = (name: string) => ({
-    record(value: number) {
-      if (name === 'quorate_storage_sync_writes' && value > 0) synced(value)
-    },
-  })
+async function quorate(size: number): Promise<number> {
   const storage = fsStorage(temporary())
-  await storage.open({ ...context, metrics: { ...noMetrics, histogram } })
-  const result = await run(storage.group('g', algorithm))
-  await storage.close()
-  return result
-}
-
-/** Makes atomic writes of `size` entries. */
-function writerOf(log: LogStorage, size: number): () => Promise<void> {
-  let index = 0
-  let seq = 0
-  return () => {
+  await storage.open(context)
+  const log = storage.group('g', algorithm)
+  let [index, seq] = [0, 0]
+  const write = (): Promise<void> => {
     const append: Entry[] = []
     for (let count = 0; count < size; count++) {
       append.push({ index: ++index, epoch: 1, kind: 'command', payload: PAYLOAD })
     }
     return log.write({ seq: ++seq, append })
   }
-}
-
-/** How many entries one sync carried when `quorate` ran last, on average. */
-let perSync = 0
-
-/** Writes of `size` entries, one a turn and a few of them under way, as a busy core hands them in. */
-async function quorate(size: number): Promise<number> {
-  let [syncs, writes] = [0, 0]
-  const run = async (log: LogStorage): Promise<number> => {
-    const write = writerOf(log, size)
-    const underWay: Promise<void>[] = []
-    const result = await rate(size, async () => {
-      underWay.push(write())
-      await new Promise((resolve) => setImmediate(resolve))
-      if (underWay.length >= DEPTH) await underWay.shift()
-    })
-    await Promise.all(underWay)
-    return result
-  }
-  const result = await withLog(run, (count) => {
-    syncs++
-    writes += count
-  })
-  perSync = (writes * size) / Math.max(1, syncs)
+  const result = await rate(size, write)
+  await storage.close()
   return result
-}
-
-/** The bare loops with the batches that one sync of the log carried just before. */
-const bareAlike = (): Promise<number> => bareLoop(Math.max(1, Math.round(perSync)), false)
-const bareSegmentsAlike = (): Promise<number> => bareLoop(Math.max(1, Math.round(perSync)), true)
-
-/** One write of `size` entries at a time: what it costs to hand it to the other thread and back shows. */
-function quorateAlone(size: number): Promise<number> {
-  return withLog((log) => rate(size, writerOf(log, size)))
-}
-
-/** One atomic write for each entry, handed in at once, and then waits for all of them. */
-function quorateApart(size: number): Promise<number> {
-  return withLog((log) => {
-    let index = 0
-    return rate(size, async () => {
-      const writes: Promise<void>[] = []
-      for (let count = 0; count < size; count++) writes.push(append(log, ++index))
-      await Promise.all(writes)
-    })
-  })
-}
-
-function append(log: LogStorage, index: number): Promise<void> {
-  return log.write({ seq: index, append: [{ index, epoch: 1, kind: 'command', payload: PAYLOAD }] })
 }
 
 async function level(size: number): Promise<number> {
@@ -237,45 +178,29 @@ async function recovery(): Promise<{
   return { bytes, seconds, entries: index }
 }
 
-const runners = {
-  bare,
-  bareSegments,
-  quorate,
-  bareAlike,
-  bareSegmentsAlike,
-  quorateAlone,
-  quorateApart,
-  level,
-  lmdb,
+function removeDirectories(): void {
+  for (const directory of directories.splice(0)) rmSync(directory, { recursive: true, force: true })
 }
-const results: Record<string, unknown>[] = []
+
+async function compare(batch: number): Promise<object> {
+  const sides = [quorate, level, lmdb, bare]
+  for (const warmUp of sides) await warmUp(batch)
+  const [own = [], ...peers] = await alternate(sides, ROUNDS, async (run) => ({
+    rate: await run(batch),
+  }))
+  removeDirectories()
+  const [toLevel, toLmdb, toBare] = peers.map((peer) => ratio(own, peer, 'rate'))
+  const entriesPerSecond = round(median(own.map((slice) => slice.rate)))
+  return { batch, entriesPerSecond, toLevel, toLmdb, toBare }
+}
+
 try {
-  for (const size of BATCHES) {
-    const rates: Record<string, number[]> = Object.fromEntries(
-      Object.keys(runners).map((name) => [name, []]),
-    )
-    const carried: number[] = []
-    for (let round = 0; round < ROUNDS; round++) {
-      // In turn within each round, so that a noisy minute hits all of them.
-      for (const [name, run] of Object.entries(runners)) rates[name]?.push(await run(size))
-      carried.push(perSync)
-    }
-    const perSecond = Object.fromEntries(
-      Object.entries(rates).map(([name, values]) => [name, round(median(values))]),
-    )
-    const shareOf = (name: string): number =>
-      round(median((rates['quorate'] ?? []).map((rate, at) => rate / (rates[name]?.[at] ?? 1))))
-    const entriesPerSync = round(median(carried))
-    const shares = { bare: shareOf('bareAlike'), segments: shareOf('bareSegmentsAlike') }
-    results.push({ batch: size, recordsPerSecond: perSecond, entriesPerSync, shares })
-    console.log(
-      `batch ${size}: ${JSON.stringify(perSecond)}: with ${entriesPerSync} entries a sync ` +
-        `${shares.bare} of the bare loop, ${shares.segments} of one that fills its segments`,
-    )
-  }
+  const results: object[] = []
+  for (const batch of BATCHES) results.push(await compare(batch))
+  console.table(results)
   const recovered = await recovery()
   console.log(`recovery of ${recovered.bytes} bytes: ${recovered.seconds.toFixed(2)} s`)
-  record('log', { payloadBytes: PAYLOAD.length, results, recovery: recovered })
+  record('log', { payloadBytes: PAYLOAD.length, rounds: ROUNDS, results, recovery: recovered })
 } finally {
-  for (const directory of directories) rmSync(directory, { recursive: true, force: true })
+  removeDirectories()
 }

@@ -105,7 +105,7 @@ async function measure(): Promise<void> {
       rmSync(directory, { recursive: true, force: true })
     }
   }
-  if (values.baseline !== undefined) record('restart', results)
+  if (values.full === undefined) record('restart', results)
 }
 
 if (values.host === undefined) await measure()

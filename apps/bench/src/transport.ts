@@ -1,6 +1,7 @@
 // Messages and bytes per second through transport-ws, beside a bare WebSocket and a bare TCP socket:
 // one process, every round each contender once, in an order that rotates.
 import { median, record, round } from './record.ts'
+import { ratio } from './slices.ts'
 import { bareTcpPipe, bareWebSocketPipe, transportPipe, type Pipe } from './transport-peers.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 7)
@@ -64,12 +65,8 @@ async function measure(load: Load): Promise<Record<string, unknown>> {
   await Promise.all(pipes.map((pipe) => pipe.close()))
   const middle = (name: string, of: keyof Sample): number =>
     median(samples.get(name)!.map((sample) => sample[of]))
-  const times = (peer: string, of: keyof Sample): number =>
-    round(
-      median(
-        samples.get('transport-ws')!.map((ours, at) => ours[of] / samples.get(peer)![at]![of]),
-      ),
-    )
+  const times = (peer: string, of: keyof Sample): string =>
+    ratio(samples.get('transport-ws')!, samples.get(peer)!, of)
   const result: Record<string, unknown> = {}
   for (const { name } of pipes) {
     const perSecond = middle(name, 'perSecond')

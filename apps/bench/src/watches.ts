@@ -19,6 +19,7 @@ import { alternate, ratio } from './slices.ts'
 import { cpuPercent } from './watches/cpu.ts'
 import { etcdWatches } from './watches/etcd.ts'
 import { idleClients } from './watches/idle-clients.ts'
+import { quorateWatches } from './watches/quorate.ts'
 
 const { values } = parseArgs({
   options: {
@@ -46,19 +47,7 @@ interface WatchedStore extends MeasuredStore {
 
 async function quorate(directory: string, port: number): Promise<WatchedStore> {
   const store = await startQuorate(directory, port, { consensus: 'raft', shards: 16 })
-  const follow = (prefix: string, onEvent: () => void): Promise<void> => {
-    const watch = store.client.watch({ prefix })
-    const read = async (): Promise<void> => {
-      for await (const _ of watch) onEvent()
-    }
-    // A watch that ends early shows as missing events.
-    read().catch(() => {})
-    return watch.ready
-  }
-  return {
-    ...store,
-    watch: (onEvent) => Promise.all(prefixes.map((prefix) => follow(prefix, onEvent))),
-  }
+  return { ...store, watch: (onEvent) => quorateWatches(store.client, prefixes, onEvent) }
 }
 
 async function etcd(directory: string, port: number): Promise<WatchedStore> {
@@ -84,9 +73,7 @@ async function measure(
   await rate(store.put, warmUpSeconds)
   await rate(plain.put, warmUpSeconds)
   const heapBefore = liveHeapBytes()
-  const beganMs = performance.now()
   await store.watch(() => events++)
-  const startMs = round(performance.now() - beganMs)
   const heapBytesPerWatch = round((liveHeapBytes() - heapBefore) / prefixes.length)
   // Node recompiles the request path once it has seen the requests of watches.
   await rate(store.put, warmUpSeconds / 2)
@@ -115,7 +102,6 @@ async function measure(
     if (events === written)
       return {
         store: store.name,
-        startMs,
         heapBytesPerWatch,
         idleClientPercent,
         idleHostPercent,
