@@ -1,5 +1,28 @@
 // What other Quorate packages build on. It is not a public API, and may change in any release.
 export { ActiveCalls, activeCalls } from './active-calls.ts'
+export {
+  agreesGone,
+  forgetLeader,
+  GONE_STAMP,
+  isProvisional,
+  noFailover,
+  noteElected,
+  noteLeaderAlive,
+  noteLeaderGone,
+  noteReport,
+  noteRound,
+  scheduleEarlyCampaign,
+} from './algorithm/gone-leader.ts'
+export type { Failover } from './algorithm/gone-leader.ts'
+export {
+  echoedStamp,
+  echoOf,
+  mayUseLease,
+  noLeaseDemand,
+  reviewDemand,
+  wantLease,
+} from './algorithm/lease-demand.ts'
+export type { LeaseDemand } from './algorithm/lease-demand.ts'
 export { BytePool } from './byte-pool.ts'
 export { CallTable } from './call-table.ts'
 export type { NumberedCall } from './call-table.ts'

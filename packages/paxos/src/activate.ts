@@ -1,5 +1,6 @@
 // Enters the next configuration once the stop-sign that names its members is decided.
 import { isVoter } from '@quorate/core'
+import { forgetLeader } from '@quorate/core/internal'
 import { inspectAgain } from './extensions/quorum-reads.ts'
 import { becomeFollower, configurationStarted } from './follower/become-follower.ts'
 import { expireElectionTimer } from './follower/election-timer.ts'
@@ -33,6 +34,8 @@ export function activateConfig(r: PaxosState): void {
   // `startupGrantUntil` stays, because the replica may have granted a lease in the new
   // configuration before a restart.
   r.grantedUntil = r.leaseUntil = Number.NEGATIVE_INFINITY
+  // The same ballot may have another owner in this configuration, whose rounds begin anew.
+  forgetLeader(r)
   // A replica that was removed earlier may be a member again.
   r.awaitsSuccessor = false
   r.out.hardStateChanged = true

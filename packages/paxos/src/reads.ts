@@ -11,6 +11,7 @@
 // Leases, quorum reads and bounded staleness are shortcuts; see extensions/.
 import type { CallId, ReadMode } from '@quorate/core'
 import { expireReads, forwardRead, forwardedWakeAt, tickForwarded } from '@quorate/core/algorithm'
+import { wantLease } from '@quorate/core/internal'
 import { staleness } from './extensions/bounded-staleness.ts'
 import { handleConfigCheckReply } from './extensions/lost-state/config-check.ts'
 import { inspect, inspectionsWakeAt, tickInspections } from './extensions/quorum-reads.ts'
@@ -40,6 +41,7 @@ export function readBarrier(r: PaxosState, id: CallId, mode: ReadMode): void {
     return
   }
   const lease = mode !== 'quorum'
+  if (lease) wantLease(r)
   const deadline = r.now + r.options.readTimeoutMs
   if (r.role === 'leader') barriers.add(r, r.id, id, deadline, lease)
   else if (mode === 'quorum' && r.options.quorumReads && r.config > 0)

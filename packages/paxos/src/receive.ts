@@ -6,8 +6,10 @@
 // the decided entries, including the stop-sign.
 import type { NodeId } from '@quorate/core'
 import { assertNever, isMember } from '@quorate/core'
+import { GONE_STAMP } from '@quorate/core/internal'
 import { handlePulled } from './catch-up.ts'
 import { handleAnswer, handleAsk } from './election.ts'
+import { handleGoneReport } from './extensions/fast-failover.ts'
 import { wakeReplica } from './extensions/hibernation.ts'
 import { handleTakeOver } from './extensions/leadership-transfer.ts'
 import { handleInspect, handleInspected } from './extensions/quorum-reads.ts'
@@ -79,6 +81,7 @@ function handle(
     case 'heartbeat':
       return handleHeartbeat(r, from, m)
     case 'heartbeatReply':
+      if (m.stamp === GONE_STAMP) return handleGoneReport(r, from, m)
       return handleHeartbeatReply(r, from, m)
     case 'ask':
       return handleAsk(r, from, m)

@@ -50,6 +50,7 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
   }
   r.snapshot = recovered.snapshot
   r.reportsLostPeers = init.reportsLostPeers ?? options.reportsLostPeers ?? false
+  r.reportsGonePeers = init.reportsGonePeers ?? false
   // A repair of the storage may join a snapshot to an older hard state, and no entry may have a
   // lower ballot than those before.
   r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0)

@@ -8,8 +8,10 @@
 import type { Epoch, NodeId } from '@quorate/core'
 import { assert, isVoter, membersOf } from '@quorate/core'
 import { abandonTransfer, startHeartbeats } from '@quorate/core/algorithm'
+import { agreesGone, noLeaseDemand, noteElected } from '@quorate/core/internal'
 import { delayAutomaticTransfer, noteLeaderless } from './extensions/automatic-transfer.ts'
 import { coversLostEntries } from './extensions/damaged-log.ts'
+import { takeEarlyCampaign, yieldToEarlyCandidate } from './extensions/fast-failover.ts'
 import {
   becomeFallback,
   mayCampaign,
@@ -42,6 +44,13 @@ export function handleElectionTimeout(r: RaftState): void {
   if (r.role === 'candidate' && r.durableSeq < r.voteSeq) resetElectionDeadline(r)
   else if (mayCampaign(r)) campaign(r, false)
   else waitForLeader(r)
+}
+
+/** Campaigns before the election timeout, because a quorum has found the leader gone. */
+export function campaignEarly(r: RaftState): void {
+  if (!takeEarlyCampaign(r)) return
+  r.event('campaign-early', {})
+  campaign(r, false)
 }
 
 /**
@@ -141,6 +150,9 @@ function becomeLeader(r: RaftState): void {
   r.busyAt = r.now
   delayAutomaticTransfer(r)
   r.leaseUntil = Number.NEGATIVE_INFINITY
+  // Without check quorum, a leader that is cut off never steps down, and followers protect none.
+  r.demand = r.reportsGonePeers && r.options.checkQuorum ? noLeaseDemand() : undefined
+  noteElected(r, r.transferring)
   abandonTransfer(r)
   r.peers = []
   r.progress.clear()
@@ -203,13 +215,14 @@ export function handleVote(r: RaftState, from: NodeId, m: VoteRequest): void {
  *
  * A restarted replica has forgotten its last contact, and refuses for one election timeout.
  * Otherwise the leader itself may campaign again. The target of a transfer always may, because the
- * leader has given up its lease.
+ * leader has given up its lease. For an early election, see extensions/fast-failover.ts.
  */
 function protectsLeader(r: RaftState, m: VoteRequest): boolean {
   if (m.transfer || m.term < r.term) return false
   if (r.now < r.noVotesUntil) return true
   if (!r.options.checkQuorum) return false
   if (r.role === 'leader') return true
+  if (agreesGone(r, m.candidate)) return false
   return r.heardFrom !== m.candidate && r.now < r.heardAt + r.options.electionTimeoutMs
 }
 
@@ -241,6 +254,7 @@ function grantVote(r: RaftState, to: NodeId, m: VoteRequest): void {
   if (m.relay) relayVoteRequest(r, m)
   const reply = voteReply(r, m, m.term, true)
   if (m.pre) {
+    yieldToEarlyCandidate(r, m)
     r.out.send(to, reply)
     return
   }

@@ -8,6 +8,7 @@
 // responses that are only relayed change no term. Read requests are accepted from earlier terms.
 import type { NodeId } from '@quorate/core'
 import { assertNever } from '@quorate/core'
+import { GONE_STAMP } from '@quorate/core/internal'
 import {
   handleStateLoss,
   handleTimeoutNow,
@@ -15,6 +16,7 @@ import {
   handleVoteReply,
   rejectVote,
 } from './election.ts'
+import { handleGoneReport } from './extensions/fast-failover.ts'
 import { handleWake, resumeElectionTimer, wakeReplica } from './extensions/hibernation.ts'
 import { noteFailedElection } from './extensions/priority.ts'
 import { noteRelay, relayVoteReply } from './extensions/relay.ts'
@@ -108,6 +110,7 @@ function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, VoteRequest 
     case 'refill':
       return handleRefill(r, from, m)
     case 'heartbeatReply':
+      if (m.stamp === GONE_STAMP) return handleGoneReport(r, from, m)
       handleStateLoss(r, from, m)
       return handleFollowerReply(r, from, m)
     case 'appendReply':

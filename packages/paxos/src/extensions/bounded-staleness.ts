@@ -8,6 +8,7 @@
 // Example: b sends stamp 7 at 100 ms. A later heartbeat echoes 7, with the decided index 12. So
 // nothing beyond slot 12 was decided at 100 ms. At 350 ms, b can serve a read with a
 // `maxStalenessMs` of 250 or more, once it has applied slot 12.
+import { echoedStamp } from '@quorate/core/internal'
 import type { PaxosState } from '../state/state.ts'
 import type { Heartbeat } from '../wire/messages.ts'
 
@@ -25,10 +26,11 @@ export function stampReply(r: PaxosState): void {
  * Records that a heartbeat's decided index covers all decisions from before the echoed response.
  */
 export function noteFreshness(r: PaxosState, m: Heartbeat): void {
-  if (m.echo === 0) return
-  while (r.stamps.length > 0 && (r.stamps[0]?.stamp ?? 0) < m.echo) r.stamps.shift()
+  const echo = echoedStamp(m.echo)
+  if (echo === 0) return
+  while (r.stamps.length > 0 && (r.stamps[0]?.stamp ?? 0) < echo) r.stamps.shift()
   const asked = r.stamps[0]
-  if (asked === undefined || asked.stamp !== m.echo || asked.at <= r.fresh.at) return
+  if (asked === undefined || asked.stamp !== echo || asked.at <= r.fresh.at) return
   r.fresh = { index: m.decided, at: asked.at }
 }
 

@@ -11,6 +11,7 @@
 // This file is the voter's side. The leader's side is shared with Raft, in @quorate/core/algorithm.
 import type { NodeId } from '@quorate/core'
 import { leaseHolds } from '@quorate/core/algorithm'
+import { agreesGone } from '@quorate/core/internal'
 import { isSoleVoter } from '../state/capability.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Ballot } from '../wire/ballot.ts'
@@ -36,7 +37,9 @@ export function releaseGrant(r: PaxosState): void {
 export function leaseBlocksUntil(r: PaxosState, owner: NodeId): number {
   // No other replica can lead this configuration, or have a lease from this replica.
   if (owner === r.id && isSoleVoter(r)) return Number.NEGATIVE_INFINITY
-  const granted = r.grantedTo === owner ? Number.NEGATIVE_INFINITY : r.grantedUntil
+  // For an early election, see fast-failover.ts.
+  const isWaived = r.grantedTo === owner || agreesGone(r, owner)
+  const granted = isWaived ? Number.NEGATIVE_INFINITY : r.grantedUntil
   return Math.max(
     granted,
     r.startupGrantUntil,

@@ -13,13 +13,20 @@ export function sendHeartbeatReply(
   round: number,
   afterPersist = false,
 ): void {
+  const message = heartbeatReply(r, round, afterPersist)
+  if (afterPersist) r.out.sendAfterPersist(to, message)
+  else r.out.send(to, message)
+}
+
+/** The response to the heartbeat of `round`. With round 0, the response confirms no heartbeat. */
+export function heartbeatReply(r: PaxosState, round: number, afterPersist: boolean): HeartbeatReply {
   const recent = r.now - 2 * r.options.electionTimeoutMs
   const starved: NodeId[] = []
   for (const [id, at] of r.leaderlessAt) {
     if (at > recent) starved.push(id)
     else r.leaderlessAt.delete(id)
   }
-  const message: HeartbeatReply = {
+  return {
     type: 'heartbeatReply',
     config: r.config,
     ballot: r.promised,
@@ -32,8 +39,6 @@ export function sendHeartbeatReply(
     hibernating: r.hibernating,
     starved,
   }
-  if (afterPersist) r.out.sendAfterPersist(to, message)
-  else r.out.send(to, message)
 }
 
 /**

@@ -1,5 +1,6 @@
 // A follower's side of heartbeats: it resets the election timer, and grants the leader a lease.
 import type { NodeId } from '@quorate/core'
+import { noteRound } from '@quorate/core/internal'
 import { noteFreshness, stampReply } from '../extensions/bounded-staleness.ts'
 import { hibernateIfIdle } from '../extensions/hibernation.ts'
 import { grantLease } from '../extensions/leases.ts'
@@ -33,6 +34,7 @@ export function handleHeartbeat(r: PaxosState, from: NodeId, m: Heartbeat): void
   requestConfigCheck(r, from)
   noteFreshness(r, m)
   hibernateIfIdle(r, m)
+  noteRound(r, m.ballot, m)
   grantLease(r, from)
   stampReply(r)
   // Only after the promise is durable: a restarted replica respects a lease for as long as it may

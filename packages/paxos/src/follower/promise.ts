@@ -7,6 +7,7 @@
 // accepted x, {a, c} would choose x, and {b, c} would then choose y for the same slot. Because of
 // its promise, c responds to a with `nack`.
 import type { LogIndex, NodeId } from '@quorate/core'
+import { noteLeaderAlive } from '@quorate/core/internal'
 import { resumeFollowing } from '../extensions/hibernation.ts'
 import { isLeaseReleased, leasePermits, releaseGrant } from '../extensions/leases.ts'
 import { abstainsFrom } from '../extensions/stalled-disk.ts'
@@ -108,6 +109,7 @@ export function follow(r: PaxosState, from: NodeId, m: { readonly ballot: number
   }
   if (r.leader === undefined) becomeFollower(r, r.promised, from)
   if (r.hibernating) resumeFollowing(r)
+  noteLeaderAlive(r)
   // Reset by a leader, not by a promise: a candidate may collect promises and fail repeatedly.
   r.timeouts = 0
   // The sender's earlier report that it has no leader is obsolete.

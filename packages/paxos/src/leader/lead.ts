@@ -3,6 +3,7 @@
 import type { LogIndex } from '@quorate/core'
 import { assert, membersOf } from '@quorate/core'
 import { abandonTransfer, startHeartbeats } from '@quorate/core/algorithm'
+import { noLeaseDemand, noteElected } from '@quorate/core/internal'
 import { configurationStarted } from '../follower/become-follower.ts'
 import { stopPull } from '../follower/pull.ts'
 import { Progress } from '../state/progress.ts'
@@ -28,6 +29,8 @@ export function becomeLeader(r: PaxosState, adopted: Ballot, decided: LogIndex):
   r.leaderSince = r.now
   r.tookOverAt = r.transferring && r.leaderlessAt.size > 0 ? r.now : undefined
   r.busyAt = r.now
+  r.demand = r.reportsGonePeers ? noLeaseDemand() : undefined
+  noteElected(r, r.transferring)
   r.undecided.reset()
   abandonTransfer(r)
   trackMembers(r)

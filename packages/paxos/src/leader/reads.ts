@@ -1,5 +1,6 @@
 // Reads that other replicas send to the leader.
 import type { NodeId } from '@quorate/core'
+import { wantLease } from '@quorate/core/internal'
 import type { PaxosState } from '../state/state.ts'
 import type { ReadRequest } from '../wire/messages.ts'
 import { barriers, joins } from './rounds.ts'
@@ -8,5 +9,6 @@ import { barriers, joins } from './rounds.ts'
 export function handleRead(r: PaxosState, from: NodeId, m: ReadRequest): void {
   if (r.role !== 'leader' || !(r.progress.has(from) || joins(r, from))) return
   if (r.reads.size + r.inspections.size >= r.limits.pendingCallsMax) return
+  if (m.lease) wantLease(r)
   barriers.add(r, from, m.token, r.now + r.options.readTimeoutMs, m.lease)
 }

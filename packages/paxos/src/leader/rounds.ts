@@ -5,10 +5,10 @@ import type { LeaderRead, ReadBarriers } from '@quorate/core/algorithm'
 import {
   beginRound,
   endHibernation,
-  leaseHolds,
   noteConfirmed,
   readBarriers,
 } from '@quorate/core/algorithm'
+import { echoOf, mayUseLease, reviewDemand } from '@quorate/core/internal'
 import type { PendingChange } from '../state/pending.ts'
 import type { Progress } from '../state/progress.ts'
 import { confirmQuorum, prepareQuorum, reachedBy } from '../state/quorums.ts'
@@ -27,7 +27,7 @@ export const barriers: ReadBarriers<PaxosState> = readBarriers({
     return -1
   },
   confirmsAlone,
-  isLeased: leaseHolds,
+  isLeased: mayUseLease,
   wake: wakeLeader,
   startRound,
   reply: replyToRead,
@@ -38,10 +38,14 @@ export const barriers: ReadBarriers<PaxosState> = readBarriers({
  */
 export function startRound(r: PaxosState, hibernate = false): void {
   beginRound(r)
+  reviewDemand(r, hibernate)
   // Before the adopted log is decided, a leader does not know the decided index: an echo would make
   // an old one look fresh.
-  const leased = leaseHolds(r) && r.decided >= r.syncIndex
-  for (const p of r.peers) sendHeartbeat(r, p.id, leased ? p.stamp : 0, true, hibernate)
+  const mayEcho = r.decided >= r.syncIndex
+  const leased = mayUseLease(r)
+  for (const p of r.peers) {
+    sendHeartbeat(r, p.id, echoOf(r, mayEcho ? p : undefined, leased), true, hibernate)
+  }
   notifyJoiners(r)
   confirmRounds(r)
 }

@@ -2,6 +2,7 @@
 // sends heartbeats.
 import type { NodeId } from '@quorate/core'
 import { hibernate, isIdle } from '@quorate/core/algorithm'
+import { isProvisional } from '@quorate/core/internal'
 import { mayHibernate } from '../extensions/hibernation.ts'
 import { considerTransfer } from '../extensions/leadership-transfer.ts'
 import { abstain, watchStalledDisk } from '../extensions/stalled-disk.ts'
@@ -30,7 +31,8 @@ export function tickLeader(r: PaxosState): void {
   }
   const idle =
     r.reportsLostPeers && isIdle(r, r.applying) && r.peers.every((p) => mayHibernate(r, p))
-  if (!idle || !hibernate(r)) startRound(r, idle)
+  // A provisional leader needs its ticks to notice the end of that state.
+  if (!idle || isProvisional(r) || !hibernate(r)) startRound(r, idle)
 }
 
 /**

@@ -45,6 +45,10 @@ export class Progress {
   round = 0
   /** The `stamp` of its latest response to a heartbeat. */
   stamp = 0
+  /** A stamp that waits for a confirmed round, if the leader holds no lease. */
+  heldStamp = 0
+  /** The stamp that the leader echoes without a lease. */
+  provenStamp = 0
   priority = 0
   /** The index after which it last reported missing entries; -1: none. */
   gapAt: LogIndex = -1
@@ -88,6 +92,8 @@ export class Progress {
     copy.decided = this.decided
     copy.round = this.round
     copy.stamp = this.stamp
+    copy.heldStamp = this.heldStamp
+    copy.provenStamp = this.provenStamp
     copy.answeredAt = this.answeredAt
     copy.priority = this.priority
     copy.gapAt = this.gapAt

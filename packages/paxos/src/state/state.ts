@@ -23,6 +23,8 @@ import type {
   Transferring,
 } from '@quorate/core/algorithm'
 import { inflight, outbox, pendingReads } from '@quorate/core/algorithm'
+import type { Failover, LeaseDemand } from '@quorate/core/internal'
+import { noFailover } from '@quorate/core/internal'
 import type { ResolvedOptions } from '../options.ts'
 import type { Ballot } from '../wire/ballot.ts'
 import type { Floor } from '../wire/floor.ts'
@@ -234,6 +236,15 @@ export class PaxosState {
   grantedUntil: number = Number.NEGATIVE_INFINITY
   /** Until when a lease granted before the restart may still be in use. */
   startupGrantUntil: number
+
+  // --- Extension: fast failover ---
+
+  /** Whether the driver reports gone peers. Otherwise a leader always holds a lease. */
+  reportsGonePeers = false
+  /** A leader's demand for a lease; `undefined` if it always holds one. */
+  demand: LeaseDemand | undefined = undefined
+  /** What this replica knows about the loss of its leader. */
+  readonly failover: Failover = noFailover()
 
   // --- Extension: quorum reads ---
 

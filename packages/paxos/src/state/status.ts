@@ -1,5 +1,6 @@
 // The status of a replica, for monitoring and for routing to the leader.
 import type { ConsensusStatus, PeerProgress, Role, SnapshotPosition } from '@quorate/core'
+import { isProvisional } from '@quorate/core/internal'
 import type { ProgressState } from './progress.ts'
 import type { PaxosState } from './state.ts'
 
@@ -34,6 +35,7 @@ export function statusOf(r: PaxosState): ConsensusStatus {
     membership: r.membership,
     peers,
     ...(r.hasLostState && { isJoining: true }),
+    ...(isProvisional(r) && { isProvisional: true }),
   }
 }
 

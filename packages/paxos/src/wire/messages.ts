@@ -105,8 +105,8 @@ export interface Heartbeat extends Envelope {
   /** Entries up to here are decided. */
   readonly decided: LogIndex
   /**
-   * The largest `stamp` of the follower that arrived before this was sent, while the lease held;
-   * otherwise 0.
+   * A `stamp` of the follower that arrived while no later leader can have existed, or 0. A leader
+   * adds 2⁴⁸ to say that it holds no lease.
    */
   readonly echo: number
 }
@@ -117,7 +117,10 @@ export interface HeartbeatReply extends Envelope {
   readonly type: 'heartbeatReply'
   /** The `round` of the heartbeat. */
   readonly round: number
-  /** The follower's own count of its responses. */
+  /**
+   * The follower's own count of its responses. With 2⁴⁸, the message tells another follower that the
+   * leader is gone.
+   */
   readonly stamp: number
   /** The follower's leadership priority. */
   readonly priority: number

@@ -4,6 +4,7 @@
 // a lease, echoes 41 in a heartbeat with commit index 8. That heartbeat was sent after the
 // response, so index 8 covers everything committed by 5,000. At 5,300, B can serve a read that
 // allows 500 ms of staleness as soon as it has applied entry 8.
+import { echoedStamp } from '@quorate/core/internal'
 import type { RaftState } from '../state/state.ts'
 import type { Heartbeat } from '../wire/messages.ts'
 
@@ -21,10 +22,11 @@ export function stampReply(r: RaftState): void {
  * Records that a heartbeat's commit index covers all commits before the response that it echoes.
  */
 export function noteFreshness(r: RaftState, m: Heartbeat): void {
-  if (m.echo === 0) return
-  while (r.stamps.length > 0 && (r.stamps[0]?.stamp ?? 0) < m.echo) r.stamps.shift()
+  const echo = echoedStamp(m.echo)
+  if (echo === 0) return
+  while (r.stamps.length > 0 && (r.stamps[0]?.stamp ?? 0) < echo) r.stamps.shift()
   const asked = r.stamps[0]
-  if (asked === undefined || asked.stamp !== m.echo || asked.at <= r.fresh.at) return
+  if (asked === undefined || asked.stamp !== echo || asked.at <= r.fresh.at) return
   r.fresh = { index: m.leaderCommit, at: asked.at }
 }
 

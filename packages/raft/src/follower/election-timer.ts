@@ -1,6 +1,7 @@
 // The election timer, and whether a replica may campaign when it expires.
 import type { Epoch, LogIndex, NodeId } from '@quorate/core'
 import { isMember, isVoter } from '@quorate/core'
+import { noteLeaderAlive } from '@quorate/core/internal'
 import { lacksCommands } from '../extensions/witness.ts'
 import type { RaftState } from '../state/state.ts'
 
@@ -44,6 +45,7 @@ export function backdateElectionTimer(r: RaftState, byMs: number): void {
 export function noteLeaderContact(r: RaftState, from: NodeId): void {
   r.heardAt = r.now
   r.heardFrom = from
+  noteLeaderAlive(r)
   r.failedElections = 0
   if (r.isFallback) {
     r.isFallback = false

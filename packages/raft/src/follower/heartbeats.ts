@@ -1,6 +1,7 @@
 // The follower's side of heartbeats. In the paper a heartbeat is an empty append request. Here it
 // is a separate message that acknowledges no entries, so the response need not wait for the disk.
 import type { NodeId } from '@quorate/core'
+import { noteRound } from '@quorate/core/internal'
 import { noteFreshness, stampReply } from '../extensions/bounded-staleness.ts'
 import { requestLostEntries } from '../extensions/damaged-log.ts'
 import { maybeHibernate } from '../extensions/hibernation.ts'
@@ -19,6 +20,7 @@ export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void 
   if (r.amnesiac && m.vouch === r.incarnation) becomeReadmitted(r, from)
   advanceCommit(r, Math.min(m.commit, committableHere(r)))
   noteFreshness(r, m)
+  noteRound(r, r.term, m)
   probeZones(r, from, m.leaderCommit)
   if (r.refill === undefined && needsSnapshot(r)) beginRefill(r, undefined)
   requestLostEntries(r, from, m)

@@ -344,7 +344,7 @@ export function membershipCommitted(r: RaftState): void {
  */
 function stepDownAfterRemoval(r: RaftState): void {
   r.mark('raft/membership/leader-removed')
-  for (const p of r.peers) sendHeartbeat(r, p, false, false)
+  for (const p of r.peers) sendHeartbeat(r, p, 0, false)
   // Under steady writes, later entries are still in flight. The request follows them.
   nominateSuccessor(r, r.commitIndex)
   becomeFollower(r, r.term, undefined)

@@ -16,6 +16,7 @@
 // 3; see `isLeased` in rounds.ts. The steps are shared with Paxos, in `ReadBarriers`.
 import type { CallId, LogIndex, NodeId, ReadMode } from '@quorate/core'
 import { expireReads, forwardedWakeAt, forwardRead, tickForwarded } from '@quorate/core/algorithm'
+import { wantLease } from '@quorate/core/internal'
 import { staleness } from '../extensions/bounded-staleness.ts'
 import { holdRead } from '../extensions/state-transfer.ts'
 import { knowsRole, lacksCommands } from '../extensions/witness.ts'
@@ -46,6 +47,7 @@ export function readBarrier(r: RaftState, id: CallId, mode: ReadMode): void {
     return
   }
   const lease = mode !== 'quorum'
+  if (lease) wantLease(r)
   const deadline = r.now + r.options.readTimeoutMs
   if (r.role === 'leader') barriers.add(r, r.id, id, deadline, lease)
   else forwardRead(r, { id, token: nextToken(r), lease, deadline, sentAt: r.now }, askLeader)
@@ -58,6 +60,7 @@ export function handleRead(r: RaftState, from: NodeId, m: ReadRequest): void {
   // commands.
   if (r.membership.witnesses.includes(from)) return
   if (r.reads.size >= r.limits.pendingCallsMax) return
+  if (m.lease) wantLease(r)
   barriers.add(r, from, m.token, r.now + r.options.readTimeoutMs, m.lease)
 }
 

@@ -4,10 +4,10 @@ import type { LeaderRead, ReadBarriers } from '@quorate/core/algorithm'
 import {
   beginRound,
   endHibernation,
-  leaseHolds,
   noteConfirmed,
   readBarriers,
 } from '@quorate/core/algorithm'
+import { echoOf, mayUseLease, reviewDemand } from '@quorate/core/internal'
 import { readmittedIncarnation } from '../extensions/lost-state.ts'
 import type { Progress } from '../state/progress.ts'
 import { confirmed, electsAlone } from '../state/quorums.ts'
@@ -32,10 +32,16 @@ export const barriers: ReadBarriers<RaftState> = readBarriers({
 /** Sends a heartbeat round. The next is due at the next multiple of the heartbeat interval. */
 export function startRound(r: RaftState, hibernate = false): void {
   beginRound(r)
+  reviewDemand(r, hibernate)
   // Before an entry of its own term is committed, a leader does not know the commit index: an echo
   // would make an old one look fresh.
-  const leased = isLeased(r) && r.commitIndex >= r.termStart
-  for (const p of r.peers) sendHeartbeat(r, p, leased, hibernate)
+  const knowsCommit = r.commitIndex >= r.termStart
+  const leased = isLeased(r)
+  for (const p of r.peers) {
+    // A witness may not know yet that it is one, and would consider its state fresh.
+    const mayEcho = knowsCommit && !r.membership.witnesses.includes(p.id)
+    sendHeartbeat(r, p, echoOf(r, mayEcho ? p : undefined, leased), hibernate)
+  }
   confirmRounds(r)
 }
 
@@ -43,7 +49,7 @@ export function startRound(r: RaftState, hibernate = false): void {
 export function sendHeartbeat(
   r: RaftState,
   p: Progress,
-  leased: boolean,
+  echo: number,
   hibernate: boolean,
 ): void {
   const message: Heartbeat = {
@@ -53,8 +59,7 @@ export function sendHeartbeat(
     // A larger commit index than the match would commit conflicting entries of that log.
     commit: Math.min(p.match, r.commitIndex),
     leaderCommit: r.commitIndex,
-    // A witness may not know yet that it is one, and would consider its state fresh.
-    echo: leased && !r.membership.witnesses.includes(p.id) ? p.stamp : 0,
+    echo,
     hibernate,
     vouch: readmittedIncarnation(r, p),
   }
@@ -80,7 +85,7 @@ export function confirmRounds(r: RaftState): void {
  * B's clock may run faster (`clockDriftMax`). So A serves lease reads until 5,900.
  */
 function isLeased(r: RaftState): boolean {
-  return r.options.checkQuorum && leaseHolds(r)
+  return r.options.checkQuorum && mayUseLease(r)
 }
 
 /** A leader resumes heartbeats because there is work. */

@@ -1,6 +1,7 @@
 // The leader's periodic work: check quorum, retries and the next heartbeat round.
 import type { NodeId } from '@quorate/core'
 import { hibernate, isIdle } from '@quorate/core/algorithm'
+import { isProvisional } from '@quorate/core/internal'
 import { considerTransfer } from '../extensions/automatic-transfer.ts'
 import { awaitsReadmission } from '../extensions/lost-state.ts'
 import { appendReadmissionEntry } from '../extensions/readmission.ts'
@@ -30,7 +31,8 @@ export function tickLeader(r: RaftState): void {
     return
   }
   const idle = r.reportsLostPeers && isIdle(r, r.applying) && !awaitsReadmission(r)
-  if (!idle || !hibernate(r)) startRound(r, idle)
+  // A provisional leader needs its ticks to notice the end of that state.
+  if (!idle || isProvisional(r) || !hibernate(r)) startRound(r, idle)
 }
 
 /**

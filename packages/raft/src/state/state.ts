@@ -24,6 +24,8 @@ import type {
   Transferring,
 } from '@quorate/core/algorithm'
 import { inflight, outbox, pendingReads } from '@quorate/core/algorithm'
+import type { Failover, LeaseDemand } from '@quorate/core/internal'
+import { noFailover } from '@quorate/core/internal'
 import { countsAmnesiacs } from '../extensions/two-voter-quorum.ts'
 import type { ResolvedOptions } from '../options.ts'
 import type { RaftMessage } from '../wire/messages.ts'
@@ -318,6 +320,15 @@ export class RaftState {
   busyAt: number
   /** Hosts to ask for a leader, while an empty or damaged log may not name the members. */
   contacts: readonly NodeId[] = []
+
+  // --- extensions/fast-failover.ts ---
+
+  /** Whether the driver reports gone peers. Otherwise a leader always holds a lease. */
+  reportsGonePeers = false
+  /** A leader's demand for a lease; `undefined` if it always holds one. */
+  demand: LeaseDemand | undefined = undefined
+  /** What this replica knows about the loss of its leader. */
+  readonly failover: Failover = noFailover()
 
   // --- extensions/bounded-staleness.ts ---
 

@@ -339,6 +339,7 @@ class RunningHost implements StartedHost {
       },
       reachable: (peer) => this.reachable(peer),
       peers: () => this.#reachable,
+      reportsGonePeers: transport.supports?.gonePeers === true,
       readBudget: new ReadBudget(clock),
       beforeEnd: (job) => turns.beforeEnd(job),
       sendNoticesSoon: () => this.#outbox.sendNoticesSoon(),
@@ -431,6 +432,7 @@ class RunningHost implements StartedHost {
         // Handled in the next turn with all other input; frames and peer events keep their order.
         onFrame: (from, frame) => this.clock.defer(() => this.#onFrame(from, frame)),
         onPeer: (peer, state) => this.clock.defer(() => this.#onPeer(peer, state)),
+        onGone: (peer) => this.clock.defer(() => this.#onGone(peer)),
         onNotice: (from, notice) => noticesOf(clock).onNotice?.(from, notice),
         onRefused: (peer, reason) => this.clock.defer(() => this.#faults.onRefused(peer, reason)),
         onDialFailed: (peer, why) => this.clock.defer(() => this.#faults.onDialFailed(peer, why)),
@@ -758,6 +760,11 @@ class RunningHost implements StartedHost {
     this.#addresses.onPeer(peer)
     if (state === 'reachable') this.#starts.onReachable(peer)
     this.#events.emit('peer', { peer, state })
+  }
+
+  #onGone(peer: NodeId): void {
+    if (!this.#listening || this.#reachable.has(peer)) return
+    for (const replica of this.#replicas.values()) replica.peerGone(peer)
   }
 
   #onFrame(from: NodeId, frame: Uint8Array): void {

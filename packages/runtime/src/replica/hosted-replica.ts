@@ -49,6 +49,8 @@ export interface ReplicaContext {
   readonly id: NodeId
   /** The option `bootstrap`. */
   readonly mayBootstrap: boolean
+  /** Whether the transport reports peers whose process has ended. */
+  readonly reportsGonePeers: boolean
   readonly faults: PeerFaults
   readonly clock: Clock
   /** When the machine was suspended. */
@@ -187,6 +189,10 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   receive(from: NodeId, message: unknown): void
   /** A connection to a host was made or lost. */
   peer(peer: NodeId, state: 'reachable' | 'unreachable'): void
+  /** A host refuses connections, so its process has probably ended. */
+  peerGone(peer: NodeId): void
+  /** Calls `listener` when this leader stops being provisional. */
+  onEstablished(listener: () => void): () => void
   /** Whether it could lead the group from now on, for one that is about to leave. */
   canLead(): Readiness
   /**

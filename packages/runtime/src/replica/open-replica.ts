@@ -75,6 +75,7 @@ export async function openReplica(
       limits,
       tracer: context.tracer,
       reportsLostPeers: true,
+      reportsGonePeers: context.reportsGonePeers,
     })
   const initial = members === undefined ? undefined : membershipOf(members)
   const isEmpty = recovered.hardState === undefined && recovered.lastIndex === 0

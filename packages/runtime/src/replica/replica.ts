@@ -90,6 +90,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly #isGuarded: boolean
   readonly #mayGrow: ReplicaOptions['mayGrow']
   #events: Emitter<ReplicaEvents> | undefined
+  #established: Emitter<{ established: undefined }> | undefined
   #proposals: Proposals | undefined
   #pacer: ResultPacer | undefined
   #barriers: Barriers | undefined
@@ -104,6 +105,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #lastCallId = 0
   #pendingRefills = 0
   #role: Role
+  #isProvisional = false
   #leader: NodeId | undefined
   /** Set only while no leader is known. */
   #joiningVoters: JoiningVoters | undefined
@@ -244,6 +246,11 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return this.#events.on(name, listener)
   }
 
+  onEstablished(listener: () => void): () => void {
+    this.#established ??= createEmitter(this.#context.logger)
+    return this.#established.on('established', listener)
+  }
+
   consensus(): ReturnType<Replica['consensus']> {
     return this.#driver.status()
   }
@@ -288,6 +295,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const members = membersOf(this.#membership)
     if (members.length > 0 && !members.includes(peer)) return
     this.#driver.drive({ type: state === 'reachable' ? 'peerReachable' : 'peerUnreachable', peer })
+  }
+
+  peerGone(peer: NodeId): void {
+    if (peer === this.#leader) this.#driver.drive({ type: 'peerUnreachable', peer, isGone: true })
   }
 
   /**
@@ -844,7 +855,9 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   onStatusChanged(): void {
-    const { role, leader, epoch, membership } = this.consensus()
+    const { role, leader, epoch, membership, isProvisional = false } = this.consensus()
+    const isEstablished = this.#isProvisional && !isProvisional
+    this.#isProvisional = isProvisional
     const before = this.#role
     const moved = before !== role || this.#leader !== leader || this.#epoch !== epoch
     const { meters, logger } = this.#context
@@ -865,7 +878,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (moved) {
       logger.debug({ group: this.group, role, leader, epoch }, 'leadership changed')
       this.#events?.emit('leadership', { role, leader, epoch })
-    }
+    } else if (isEstablished) this.#established?.emit('established', undefined)
     if (reshaped) this.#context.onMembers(this, previous)
     if (reshaped) this.#events?.emit('membership', membership)
   }

@@ -11,7 +11,12 @@ import { ignore, withEarlyReturn } from '../time/waiting.ts'
 export interface Leadership {
   /** The leader's host; `undefined` during an election. */
   readonly leader: NodeId | undefined
-  /** Whether this host leads. A leader that was paused or cut off learns late that it was replaced. */
+  /**
+   * Whether this host leads. A leader that was paused or cut off learns late that it was replaced.
+   *
+   * After a fast failover, the successor serves commands at once. It reports itself as the leader
+   * only after an election timeout, when a predecessor that is merely cut off has stepped down.
+   */
   readonly isLeader: boolean
   /** The term in Raft, the ballot in Paxos. Not a fencing token: ballots are unique only within one membership. */
   readonly epoch: Epoch
@@ -88,19 +93,25 @@ export function leadershipSource(replica: HostedReplica): Source<Leadership> {
   let outdated = new AbortController()
   return {
     listen(changed) {
-      const stop = replica.on('leadership', () => {
+      const outdate = (): void => {
         outdated.abort()
         outdated = new AbortController()
         changed()
-      })
+      }
+      const stops = [replica.on('leadership', outdate), replica.onEstablished(outdate)]
       return () => {
-        stop()
+        for (const stop of stops) stop()
         outdated.abort()
       }
     },
     read() {
-      const { role, leader, epoch } = replica.consensus()
-      const value = { leader, isLeader: role === 'leader', epoch, signal: outdated.signal }
+      const { role, leader, epoch, isProvisional = false } = replica.consensus()
+      const value = {
+        leader: isProvisional ? undefined : leader,
+        isLeader: role === 'leader' && !isProvisional,
+        epoch,
+        signal: outdated.signal,
+      }
       return Promise.resolve({ value, identity: outdated })
     },
   }

@@ -34,6 +34,9 @@ export type PartitionMode = 'halves' | 'isolate' | 'bridge' | 'one-way' | 'ring'
  * - `transfer`, `membership`, `snapshot`: an administrative command arrives at a bad time.
  * - `rot` (opt-in): entries are corrupted on fewer hosts than any quorum.
  * - `wipe` (opt-in): a host loses its disk.
+ * - `refuse` (opt-in): connections between a host and `peers` close, and new ones are refused. The
+ *   host's process has ended if `isTrue`, and lives behind a failed proxy otherwise. In a run with
+ *   this kind, the network reports every crashed host as gone, which enables fast failover.
  * - `swap` (opt-in): the group changes to the next algorithm of its `switchable`.
  * - `second-process` (opt-in): another process opens a running host's `storage`.
  */
@@ -60,6 +63,13 @@ export type Fault = { readonly atMs: number } & (
       readonly forMs: number
     }
   | { readonly kind: 'reset'; readonly from: NodeId; readonly to: NodeId }
+  | {
+      readonly kind: 'refuse'
+      readonly host: FaultTarget
+      readonly peers: readonly NodeId[]
+      readonly isTrue: boolean
+      readonly forMs: number
+    }
   | { readonly kind: 'blackout'; readonly downMs: readonly number[] }
   | { readonly kind: 'pause'; readonly host: FaultTarget; readonly forMs: number }
   | { readonly kind: 'suspend'; readonly host: FaultTarget; readonly forMs: number }
@@ -227,6 +237,12 @@ function drawFault(
     }
     case 'reset':
       return { atMs, kind, from: host, to: pick(random, hosts) }
+    case 'refuse': {
+      const isTrue = random.fraction() < 0.3
+      const peers = random.fraction() < 0.6 ? hosts : hosts.filter(() => random.fraction() < 0.5)
+      const refusing = aim ?? (random.fraction() < 0.8 ? 'leader' : host)
+      return { atMs, kind, host: refusing, peers, isTrue, forMs: span(20, 3_000) }
+    }
     case 'blackout':
       return { atMs, kind, downMs: hosts.map(() => span(20, 2_000)) }
     case 'pause':

@@ -156,6 +156,8 @@ export class Nemesis {
       case 'failed-sync':
         host.disk.failing = true
         break
+      case 'refuse':
+        return this.#refuse(host, fault)
       case 'second-process':
         return host.startSecond()
       case 'rot':
@@ -185,6 +187,17 @@ export class Nemesis {
     }
     cut(true)
     timeline.after(forMs, () => cut(false))
+  }
+
+  #refuse(host: SimHost, { peers, isTrue, forMs }: Fault & { readonly kind: 'refuse' }): boolean {
+    const { network } = this.#context
+    if (!host.on) return false
+    if (isTrue) this.#restart(host, forMs)
+    else {
+      for (const peer of peers) network.refuse(host.id, peer)
+      this.#unlessStopped(forMs, () => network.mend())
+    }
+    return true
   }
 
   #crash(fault: Fault & { readonly kind: 'crash' }): boolean {

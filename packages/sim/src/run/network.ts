@@ -9,6 +9,7 @@ import type {
   Transport,
   TransportContext,
   TransportHandlers,
+  TransportSupports,
 } from '@quorate/core'
 import type { Line } from './distances.ts'
 import type { HostScope } from './host-clock.ts'
@@ -94,6 +95,8 @@ export class SimNetwork {
   readonly counts: NetworkCounts = { sent: 0, delivered: 0, lost: 0, duplicated: 0, cut: 0 }
   /** The callbacks. */
   watcher: NetworkWatcher | undefined
+  /** Whether hosts learn of refused connections. Set it before a host starts. */
+  reportsGonePeers = false
   readonly #timeline: Timeline
   readonly #random: Random
   readonly #ids: readonly NodeId[]
@@ -196,6 +199,19 @@ export class SimNetwork {
     }
   }
 
+  /** Closes the connection of two live hosts, and refuses new ones until the link is mended. */
+  refuse(a: NodeId, b: NodeId): void {
+    for (const [from, to] of [
+      [a, b],
+      [b, a],
+    ] as const) {
+      const link = this.#links.get(`${from}>${to}`)
+      if (link === undefined || link.cut) continue
+      link.cut = true
+      this.#tell(to, from, 'unreachable', 1, true)
+    }
+  }
+
   /** A host's transport begins to listen. */
   join(id: NodeId, endpoint: Endpoint): void {
     this.#endpoints.set(id, endpoint)
@@ -216,7 +232,11 @@ export class SimNetwork {
   leave(id: NodeId, endpoint: Endpoint): void {
     if (this.#endpoints.get(id) !== endpoint) return
     this.#endpoints.delete(id)
-    for (const peer of this.#ids) if (peer !== id) this.#tell(peer, id, 'unreachable', 20)
+    for (const peer of this.#ids) {
+      // No refusal crosses a link that is cut.
+      const isRefused = this.#links.get(`${id}>${peer}`)?.cut === false
+      if (peer !== id) this.#tell(peer, id, 'unreachable', 20, isRefused)
+    }
   }
 
   /** A host's process has died, and its connections with it. */
@@ -302,7 +322,7 @@ export class SimNetwork {
     return arrival - nowMs
   }
 
-  #tell(id: NodeId, peer: NodeId, state: 'reachable' | 'unreachable', delayMs: number): void {
+  #tell(id: NodeId, peer: NodeId, state: 'reachable' | 'unreachable', delayMs: number, isRefused = false): void {
     const endpoint = this.#endpoints.get(id)
     if (endpoint === undefined) return
     this.#timeline.after(delayMs, () => {
@@ -312,6 +332,7 @@ export class SimNetwork {
       if (up) endpoint.reachable.add(peer)
       else endpoint.reachable.delete(peer)
       this.#notice(id, peer, state)
+      if (isRefused && this.reportsGonePeers) endpoint.scope.enter(() => endpoint.handlers.onGone?.(peer))
     })
   }
 
@@ -335,7 +356,7 @@ export function exponential(random: Random, mean: number): number {
 }
 
 class SimTransport implements Transport {
-  readonly supports = { lanes: true, dynamicPeers: true, authenticated: true }
+  readonly supports: TransportSupports
   readonly #network: SimNetwork
   readonly #id: NodeId
   readonly #scope: HostScope
@@ -343,6 +364,8 @@ class SimTransport implements Transport {
   #status: Lifecycle = 'opening'
 
   constructor(network: SimNetwork, id: NodeId, scope: HostScope) {
+    const gonePeers = network.reportsGonePeers
+    this.supports = { lanes: true, dynamicPeers: true, authenticated: true, gonePeers }
     this.#network = network
     this.#id = id
     this.#scope = scope

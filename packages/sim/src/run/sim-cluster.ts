@@ -117,6 +117,13 @@ export interface SimClusterOptions {
    * @defaultValue `false`
    */
   readonly rightDates?: boolean | undefined
+  /**
+   * Whether hosts learn that a crashed peer, or a `refuse` fault, refuses connections. This enables
+   * fast failover.
+   *
+   * @defaultValue `false`
+   */
+  readonly reportsGonePeers?: boolean | undefined
   /** Limits that replace the defaults of hosts. */
   readonly limits?: Partial<Limits> | undefined
   /**
@@ -322,6 +329,7 @@ class Cluster implements SimCluster {
     const faults = { ...calmNetwork, ...options.network }
     const random = this.#root.fork('network')
     this.#network = new SimNetwork(timeline, random, options.hosts, faults)
+    this.#network.reportsGonePeers = options.reportsGonePeers ?? false
     const { onFrame, distances } = options
     if (distances !== undefined) {
       this.#network.setLines(drawLines(this.#root.fork('lines'), options.hosts, distances))

@@ -59,6 +59,7 @@ const ownFields: ReadonlySet<string> = new Set([
   'stamps',
   'reads',
   'inspections',
+  'failover',
 ])
 
 /**
@@ -87,6 +88,8 @@ function cloneState(r: PaxosState): PaxosState {
   copy.rounds.push(...r.rounds)
   copy.stamps.push(...r.stamps)
   copy.reads.take(r.reads)
+  Object.assign(copy.failover, r.failover)
+  if (r.demand !== undefined) copy.demand = { ...r.demand }
   copyInspections(copy, r)
   copyPending(copy, r)
   return copy

@@ -58,6 +58,8 @@ function cloneState(r: RaftState): RaftState {
     change: r.change === undefined ? undefined : { ...r.change },
     refill: r.refill === undefined ? undefined : { ...r.refill, reads: [...r.refill.reads] },
     failedFetch: { ...r.failedFetch },
+    failover: { ...r.failover },
+    demand: r.demand === undefined ? undefined : { ...r.demand },
   })
 }
 
