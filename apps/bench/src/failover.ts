@@ -1,7 +1,7 @@
 // How long a store takes no writes after its leader has died: the leader's process is killed again
 // and again, ours and etcd's in turn in one run, with the same timeouts for both.
 //
-//   bench failover [--kills 20] [--minutes 5] [--consensus raft] [--dir DIRECTORY]
+//   bench failover [--kills 20] [--minutes 5] [--consensus raft] [--rest-ms 1500] [--port 17600] [--dir DIRECTORY]
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,6 +16,8 @@ const { values } = parseArgs({
     kills: { type: 'string', default: '20' },
     minutes: { type: 'string', default: '5' },
     consensus: { type: 'string', default: 'raft' },
+    'rest-ms': { type: 'string', default: '1500' },
+    port: { type: 'string', default: '17600' },
     dir: { type: 'string', default: tmpdir() },
   },
 })
@@ -27,8 +29,9 @@ const PROBE_MS = 10
 const GIVE_UP_MS = 30_000
 /** Its multiples spread the kills evenly over the heartbeat interval. */
 const GOLDEN_RATIO = 1.618034
-/** The cluster is idle for this long before each kill. */
-const REST_MS = 500
+/** The idle time before each kill. A restarted host takes part in no election for an election timeout. */
+const REST_MS = Number(values['rest-ms'])
+const port = Number(values.port)
 
 const passing = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
@@ -98,13 +101,13 @@ async function measure(
 }
 
 const kills = Number(values.kills)
-const results = [await measure(kills, (to) => quorateCluster(to, 17_600, values.consensus))]
+const results = [await measure(kills, (to) => quorateCluster(to, port, values.consensus))]
 if (hasEtcd()) {
   const flags = [
     `--heartbeat-interval=${heartbeatIntervalMs}`,
     `--election-timeout=${electionTimeoutMs}`,
   ]
-  results.push(await measure(kills, (to) => etcdCluster(to, 17_700, flags)))
+  results.push(await measure(kills, (to) => etcdCluster(to, port + 100, flags)))
 } else {
   console.error('etcd is not installed (Debian packages etcd-server and etcd-client)')
 }
@@ -125,6 +128,7 @@ console.table(rows)
 record('failover', {
   electionTimeoutMs,
   heartbeatIntervalMs,
+  restMs: REST_MS,
   rows,
   times: Object.fromEntries(results.map(({ name, times }) => [name, times.map(round)])),
 })

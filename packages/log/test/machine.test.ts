@@ -254,6 +254,15 @@ describe('the state of a partition', () => {
     expect([beat('m', 102), beat('n', 103)]).toEqual(['acquire', 'wait'])
   })
 
+  it("a provisional leader counts an earlier leader's lease from the end of that state", () => {
+    const roster = new Roster(2, 1_000)
+    const beat = (nowMs: number): string => {
+      roster.noteProvisional(nowMs < 2_200, nowMs)
+      return roster.heartbeat(heartbeat, { member: 'other', leaseMs: 500 }, nowMs)
+    }
+    expect([2_000, 2_200, 2_699, 2_700].map(beat)).toEqual(['wait', 'wait', 'wait', 'acquire'])
+  })
+
   it('honours the lease that an earlier leader granted', () => {
     const roster = new Roster(2, 1_000)
     const owner = { member: 'other', leaseMs: 500 }

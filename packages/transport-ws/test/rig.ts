@@ -55,6 +55,8 @@ export class Inbox extends Log implements TransportHandlers {
   }
   readonly refusals: Log = new Log()
   onRefused = (_peer: string, reason: string): void => this.refusals.add(reason)
+  readonly gone: Log = new Log()
+  onGone = (peer: string): void => this.gone.add(peer)
   onPeer = (peer: string, state: string): void => this.add(`${peer} ${state}`)
 }
 

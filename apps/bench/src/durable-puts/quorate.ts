@@ -27,6 +27,8 @@ export interface QuorateSetup {
   readonly execArgv?: readonly string[]
   /** The `quorate` command of another build. Default: this checkout's. */
   readonly cli?: string
+  /** The subcommand that runs a host. Default `node`. */
+  readonly command?: string
 }
 
 /** The hosts' names, in order of their ports. */
@@ -42,7 +44,7 @@ export function forkQuorate(
   directory: string,
   port: number,
   at: number,
-  { consensus, shards, state = 'memory', execArgv = [], cli }: QuorateSetup,
+  { consensus, shards, state = 'memory', execArgv = [], cli, command }: QuorateSetup,
 ): ChildProcess {
   const peers = HOSTS.map((host, of) => `${host}=ws://127.0.0.1:${port + 10 + of}`)
   const options = {
@@ -56,7 +58,7 @@ export function forkQuorate(
     state,
     cluster: 'bench',
   }
-  return forkNode(options, execArgv, cli)
+  return forkNode(options, execArgv, cli, command)
 }
 
 /** Runs `quorate node` with these flags. */
@@ -66,9 +68,10 @@ export function forkNode(
   cli: string = fileURLToPath(
     new URL('bin/quorate.mjs', import.meta.resolve('quorate/package.json')),
   ),
+  command: string = 'node',
 ): ChildProcess {
   const set = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value])
-  return fork(cli, ['node', ...set], {
+  return fork(cli, [command, ...set], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     execArgv: [...execArgv],
   })

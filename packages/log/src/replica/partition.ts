@@ -252,6 +252,7 @@ export class Partition {
     const nowMs = this.#clock.now()
     if (this.#roster?.epoch !== epoch)
       this.#roster = new Roster(epoch, nowMs, this.#settings.partitions)
+    this.#roster.noteProvisional(this.replica.consensus().isProvisional === true, nowMs)
     const { fence = 0, offset, owner } = this.machine.state.groups.get(request.group) ?? {}
     if (request.op === 'leave') {
       this.#roster.leave(request)

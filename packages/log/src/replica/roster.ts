@@ -19,7 +19,8 @@ interface Lease {
 
 export class Roster {
   readonly epoch: number
-  readonly #sinceMs: number
+  /** Since when no earlier leader can have renewed a lease. */
+  #sinceMs: number
   readonly #partitions: number
   /** By group and member. */
   readonly #groups = new Map<string, Map<string, Lease>>()
@@ -30,6 +31,11 @@ export class Roster {
     this.epoch = epoch
     this.#partitions = partitions
     this.#sinceMs = nowMs
+  }
+
+  /** Records whether the leader is provisional. Until that ends, its predecessor may still renew leases. */
+  noteProvisional(isProvisional: boolean, nowMs: number): void {
+    this.#sinceMs = isProvisional ? Infinity : Math.min(this.#sinceMs, nowMs)
   }
 
   heartbeat(

@@ -19,7 +19,11 @@ export function sendHeartbeatReply(
 }
 
 /** The response to the heartbeat of `round`. With round 0, the response confirms no heartbeat. */
-export function heartbeatReply(r: PaxosState, round: number, afterPersist: boolean): HeartbeatReply {
+export function heartbeatReply(
+  r: PaxosState,
+  round: number,
+  afterPersist: boolean,
+): HeartbeatReply {
   const recent = r.now - 2 * r.options.electionTimeoutMs
   const starved: NodeId[] = []
   for (const [id, at] of r.leaderlessAt) {

@@ -2,12 +2,7 @@
 // leader existed when the round was sent. Reads and leases depend on that proof.
 import type { NodeId } from '@quorate/core'
 import type { LeaderRead, ReadBarriers } from '@quorate/core/algorithm'
-import {
-  beginRound,
-  endHibernation,
-  noteConfirmed,
-  readBarriers,
-} from '@quorate/core/algorithm'
+import { beginRound, endHibernation, noteConfirmed, readBarriers } from '@quorate/core/algorithm'
 import { echoOf, mayUseLease, reviewDemand } from '@quorate/core/internal'
 import type { PendingChange } from '../state/pending.ts'
 import type { Progress } from '../state/progress.ts'

@@ -1,12 +1,7 @@
 // Heartbeat rounds and the leader lease. Heartbeats keep followers from campaigning. A quorum of
 // responses to one round proves that no later leader had been elected when the round was sent.
 import type { LeaderRead, ReadBarriers } from '@quorate/core/algorithm'
-import {
-  beginRound,
-  endHibernation,
-  noteConfirmed,
-  readBarriers,
-} from '@quorate/core/algorithm'
+import { beginRound, endHibernation, noteConfirmed, readBarriers } from '@quorate/core/algorithm'
 import { echoOf, mayUseLease, reviewDemand } from '@quorate/core/internal'
 import { readmittedIncarnation } from '../extensions/lost-state.ts'
 import type { Progress } from '../state/progress.ts'
@@ -46,12 +41,7 @@ export function startRound(r: RaftState, hibernate = false): void {
 }
 
 /** Sends one heartbeat of the current round. */
-export function sendHeartbeat(
-  r: RaftState,
-  p: Progress,
-  echo: number,
-  hibernate: boolean,
-): void {
+export function sendHeartbeat(r: RaftState, p: Progress, echo: number, hibernate: boolean): void {
   const message: Heartbeat = {
     type: 'heartbeat',
     term: r.term,

@@ -322,7 +322,13 @@ export class SimNetwork {
     return arrival - nowMs
   }
 
-  #tell(id: NodeId, peer: NodeId, state: 'reachable' | 'unreachable', delayMs: number, isRefused = false): void {
+  #tell(
+    id: NodeId,
+    peer: NodeId,
+    state: 'reachable' | 'unreachable',
+    delayMs: number,
+    isRefused = false,
+  ): void {
     const endpoint = this.#endpoints.get(id)
     if (endpoint === undefined) return
     this.#timeline.after(delayMs, () => {
@@ -332,7 +338,8 @@ export class SimNetwork {
       if (up) endpoint.reachable.add(peer)
       else endpoint.reachable.delete(peer)
       this.#notice(id, peer, state)
-      if (isRefused && this.reportsGonePeers) endpoint.scope.enter(() => endpoint.handlers.onGone?.(peer))
+      if (isRefused && this.reportsGonePeers)
+        endpoint.scope.enter(() => endpoint.handlers.onGone?.(peer))
     })
   }
 

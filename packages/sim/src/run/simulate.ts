@@ -151,7 +151,8 @@ class Simulation {
     this.#recorder = options.record === true ? new Recorder(timeline) : undefined
     this.#network = new SimNetwork(timeline, root.fork('network'), setup.hosts, setup.network)
     this.#network.reportsGonePeers =
-      options.faults?.includes('refuse') === true || setup.plan.some(({ kind }) => kind === 'refuse')
+      options.faults?.includes('refuse') === true ||
+      setup.plan.some(({ kind }) => kind === 'refuse')
     this.#network.setLines(setup.lines ?? [])
     this.#network.watcher = this.#recorder
     this.#makeHosts()

@@ -113,7 +113,11 @@ async function watchKeys(client: KvClient): Promise<() => readonly string[]> {
 }
 
 /** Upgrades a cluster under load; what went wrong for a client is in the result. */
-async function upgradeUnderLoad(consensus: string, release: Release): Promise<readonly string[]> {
+async function upgradeUnderLoad(
+  consensus: string,
+  release: Release,
+  withKills = false,
+): Promise<readonly string[]> {
   const builds = new Map(IDS.map((id) => [id, release.cli]))
   const build = (id: string): string => builds.get(id) as string
   const cluster: ProcessCluster = await processCluster({ ids: IDS, consensus, shards: 6, build })
@@ -142,12 +146,18 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
     }
     await phase('three released hosts')
     for (const id of IDS) {
+      if (withKills) await cluster.kill(id)
       // The released command ends with 130 where it took over a second to end in order.
-      expect([0, 130]).toContain(await stop(id))
+      else expect([0, 130]).toContain(await stop(id))
       builds.set(id, CLI)
       await phase(`without ${id}`)
       await start(id)
       await phase(`${id} upgraded`)
+      if (!withKills) continue
+      await cluster.kill(id)
+      await phase(`upgraded ${id} killed`)
+      await start(id)
+      await phase(`${id} restarted`)
     }
     const acknowledged = await Promise.all(loads.map((load) => load.stop()))
     counts['in all, with stops and starts'] = loads.map(({ answered }) => answered).join(' + ')
@@ -169,6 +179,13 @@ describe.skipIf(!hasReleases())('a cluster that is upgraded host by host', () =>
     'answers every request of clients of both versions (%s, from %s)',
     async (consensus, commit) => {
       expect(await upgradeUnderLoad(consensus, await buildRelease(commit))).toEqual([])
+    },
+  )
+
+  it.each(sampledCases(['raft', 'paxos']))(
+    'answers every request when hosts of both versions are killed (%s)',
+    async (consensus) => {
+      expect(await upgradeUnderLoad(consensus, await buildRelease(V0_5_0), true)).toEqual([])
     },
   )
 })

@@ -89,8 +89,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'documented-consensus-raft-lease-without-check-quorum',
     file: 'packages/raft/src/leader/rounds.ts',
-    find: 'r.options.checkQuorum && leaseHolds(r)',
-    replace: 'leaseHolds(r)',
+    find: 'r.options.checkQuorum && mayUseLease(r)',
+    replace: 'mayUseLease(r)',
     breaks:
       'A leader trusts its lease although checkQuorum is off and voters may elect another at any time.',
     killedBy: [
@@ -305,8 +305,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'documented-consensus-paxos-echo-without-lease',
     file: 'packages/paxos/src/leader/rounds.ts',
-    find: 'leaseHolds(r) && r.decided >= r.syncIndex',
-    replace: 'r.decided >= r.syncIndex',
+    find: 'const leased = mayUseLease(r)',
+    replace: 'const leased = true',
     breaks: 'A leader without a lease still tells followers that their state is fresh.',
     killedBy: [
       {

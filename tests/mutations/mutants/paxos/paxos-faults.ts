@@ -226,8 +226,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-fresh-before-sync',
     file: `${src}/leader/rounds.ts`,
-    find: 'leaseHolds(r) && r.decided >= r.syncIndex',
-    replace: 'leaseHolds(r)',
+    find: 'const mayEcho = r.decided >= r.syncIndex',
+    replace: 'const mayEcho = true',
     breaks: 'A leader confirms the freshness of followers once all that it adopted is decided.',
     killedBy: ['tests/integration/test/reads/bounded-staleness.test.ts'],
   },

@@ -337,8 +337,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-witness-fresh-early',
     file: `${src}/leader/rounds.ts`,
-    find: 'leased && !r.membership.witnesses.includes(p.id)',
-    replace: 'leased',
+    find: 'knowsCommit && !r.membership.witnesses.includes(p.id)',
+    replace: 'knowsCommit',
     breaks: 'No bounded read passes at a witness that does not know yet to be one.',
     killedBy: witnesses('a learner that is to be a witness'),
   },

@@ -487,9 +487,11 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-group-echo-without-lease',
     file: `${src}/leader/rounds.ts`,
-    find: `  const leased = isLeased(r) && r.commitIndex >= r.termStart
+    find: `  const knowsCommit = r.commitIndex >= r.termStart
+  const leased = isLeased(r)
 `,
-    replace: `  const leased = r.term > 0
+    replace: `  const knowsCommit = true
+  const leased = true
 `,
     breaks: 'Freshness is told only by who surely leads.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'read-index-term\\.txt' }],

@@ -30,7 +30,7 @@ const DRIFT_MAX = 0.04
 export type AlgorithmName = 'raft' | 'paxos'
 
 /** What draws the settings of an algorithm for a run, and what it does not promise. */
-const algorithms: Readonly<
+export const algorithms: Readonly<
   Record<
     AlgorithmName,
     Pick<SimulateOptions, 'promises'> & {
