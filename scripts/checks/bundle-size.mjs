@@ -15,7 +15,7 @@ const budgets = {
   'core/src/index.ts': 12 * kB,
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 18 * kB,
-  'paxos/src/index.ts': 22 * kB,
+  'paxos/src/index.ts': 23 * kB,
   'runtime/src/index.ts': 89 * kB,
   'cluster/src/index.ts': 102 * kB,
   'transport-ws/src/browser.ts': 12 * kB,

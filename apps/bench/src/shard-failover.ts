@@ -84,7 +84,7 @@ async function measure(consensus: string): Promise<Record<string, unknown>[]> {
         times.push(round(tookMs / electionTimeoutMs))
         await once((children[dead] = start(dead)), 'message')
       }
-      rows.push({ consensus, load, medianTimeouts: median(times), timeouts: times })
+      rows.push({ consensus, load, medianTimeouts: round(median(times)), timeouts: times })
     }
     return rows
   } finally {

@@ -213,6 +213,8 @@ describe.each<{ name: string; algorithm: Algorithm }>([
     group.heal()
     group.cut('a', 'b')
     group.refuse(['c'])
+    // In Paxos, c then passes the pre-vote of b, and only its grant protects a.
+    group.step('c', { type: 'peerUnreachable', peer: 'a', silentMs: 1_000 })
     group.stabilize()
     // Only the clock of b moves, so the promise of c still holds.
     for (let round = 0; round < 3; round++) {
