@@ -38,7 +38,7 @@ class Group extends CoreCluster<unknown> {
     const leader = this.leader() as string
     if (leader !== 'a') this.transfer(leader, 'a')
     this.live(300)
-    expect(this.leaders()).toBe('a')
+    if (this.leaders() !== 'a') throw new Error('a must lead at the start')
   }
 
   live(ms: number): void {

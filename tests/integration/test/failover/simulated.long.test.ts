@@ -54,6 +54,7 @@ test.for(['raft', 'paxos'] as const)(
     }
     console.log(name, `${SEEDS} seeds from ${FIRST}`, counts)
     expect(failures).toEqual([])
-    if (SEEDS >= 10) expect(Math.min(...Object.values(counts))).toBeGreaterThan(0)
+    if (SEEDS < 10) return
+    expect(Math.min(...Object.values(counts))).toBeGreaterThan(0)
   },
 )

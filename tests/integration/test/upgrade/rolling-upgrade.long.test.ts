@@ -146,9 +146,9 @@ async function upgradeUnderLoad(
     }
     await phase('three released hosts')
     for (const id of IDS) {
-      if (withKills) await cluster.kill(id)
+      const code = await (withKills ? cluster.kill(id).then(() => 0) : stop(id))
       // The released command ends with 130 where it took over a second to end in order.
-      else expect([0, 130]).toContain(await stop(id))
+      expect([0, 130]).toContain(code)
       builds.set(id, CLI)
       await phase(`without ${id}`)
       await start(id)
