@@ -2,8 +2,11 @@
 export { ActiveCalls, activeCalls } from './active-calls.ts'
 export {
   agreesGone,
+  BACK_STAMP,
+  dropReport,
   forgetLeader,
   GONE_STAMP,
+  hasReported,
   isProvisional,
   noFailover,
   noteElected,

@@ -9,7 +9,7 @@ import { assertNever, isMember } from '@quorate/core'
 import { GONE_STAMP } from '@quorate/core/internal'
 import { handlePulled } from './catch-up.ts'
 import { handleAnswer, handleAsk } from './election.ts'
-import { handleGoneReport } from './extensions/fast-failover.ts'
+import { handleGoneReport, withdrawReport } from './extensions/fast-failover.ts'
 import { wakeReplica } from './extensions/hibernation.ts'
 import { handleTakeOver } from './extensions/leadership-transfer.ts'
 import { handleInspect, handleInspected } from './extensions/quorum-reads.ts'
@@ -79,9 +79,10 @@ function handle(
     case 'decide':
       return handleDecide(r, from, m)
     case 'heartbeat':
-      return handleHeartbeat(r, from, m)
+      handleHeartbeat(r, from, m)
+      return withdrawReport(r)
     case 'heartbeatReply':
-      if (m.stamp === GONE_STAMP) return handleGoneReport(r, from, m)
+      if (m.stamp >= GONE_STAMP) return handleGoneReport(r, from, m)
       return handleHeartbeatReply(r, from, m)
     case 'ask':
       return handleAsk(r, from, m)

@@ -16,7 +16,7 @@ import {
   handleVoteReply,
   rejectVote,
 } from './election.ts'
-import { handleGoneReport } from './extensions/fast-failover.ts'
+import { handleGoneReport, withdrawReport } from './extensions/fast-failover.ts'
 import { handleWake, resumeElectionTimer, wakeReplica } from './extensions/hibernation.ts'
 import { noteFailedElection } from './extensions/priority.ts'
 import { noteRelay, relayVoteReply } from './extensions/relay.ts'
@@ -90,7 +90,7 @@ function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, VoteRequest 
       return
     case 'heartbeat':
       if (follow(r, from)) handleHeartbeat(r, from, m)
-      return
+      return withdrawReport(r)
     case 'commit':
       if (follow(r, from)) handleCommit(r, m)
       return
@@ -110,7 +110,7 @@ function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, VoteRequest 
     case 'refill':
       return handleRefill(r, from, m)
     case 'heartbeatReply':
-      if (m.stamp === GONE_STAMP) return handleGoneReport(r, from, m)
+      if (m.stamp >= GONE_STAMP) return handleGoneReport(r, from, m)
       handleStateLoss(r, from, m)
       return handleFollowerReply(r, from, m)
     case 'appendReply':

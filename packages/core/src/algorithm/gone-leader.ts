@@ -11,6 +11,8 @@ import { LEASELESS } from './lease-demand.ts'
 
 /** The stamp that turns a heartbeat response into a report. Releases up to 0.5.0 ignore the response. */
 export const GONE_STAMP: number = LEASELESS
+/** The stamp that withdraws a report. */
+export const BACK_STAMP: number = GONE_STAMP + 1
 
 /** A voter's report that the leader is gone. */
 interface GoneReport {
@@ -126,6 +128,17 @@ export function noteReport(r: FailingOver, from: NodeId, priority: number): void
   failover.reports = [...others, { from, at: now, priority }]
   // The early winner may transfer its leadership to this replica.
   extendOverlap(r, now)
+}
+
+/** Forgets the report of a voter that has heard the leader again, and the campaign that may rest on it. */
+export function dropReport({ failover }: FailingOver, from: NodeId): void {
+  failover.reports = failover.reports.filter((report) => report.from !== from)
+  failover.campaignAt = Number.POSITIVE_INFINITY
+}
+
+/** Whether a voter, which may be this replica, has reported the leader gone, and has not withdrawn that. */
+export function hasReported({ failover }: FailingOver, voter: NodeId): boolean {
+  return failover.reports.some(({ from }) => from === voter)
 }
 
 /**

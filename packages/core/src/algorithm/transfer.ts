@@ -124,6 +124,12 @@ export interface TransferRules<R, P> {
    * @defaultValue `false`
    */
   readonly stays?: (r: R) => boolean
+  /**
+   * Whether a peer that can lead must not take over yet.
+   *
+   * @defaultValue `false`
+   */
+  readonly isTooEarly?: (r: R, p: P) => boolean
 }
 
 /** Runs requested and automatic leadership transfers. */
@@ -157,12 +163,17 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
       r.out.reject(id, 'INVALID_ARGUMENT', whom, r.id)
       return
     }
-    this.#start(r, id, target, to === undefined)
+    if (this.#mayLead(r, target)) this.#start(r, id, target, to === undefined)
+    else r.out.reject(id, 'UNAVAILABLE', `"${to}" cannot lead so soon after a failover`, r.id)
   }
 
   /** Transfers leadership to a peer that can lead, without a call. */
   start(r: R, target: P): void {
-    if (this.#rules.canLead(r, target)) this.#start(r, undefined, target, false)
+    if (this.#mayLead(r, target)) this.#start(r, undefined, target, false)
+  }
+
+  #mayLead(r: R, p: P): boolean {
+    return this.#rules.canLead(r, p) && this.#rules.isTooEarly?.(r, p) !== true
   }
 
   #start(r: R, id: CallId | undefined, target: P, chosen: boolean): void {
@@ -303,7 +314,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
   best(r: R, since: number = r.now - r.options.electionTimeoutMs): P | undefined {
     let found: P | undefined
     for (const p of r.peers) {
-      if (!this.#rules.canLead(r, p) || p.heardAt <= since) continue
+      if (!this.#mayLead(r, p) || p.heardAt <= since) continue
       if (found === undefined || isBetter(p, found)) found = p
     }
     return found
@@ -344,7 +355,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
 
   #isReady(r: R, p: P): boolean {
     if (p.heardAt <= r.now - 2 * r.options.heartbeatIntervalMs || p.priority === 0) return false
-    if (!this.#rules.canLead(r, p)) return false
+    if (!this.#mayLead(r, p)) return false
     if (this.#rules.isComplete(r, p)) return true
     // A voter of lower priority would return leadership, and each transfer interrupts the writes.
     return p.priority >= this.#rules.ownPriority(r) && keepsUp(r, p)

@@ -9,7 +9,10 @@ import type { NodeId } from '@quorate/core'
 import { membersOf } from '@quorate/core'
 import {
   agreesGone,
+  BACK_STAMP,
+  dropReport,
   GONE_STAMP,
+  hasReported,
   noteLeaderGone,
   noteReport,
   scheduleEarlyCampaign,
@@ -28,16 +31,27 @@ export function handlePeerGone(r: PaxosState, peer: NodeId): void {
   if (r.now < r.startupGrantUntil || !noteLeaderGone(r, r.promised)) return
   // A learner has no vote, but may now follow the successor at once.
   if (!r.isVoter || r.hasLostState) return
-  const report = { ...heartbeatReply(r, 0, false), stamp: GONE_STAMP }
-  for (const id of membersOf(r.membership)) if (id !== r.id && id !== peer) r.out.send(id, report)
-  handleGoneReport(r, r.id, report)
+  report(r, GONE_STAMP)
+}
+
+/** After a heartbeat: withdraws this replica's report, so that a later refusal of another voter does not depose the leader. */
+export function withdrawReport(r: PaxosState): void {
+  if (r.promised !== r.failover.epoch) return
+  if (!r.failover.isGone && hasReported(r, r.id)) report(r, BACK_STAMP)
+}
+
+function report(r: PaxosState, stamp: number): void {
+  const m = { ...heartbeatReply(r, 0, false), stamp }
+  for (const id of membersOf(r.membership)) if (id !== r.id && id !== r.leader) r.out.send(id, m)
+  handleGoneReport(r, r.id, m)
 }
 
 /** Counts a voter's report of this ballot, and schedules a campaign once a quorum agrees. */
 export function handleGoneReport(r: PaxosState, from: NodeId, m: HeartbeatReply): void {
   const { voters } = r.membership
   if (r.role === 'leader' || m.ballot !== r.promised || !voters.includes(from)) return
-  noteReport(r, from, m.priority)
+  if (m.stamp === BACK_STAMP) dropReport(r, from)
+  else noteReport(r, from, m.priority)
   if (voters.filter((id) => agreesGone(r, id)).length >= workingQuorum(voters.length, r.options)) {
     scheduleEarlyCampaign(r, leaderPriority(r))
   }

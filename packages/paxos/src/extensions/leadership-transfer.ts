@@ -8,6 +8,7 @@
 import type { NodeId } from '@quorate/core'
 import type { Transfers } from '@quorate/core/algorithm'
 import { awaitsChange, transfers } from '@quorate/core/algorithm'
+import { hasReported, isProvisional } from '@quorate/core/internal'
 import { wakeLeader } from '../leader/rounds.ts'
 import { startPhase1 } from '../prepare.ts'
 import { mayLead } from '../state/capability.ts'
@@ -26,6 +27,8 @@ export const transfer: Transfers<PaxosState, Progress> = transfers({
   // it still serves writes, which each attempt interrupts. Priorities are integers, so the same
   // voters rank above it.
   ownPriority: (r) => (r.avoidsLeading || !mayLead(r) ? 0 : r.options.priority || 0.5),
+  // A voter that has taken no part in the early election would not know that it is provisional.
+  isTooEarly: (r, p) => isProvisional(r) && !hasReported(r, p.id),
   wake: wakeLeader,
   ask: (r, to) => r.out.send(to, { type: 'takeOver', config: r.config, ballot: r.promised }),
 })

@@ -9,7 +9,10 @@ import type { NodeId } from '@quorate/core'
 import { isVoter, membersOf } from '@quorate/core'
 import {
   agreesGone,
+  BACK_STAMP,
+  dropReport,
   GONE_STAMP,
+  hasReported,
   noteLeaderGone,
   noteReport,
   scheduleEarlyCampaign,
@@ -27,15 +30,25 @@ export function handlePeerGone(r: RaftState, peer: NodeId): void {
   if (r.role !== 'follower' || peer !== r.leader || !r.isVoter || r.amnesiac) return
   // A restarted replica may have confirmed a newer round than those that it has seen since.
   if (r.now < r.noVotesUntil || !noteLeaderGone(r, r.term)) return
-  const report = { ...heartbeatReply(r, 0), stamp: GONE_STAMP }
-  for (const id of membersOf(r.membership)) if (id !== r.id && id !== peer) r.out.send(id, report)
-  handleGoneReport(r, r.id, report)
+  report(r, GONE_STAMP)
+}
+
+/** After a heartbeat: withdraws this replica's report, so that a later refusal of another voter does not depose the leader. */
+export function withdrawReport(r: RaftState): void {
+  if (!r.failover.isGone && hasReported(r, r.id)) report(r, BACK_STAMP)
+}
+
+function report(r: RaftState, stamp: number): void {
+  const m = { ...heartbeatReply(r, 0), stamp }
+  for (const id of membersOf(r.membership)) if (id !== r.id && id !== r.leader) r.out.send(id, m)
+  handleGoneReport(r, r.id, m)
 }
 
 /** Counts a voter's report of this term, and schedules a campaign once an election quorum agrees. */
 export function handleGoneReport(r: RaftState, from: NodeId, m: HeartbeatReply): void {
   if (r.role === 'leader' || !isVoter(r.membership, from)) return
-  noteReport(r, from, m.priority)
+  if (m.stamp === BACK_STAMP) dropReport(r, from)
+  else noteReport(r, from, m.priority)
   if (electionOutcome(r.membership, r.options, (id) => agreesGone(r, id)) === 'won') {
     scheduleEarlyCampaign(r, leaderPriority(r))
   }

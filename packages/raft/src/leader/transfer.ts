@@ -14,6 +14,7 @@
 import type { LogIndex, NodeId } from '@quorate/core'
 import type { Transfers } from '@quorate/core/algorithm'
 import { transfers } from '@quorate/core/algorithm'
+import { hasReported, isProvisional } from '@quorate/core/internal'
 import { staysForZone } from '../extensions/zones.ts'
 import { promotable } from '../follower/election-timer.ts'
 import type { Progress } from '../state/progress.ts'
@@ -33,6 +34,8 @@ export const transfer: Transfers<RaftState, Progress> = transfers({
   // configured priority 0 should back off, because each attempt interrupts writes, so it reports
   // 0.5. Priorities are integers, so the same voters rank above it.
   ownPriority: (r) => (r.avoidsLeading || !promotable(r) ? 0 : r.options.priority || 0.5),
+  // A voter that has taken no part in the early election would not know that it is provisional.
+  isTooEarly: (r, p) => isProvisional(r) && !hasReported(r, p.id),
   wake: wakeLeader,
   ask: (r, to) => r.out.send(to, { type: 'timeoutNow', term: r.term }),
   // The next leader may reach too few zones as well. In a fixed order, two such voters would

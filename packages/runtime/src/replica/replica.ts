@@ -90,7 +90,6 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly #isGuarded: boolean
   readonly #mayGrow: ReplicaOptions['mayGrow']
   #events: Emitter<ReplicaEvents> | undefined
-  #established: Emitter<{ established: undefined }> | undefined
   #proposals: Proposals | undefined
   #pacer: ResultPacer | undefined
   #barriers: Barriers | undefined
@@ -244,11 +243,6 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   ): () => void {
     this.#events ??= createEmitter<ReplicaEvents>(this.#context.logger)
     return this.#events.on(name, listener)
-  }
-
-  onEstablished(listener: () => void): () => void {
-    this.#established ??= createEmitter(this.#context.logger)
-    return this.#established.on('established', listener)
   }
 
   consensus(): ReturnType<Replica['consensus']> {
@@ -579,10 +573,18 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
    */
   async #checkTransferTarget(to: NodeId, options: TransferOptions): Promise<void> {
     const { calls, clock, reachable } = this.#context
-    if (!reachable(to)) return
     const { signal } = options
     const beganMs = clock.now()
     const leftMs = (): number => beganMs + timeoutOf(options) - clock.now()
+    // Right after a fast failover, the core refuses some targets.
+    while (
+      this.#isProvisional &&
+      this.status === 'open' &&
+      leftMs() > CATCH_UP_POLL_MS &&
+      signal?.aborted !== true
+    )
+      await sleep(clock, CATCH_UP_POLL_MS, signal)
+    if (!reachable(to)) return
     const ask = (): Promise<Readiness> => {
       // Each request gets more time than the last, so that a distant host can respond.
       const timeoutMs = Math.max(
@@ -878,7 +880,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (moved) {
       logger.debug({ group: this.group, role, leader, epoch }, 'leadership changed')
       this.#events?.emit('leadership', { role, leader, epoch })
-    } else if (isEstablished) this.#established?.emit('established', undefined)
+    } else if (isEstablished) this.#events?.emit('established', { epoch })
     if (reshaped) this.#context.onMembers(this, previous)
     if (reshaped) this.#events?.emit('membership', membership)
   }

@@ -196,6 +196,36 @@ describe.each<{ name: string; algorithm: Algorithm }>([
     expect(group.successor()).toBeUndefined()
   })
 
+  test('refusals of one follower after another do not depose the leader', () => {
+    const group = new Group(algorithm, algorithm === raft ? { shared: { preVote: false } } : {})
+    const { epoch } = group.status('a')
+    for (const id of ['b', 'c']) {
+      group.refuse([id])
+      group.live(EARLY_MS)
+      group.heal()
+      group.live(150)
+    }
+    group.live(2_000)
+    expect([group.leaders(), group.status('a').epoch]).toEqual(['a', epoch])
+  })
+
+  test('a provisional leader transfers to no voter that has missed the early election', () => {
+    const group = new Group(algorithm, { members: { voters: FIVE } })
+    group.partition(['a', 'e'], ['b', 'c', 'd'])
+    group.refuse(['b', 'c', 'd'])
+    group.live(EARLY_MS)
+    group.partition(['a'], ['b', 'c', 'd', 'e'])
+    const successor = group.successor() as string
+    const transfer = (): unknown => {
+      const call = group.transfer(successor, 'e')
+      group.live(300)
+      return group.calls.get(call).state
+    }
+    expect([transfer(), group.successor()]).toEqual(['rejected', successor])
+    group.live(1_500)
+    expect([transfer(), group.successor()]).toEqual(['done', 'e'])
+  })
+
   test('a report expires after half an election timeout', () => {
     const group = new Group(algorithm)
     group.refuse(['b'])

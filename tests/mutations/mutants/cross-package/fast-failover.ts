@@ -27,6 +27,22 @@ function mutantsOf(name: string, src: string, restartedUntil: string): Mutant[] 
       killedBy: cores('without a refusal'),
     },
     {
+      id: `fast-failover-${name}-report-stays`,
+      file: own,
+      find: 'report(r, BACK_STAMP)',
+      replace: 'return',
+      breaks: 'A follower that hears its leader again withdraws its report from the others.',
+      killedBy: cores('one follower after another'),
+    },
+    {
+      id: `fast-failover-${name}-transfer-to-any`,
+      file: `${src}/${name === 'raft' ? 'leader/transfer' : 'extensions/leadership-transfer'}.ts`,
+      find: ' && !hasReported(r, p.id)',
+      replace: ' && false',
+      breaks: 'A provisional leader transfers only to a voter that has reported.',
+      killedBy: cores('has missed the early election'),
+    },
+    {
       id: `fast-failover-${name}-any-peer`,
       file: own,
       find: ' || peer !== r.leader',
