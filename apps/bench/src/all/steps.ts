@@ -8,7 +8,8 @@ const GROWTH = 'growth --megabytes 150 --hash-megabytes 50'
 
 /** The default run, in the order of the performance page. */
 export const STEPS: Steps = {
-  failover: 'failover',
+  failover: 'failover --kills 9',
+  'shard-failover': 'shard-failover',
   ring: 'ring',
   'consensus-step': 'consensus-step',
   log: 'log',
