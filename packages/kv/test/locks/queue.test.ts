@@ -57,7 +57,7 @@ it('is read to its end where it is longer than a page', async () => {
   const keys = `quorate.semaphore/{${encodeURIComponent(name)}}/`
   await others(`${keys}holder/`, 1_000)
   await others(`${keys}waiting/`, 1_000)
-  const wanted = kv.semaphore(name, { permits: 1_000, waitMs: 1_000 })
+  const wanted = kv.semaphore(name, { permits: 1_000, waitMs: 60_000 })
   await expect(wanted).rejects.toMatchObject({ code: 'LIMIT_EXCEEDED' })
 })
 
