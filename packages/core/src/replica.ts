@@ -50,8 +50,6 @@ export interface TransferOptions extends CallOptions {
 export interface ReplicaEvents {
   /** Role, leader or epoch changed. */
   leadership: { readonly role: Role; readonly leader: NodeId | undefined; readonly epoch: Epoch }
-  /** This leader was elected by a fast failover, and `consensus().isProvisional` is no longer `true`. */
-  established: { readonly epoch: Epoch }
   /** The current membership changed. */
   membership: Membership
   /** A snapshot was taken or installed. */

@@ -5,7 +5,6 @@ import { TaskRunner, linesOf } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
-import type { RegisteredKind } from '../compose/kind-handle.ts'
 import { CallerSupport } from './caller-support.ts'
 import { DefinitionCheck } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
@@ -15,6 +14,7 @@ import { storeRecords } from './records/store-records.ts'
 import { StoreGateway } from './remote/gateway.ts'
 import type { HostChannel } from './remote/gateway.ts'
 import { ShardLeaders } from './shard-leaders.ts'
+import type { StoreHandle } from './shard-leaders.ts'
 import { specOf } from './spec.ts'
 import type { StoreSpec } from './spec.ts'
 import { ShardCalls } from './store-client.ts'
@@ -164,7 +164,7 @@ export class CustomStore extends ShardCalls {
     this.#leaders = new ShardLeaders({
       host: cluster.host,
       spec,
-      handle: () => this.handle as RegisteredKind<StoreShard>,
+      handle: () => this.handle as StoreHandle,
       set: (within) => this.#set(within),
     })
     this.#hashing = protocolOf(spec).storedHashing(this.gateway.hashing)
@@ -224,7 +224,7 @@ export class CustomStore extends ShardCalls {
 
   #replayNotice(shard: ShardId): string | undefined {
     const [set] = this.handle.sets()
-    return set && (this.handle as RegisteredKind<StoreShard>).replayNotice(set.id, shard)
+    return set && (this.handle as StoreHandle).replayNotice(set.id, shard)
   }
 
   /** A sole voter needs no majority. Until the shard map is loaded, the host's other groups show whether it is one. */

@@ -5,17 +5,22 @@ import type { CallOptions, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { askHere, linesOf } from '@quorate/runtime/internal'
 import type { SubmitOptions } from '@quorate/runtime/internal'
-import type { ShardCallOptions, ShardSet } from '../api/sets.ts'
-import type { RegisteredKind } from '../compose/kind-handle.ts'
+import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { protocolOf } from './form-protocol.ts'
 import type { StoreSpec } from './spec.ts'
 import type { StoreShard } from './store-shard.ts'
 import { TAGS, tagged, taggedText } from './tags.ts'
 
+/** The handle of a store's kind, with the members of `RegisteredKind` that are not public. */
+export interface StoreHandle extends KindHandle<StoreShard> {
+  serving(set: number, shard: ShardId): StoreShard | undefined
+  replayNotice(set: number, shard: ShardId): string | undefined
+}
+
 interface LeadersContext {
   readonly host: Host
   readonly spec: StoreSpec
-  handle(): RegisteredKind<StoreShard>
+  handle(): StoreHandle
   /** The store's set, which the first call creates. */
   set(options: CallOptions): Promise<ShardSet>
 }

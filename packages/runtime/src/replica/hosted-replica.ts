@@ -191,6 +191,8 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   peer(peer: NodeId, state: 'reachable' | 'unreachable'): void
   /** A host refuses connections, so its process has probably ended. */
   peerGone(peer: NodeId): void
+  /** Calls `listener` when this leader stops being provisional. */
+  onEstablished(listener: () => void): () => void
   /** Whether it could lead the group from now on, for one that is about to leave. */
   canLead(): Readiness
   /**

@@ -90,6 +90,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly #isGuarded: boolean
   readonly #mayGrow: ReplicaOptions['mayGrow']
   #events: Emitter<ReplicaEvents> | undefined
+  /** Apart from `#events`, because a new name in `ReplicaEvents` would break other implementations of `Replica`. */
+  #established: Emitter<{ established: undefined }> | undefined
   #proposals: Proposals | undefined
   #pacer: ResultPacer | undefined
   #barriers: Barriers | undefined
@@ -243,6 +245,11 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   ): () => void {
     this.#events ??= createEmitter<ReplicaEvents>(this.#context.logger)
     return this.#events.on(name, listener)
+  }
+
+  onEstablished(listener: () => void): () => void {
+    this.#established ??= createEmitter(this.#context.logger)
+    return this.#established.on('established', listener)
   }
 
   consensus(): ReturnType<Replica['consensus']> {
@@ -880,7 +887,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (moved) {
       logger.debug({ group: this.group, role, leader, epoch }, 'leadership changed')
       this.#events?.emit('leadership', { role, leader, epoch })
-    } else if (isEstablished) this.#events?.emit('established', { epoch })
+    } else if (isEstablished) this.#established?.emit('established', undefined)
     if (reshaped) this.#context.onMembers(this, previous)
     if (reshaped) this.#events?.emit('membership', membership)
   }

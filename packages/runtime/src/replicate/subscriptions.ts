@@ -98,7 +98,7 @@ export function leadershipSource(replica: HostedReplica): Source<Leadership> {
         outdated = new AbortController()
         changed()
       }
-      const stops = [replica.on('leadership', outdate), replica.on('established', outdate)]
+      const stops = [replica.on('leadership', outdate), replica.onEstablished(outdate)]
       return () => {
         for (const stop of stops) stop()
         outdated.abort()
