@@ -36,7 +36,7 @@ export interface TransportCheck {
   /** Test name, which states the requirement. */
   readonly name: string
   /** Capability that the check requires. */
-  readonly needs?: keyof TransportSupports | undefined
+  readonly needs?: Exclude<keyof TransportSupports, 'gonePeers'> | undefined
   /** Runs the check, and rejects with an explanation if it fails. */
   run(harness: TransportHarness): Promise<void>
 }
