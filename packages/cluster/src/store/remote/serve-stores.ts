@@ -55,7 +55,7 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
   /**
    * Decides on each request, then on each call in it with its `name` and `key`, and on each subscription result before it is sent.
    *
-   * Only `true` allows the action. Any other result refuses it with `UNAUTHORIZED`, and a thrown error refuses it with that error.
+   * Only `true` allows the action. Any other result refuses it with `UNAUTHORIZED`, and a thrown `QuorateError` with that error.
    *
    * @defaultValue Every client that the listener accepts can call every function that is not internal.
    */
