@@ -20,7 +20,8 @@ export class StartingWatch {
   readonly #router: Router
   readonly #watched: Watched
   readonly #starts: Starts
-  readonly #started = new Set<ShardId | undefined>()
+  /** By shard. */
+  readonly #hasStarted: boolean[] = []
 
   constructor(router: Router, watched: Watched) {
     this.#router = router
@@ -36,13 +37,13 @@ export class StartingWatch {
     if (!this.#starts.watches.has(this)) return false
     if (exact === true && key.length !== prefix.length) return false
     if (prefix.some((byte, at) => key[at] !== byte)) return false
-    return !this.#started.has(this.#router.shardOf(key))
+    return this.#hasStarted[this.#router.shardOf(key) ?? -1] !== true
   }
 
   /** Releases the writes to a shard whose start revision is final. */
   startedIn(shard: ShardId): void {
-    this.#started.add(shard)
-    for (const retry of this.#starts.writes) retry()
+    this.#hasStarted[shard] = true
+    if (this.#starts.writes.size > 0) for (const retry of this.#starts.writes) retry()
   }
 
   /** Releases all writes: the watch has started or failed. */

@@ -8,7 +8,7 @@ import type { Router } from '../routing/router.ts'
 /** A watch that waits for its revisions. It has no promise per shard, since thousands may start at once. */
 interface Start {
   readonly prefix: Uint8Array
-  readonly options: CallOptions & { readonly signal: AbortSignal }
+  readonly options: CallOptions
   arrived(shard: ShardId, revision: number): void
   fail(error: unknown): void
 }
@@ -22,8 +22,8 @@ export function startRevisions(
   router: Router,
   shards: readonly ShardId[],
   prefix: Uint8Array,
-  options: Start['options'],
-  onRevision: (shard: ShardId) => void,
+  options: CallOptions,
+  onRevision?: (shard: ShardId) => void,
 ): Promise<Map<ShardId, number>> {
   const { signal } = options
   // One request of its own checks the watch's permission. Its shard rotates, to spread the load.
@@ -33,23 +33,23 @@ export function startRevisions(
     const revisions = new Map<ShardId, number>()
     let left = shards.length
     if (left === 0) return resolve(revisions)
-    const abort = (): void => reject(abortError(signal, 'the watch'))
+    const abort = (): void => reject(abortError(signal as AbortSignal, 'the watch'))
     const start: Start = {
       prefix,
       options,
       arrived(shard, revision) {
         revisions.set(shard, revision)
-        onRevision(shard)
+        onRevision?.(shard)
         if (--left > 0) return
-        offAbort(signal, abort)
+        if (signal !== undefined) offAbort(signal, abort)
         resolve(revisions)
       },
       fail(error) {
-        offAbort(signal, abort)
+        if (signal !== undefined) offAbort(signal, abort)
         reject(error)
       },
     }
-    onAbort(signal, abort)
+    if (signal !== undefined) onAbort(signal, abort)
     shards.forEach((shard, at) => {
       revisions.set(shard, 0) // Fixes the order.
       if (at === turn % shards.length) request(router, shard, [start])
@@ -84,7 +84,7 @@ function request(router: Router, shard: ShardId, starts: readonly Start[]): void
       // These errors concern only the watch that made the request.
       const isOwn = isQuorateError(error, 'ABORTED') || isQuorateError(error, 'UNAUTHORIZED')
       for (const start of starts)
-        if (!isOwn || start === first || start.options.signal.aborted) start.fail(error)
+        if (!isOwn || start === first || start.options.signal?.aborted) start.fail(error)
         else share(router, shard, start)
     },
   )

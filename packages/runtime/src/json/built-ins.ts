@@ -16,29 +16,29 @@ const FUNCTION = Function
 /** A built-in object, and how the application has left it, with its polyfills. */
 class BuiltIn {
   readonly name: string
-  readonly #object: object
+  readonly object: object
   #prototype: object | null = null
   #properties = new Map<string | symbol, PropertyDescriptor>()
   /** An assignment either adds an enumerable key, or changes one of the writable properties. */
   #enumerableCount = -1
   #hasSameValues = (): boolean => false
   /** Nine in ten objects are methods without members, which have a cheaper comparison. */
-  #isBare = false
+  isBare = false
 
   constructor(object: object, name: string) {
-    this.#object = object
+    this.object = object
     this.name = name
   }
 
   /** Accepts the object as it is. */
   accept(): void {
-    if (!this.#isUnchanged()) this.#save()
+    if (!this.isUnchanged()) this.#save()
   }
 
   /** Undoes the changes since `accept`, except for polyfills. Returns whether there were any. */
   repair(): boolean {
-    if (this.#enumerableCount < 0 || this.#isUnchanged()) return false
-    const object = this.#object
+    if (this.#enumerableCount < 0 || this.isUnchanged()) return false
+    const object = this.object
     let hasChanged = getPrototypeOf(object) !== this.#prototype
     setPrototypeOf(object, this.#prototype)
     for (const key of new Set([...keys(object), ...this.#properties.keys()])) {
@@ -56,9 +56,9 @@ class BuiltIn {
   }
 
   #save(): void {
-    const object = this.#object
+    const object = this.object
     this.#enumerableCount = -1
-    this.#isBare = false
+    this.isBare = false
     this.#properties.clear()
     const values = new Map<string, unknown>()
     for (const key of ownKeys(object)) {
@@ -70,14 +70,14 @@ class BuiltIn {
       if (property.writable && typeof key === 'string') values.set(key, property.value)
     }
     this.#prototype = getPrototypeOf(object)
-    this.#isBare = values.size === 0 && !('prototype' in object) && isBareMethod(object)
-    if (!this.#isBare) this.#hasSameValues = comparisonOf(object as Container, values)
+    this.isBare = values.size === 0 && !('prototype' in object) && isBareMethod(object)
+    if (!this.isBare) this.#hasSameValues = comparisonOf(object as Container, values)
     this.#enumerableCount = keys(object).length
   }
 
-  #isUnchanged(): boolean {
-    const object = this.#object
-    if (this.#isBare) return isBareMethod(object)
+  isUnchanged(): boolean {
+    const object = this.object
+    if (this.isBare) return isBareMethod(object)
     const isSame = keys(object).length === this.#enumerableCount && this.#hasSameValues()
     return isSame && getPrototypeOf(object) === this.#prototype
   }
@@ -85,6 +85,8 @@ class BuiltIn {
 
 /** Everything that string keys lead to from a JSON value. */
 let catalog: ReadonlyMap<unknown, BuiltIn> | undefined
+/** The accepted objects in two flat lists. With cold processor caches, a walk over the catalog takes twice as long. */
+let accepted: { readonly bare: readonly object[]; readonly others: readonly BuiltIn[] } | undefined
 /** `unchecked` means that a function of the series has run without a comparison. */
 let series: 'none' | 'begun' | 'unchecked' = 'none'
 
@@ -95,8 +97,7 @@ let series: 'none' | 'begun' | 'unchecked' = 'none'
  */
 export function guardingBuiltIns<T>(call: () => T, isRepeatable: boolean = false): T {
   if (series === 'unchecked') return call()
-  catalog ??= newCatalog()
-  for (const one of catalog.values()) one.accept()
+  if (!isAsAccepted()) acceptBuiltIns()
   if (series === 'begun' && isRepeatable) {
     series = 'unchecked'
     return call()
@@ -126,6 +127,7 @@ export function endSeries(wasStopped: boolean): boolean {
 
 /** Undoes the changes of a function. If there were any, it returns the error for the function. */
 function repairBuiltIns(): TypeError | undefined {
+  if (isAsAccepted()) return undefined
   let changed: string | undefined
   for (const one of catalog?.values() ?? []) if (one.repair()) changed ??= one.name
   if (changed === undefined) return undefined
@@ -134,11 +136,32 @@ function repairBuiltIns(): TypeError | undefined {
   )
 }
 
+function acceptBuiltIns(): void {
+  accepted = undefined
+  const [bare, others] = [[] as object[], [] as BuiltIn[]]
+  for (const one of (catalog ??= newCatalog()).values()) {
+    one.accept()
+    if (one.isBare) bare.push(one.object)
+    else others.push(one)
+  }
+  accepted = { bare, others }
+}
+
+function isAsAccepted(): boolean {
+  if (accepted === undefined) return false
+  const { bare, others } = accepted
+  for (let at = 0; at < bare.length; at++) if (!isBareMethod(bare[at] as object)) return false
+  for (let at = 0; at < others.length; at++) if (!others[at]?.isUnchanged()) return false
+  return true
+}
+
 /** Reading `constructor` tells V8 the shape of the method, from which it knows the prototype without a slow call. */
 function isBareMethod(method: object): boolean {
   const isFunction =
     method.constructor === FUNCTION && getPrototypeOf(method) === FUNCTION.prototype
-  return isFunction && keys(method).length === 0
+  // Unlike `keys`, the loop allocates nothing.
+  for (const _ in method) return false
+  return isFunction
 }
 
 /** A loop over the keys would take two thirds of the guard's time. Generated code names each key, and costs almost nothing. */

@@ -151,8 +151,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'objects-built-in-method',
     file: 'packages/runtime/src/json/built-ins.ts',
-    find: 'keys(method).length === 0',
-    replace: 'true',
+    find: 'for (const _ in method) return false',
+    replace: '',
     breaks: 'Methods are guarded like constructors.',
     killedBy: [{ file: `${TESTS}/built-ins.test.ts`, name: 'fails alone' }],
   },

@@ -22,6 +22,7 @@ const PAGE_MS_MAX = 10
 const SHARED_FROM_MS = 150
 /** A longer query is identified by its checksum. */
 const ID_LENGTH_MAX = 256
+const FROM_HOST = ',"isFromHost":true}'
 const REFUSAL = 'equal calls fail for five minutes, even if the state changes'
 
 interface Waiting {
@@ -121,7 +122,10 @@ export class Queries {
     const kept = slow.responseTo(replica.group, query)
     if (kept !== undefined) return kept
     const invocation = JSON.parse(query) as Invocation
-    const text = query.slice(query.indexOf('"name":')).replace(',"isFromHost":true}', '}')
+    const from = query.indexOf('"name":')
+    const text = query.endsWith(FROM_HOST)
+      ? `${query.slice(from, -FROM_HOST.length)}}`
+      : query.slice(from)
     // A release with a higher limit gets a new chance.
     const id = `${limits.functionTimeoutMs}/${text.length > ID_LENGTH_MAX ? keyOf(text) : text}`
     const run = runOf('query', invocation.name, id, invocation.call)
