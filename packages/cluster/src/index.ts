@@ -25,6 +25,7 @@ export type { PlacementOptions } from './compose/managed.ts'
 export type { KvIdentity, KvIdentityStatus, KvStart } from './identity/host-identity.ts'
 export type { KvRecoveryState } from './identity/offline.ts'
 export type { KvDiskState } from './identity/record.ts'
+export type { Reshard, ShardLayout } from './protocol/reshard.ts'
 export type { PlannedMove } from './plan/planner.ts'
 export type {
   HostState,

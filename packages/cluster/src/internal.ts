@@ -216,3 +216,11 @@ export { issuePath, validateSync } from './standard-schema.ts'
 export type { Validation } from './standard-schema.ts'
 export { isTokenRequest } from './store/remote/token-frames.ts'
 export { keepsOwnAddresses } from './reconcile/host-addresses.ts'
+export {
+  RESHARD_SHARDS_MAX,
+  isInLayout,
+  isRunning,
+  reshardsOf,
+  shardsIn,
+  subjectOf,
+} from './protocol/reshard.ts'

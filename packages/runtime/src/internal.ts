@@ -7,12 +7,19 @@ export type { LocalContext } from './program/store/local-program.ts'
 export { ProgramMachine } from './program/state/machine.ts'
 export {
   EXPIRED,
+  MOVED,
   POSTPONED,
   bytesOf,
   errorResponse,
   isBugResponse,
   isErrorResponse,
+  isMovedError,
+  movedError,
 } from './program/calls/messages.ts'
+export { firstPage, pageLength } from './program/state/entries.ts'
+export type { HandoverEntry } from './program/state/entries.ts'
+export { RecordFeed } from './program/store/records/record-feed.ts'
+export type { PreparedCall } from './program/calls/session-client.ts'
 export { ProgramReplica } from './program/replica/program-replica.ts'
 export type { SubmitOptions } from './program/replica/program-replica.ts'
 export { askHere } from './program/replica/peers.ts'

@@ -28,6 +28,22 @@ export interface JoinOptions extends OrderOptions {
   readonly address?: string | undefined
 }
 
+/** Options of {@link HostAdmin.reshard}. */
+export interface ReshardOptions extends OrderOptions {
+  /**
+   * The name of a custom store with `perKey`.
+   *
+   * @defaultValue The keys of the key-value store are resharded.
+   */
+  readonly store?: string | undefined
+  /**
+   * Whether to begin although clients of release 0.5.0 or earlier are connected. Their calls then fail.
+   *
+   * @defaultValue `false`
+   */
+  readonly force?: boolean | undefined
+}
+
 /** Admin commands for hosts and replication, which apply to all shard sets. */
 export interface HostAdmin {
   /**
@@ -130,7 +146,30 @@ export interface HostAdmin {
    */
   setConsensus?(algorithm: string, options?: OrderOptions): Promise<void>
   /**
-   * Pauses automatic moves. Moves in progress still complete.
+   * Changes the number of shards of a store while it keeps serving.
+   *
+   * The promise resolves once the shard map has recorded the reshard. The data then moves in the
+   * background, and the status shows its progress. Hosts restart with the old or the new `shards`.
+   * The method is optional only for other implementations of this interface.
+   *
+   * @param shards The new number of shards, from 1 to 4,096.
+   * @throws `NOT_SUPPORTED` if the store has `initial` or a custom partitioner, or a host is down or
+   *   runs an earlier release.
+   * @throws `CONFLICT` if another reshard or a migration of the store is running, or a client of an
+   *   earlier release is connected.
+   * @throws `NO_SPACE` if a host has no room for the copy that a step makes.
+   * @throws `INVALID_ARGUMENT` if `shards` is out of range, or the store does not exist.
+   *
+   * @example
+   * ```ts
+   * await cluster.admin.reshard?.(64, { store: 'orders' })
+   * const { sets } = await cluster.status()
+   * console.log(sets.find(({ name }) => name === 'orders')?.reshard)
+   * ```
+   */
+  reshard?(shards: number, options?: ReshardOptions): Promise<void>
+  /**
+   * Pauses automatic moves, and a reshard after its current step. Moves in progress still complete.
    *
    * @example
    * ```ts

@@ -214,7 +214,7 @@ export interface KindHandle<Open extends OpenShard = OpenShard> {
   /**
    * Sends a request to {@link OpenShard.answer} on a shard's leader.
    *
-   * The request is retried, so it must be idempotent unless `once` or `host` is set. Do not change its bytes until the call has ended.
+   * The request is retried, so it must be idempotent unless `once` or `host` is set.
    *
    * @example
    * ```ts

@@ -27,6 +27,20 @@ export interface SetStatus {
   readonly notRunningOn: readonly NodeId[]
   /** Present for a custom store, unless the responding host runs release 0.2.0. */
   readonly store?: StoreStatus | undefined
+  /** Present while a custom store is resharded. The other fields then describe the shards that serve, old and new. */
+  readonly reshard?: ReshardProgress | undefined
+}
+
+/** The progress of a reshard. */
+export interface ReshardProgress {
+  /** The old number of shards. */
+  readonly from: number
+  /** The new number of shards. */
+  readonly to: number
+  /** The number of steps. Each moves an equal part of the keys. */
+  readonly steps: number
+  /** The number of finished steps. */
+  readonly stepsDone: number
 }
 
 /** The versions and activity of a custom store. */
@@ -131,7 +145,7 @@ export interface ServiceStatus {
 
 /** Long-running work that copies data between hosts or shards. */
 export interface JobStatus {
-  /** Type of job. A `repair` restores missing copies. */
+  /** Type of job. A `repair` restores missing copies. A reshard is a `split` or a `merge`. */
   readonly kind: 'move' | 'repair' | 'split' | 'merge'
   /** What is copied, such as `shard 3`, `shard map` or `blobs`. Unique among the jobs. */
   readonly subject: string

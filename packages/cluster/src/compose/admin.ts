@@ -1,14 +1,16 @@
 // Sends the commands of operators to the leader of the shard map, from a host or from a client.
 import { QuorateError, checkId, decodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Random } from '@quorate/core'
+import { rejectUnknownOptions } from '@quorate/core/internal'
 import { checkAddress } from '@quorate/runtime/internal'
-import type { ClusterAdmin, JoinOptions, OrderOptions } from '../api/admin.ts'
+import type { ClusterAdmin, JoinOptions, OrderOptions, ReshardOptions } from '../api/admin.ts'
 import type { Verification, VerifyOptions, VerifyResult } from '../api/status.ts'
 import { decodeShardMap } from '../map/map-machine.ts'
 import { encodeRequest } from '../protocol/admin.ts'
 import type { AnyRequest, PlacementRequest } from '../protocol/admin.ts'
 import { decodeChangeResult } from '../protocol/map-changes.ts'
 import type { PlacementChange, ShardMapResult } from '../protocol/map-changes.ts'
+import { RESHARD_SHARDS_MAX, isShardCount } from '../protocol/reshard.ts'
 import { isAlgorithmName } from '../protocol/shard-map.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { AskLeader } from '../reconcile/map-reader.ts'
@@ -123,6 +125,22 @@ export class PlacementAdmin implements ClusterAdmin {
       const message = `a host runs an earlier release, which cannot change the consensus algorithm: upgrade all hosts first${versions.sort().join('')}`
       throw new QuorateError('NOT_SUPPORTED', message, { cause })
     }
+  }
+
+  async reshard(shards: number, given: ReshardOptions = {}): Promise<void> {
+    // A misspelt `store` would reshard the keys.
+    rejectUnknownOptions(given, ['store', 'force', 'operation', 'timeoutMs', 'signal'], 'reshard')
+    const { store, force, ...options } = given
+    if (!isShardCount(shards)) {
+      const message = `the number of shards must be an integer from 1 to ${RESHARD_SHARDS_MAX}, got ${String(shards)}`
+      throw new QuorateError('INVALID_ARGUMENT', message)
+    }
+    if (store !== undefined) checkId(store, 'the name of a store')
+    const operation = this.#sender.operation(options)
+    const request = { op: 'reshard', store, shards, force: force === true, operation } as const
+    checkChanged(
+      decodeChangeResult(await this.#sender.askNewer(request, options, 'cannot reshard')),
+    )
   }
 
   pause(options?: OrderOptions): Promise<void> {

@@ -1,7 +1,7 @@
 // Implements `Cluster` on one host, for both a key-value store and `createCluster`: the host's view
 // of the shard map, its readiness, and the registration of kinds and services.
 import { ByteReader, QuorateError, abortError, checkId } from '@quorate/core'
-import type { CallOptions, MaybePromise, NodeId, Unsubscribe } from '@quorate/core'
+import type { CallOptions, MaybePromise, NodeId, ShardId, Unsubscribe } from '@quorate/core'
 import { checkTimeout, requirePart, sleep } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import { withPeerFaults } from '@quorate/runtime/internal'
@@ -9,7 +9,7 @@ import type { ClusterAdmin } from '../api/admin.ts'
 import type { Cluster, ClusterService, ClusterView } from '../api/cluster.ts'
 import { omittedGroups } from '../backup/omitted-groups.ts'
 import { unregisterSections } from '../backup/section.ts'
-import type { KindHandle, OpenShard, ShardKind } from '../api/sets.ts'
+import type { KindHandle, OpenShard, ShardCallOptions, ShardKind } from '../api/sets.ts'
 import type { ClusterStatus } from '../api/status.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
@@ -17,6 +17,7 @@ import { hostsForResizing } from '../map/map-group.ts'
 import { setOf, shardName } from '../map/shards.ts'
 import { zonesOf } from '../plan/zones.ts'
 import type { HostZones } from '../plan/zones.ts'
+import { errorOf } from '../protocol/reply.ts'
 import { REPLACE_AFTER_MS } from '../rebalance/context.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
 import { PeerChannel } from '../routing/peer-channel.ts'
@@ -78,6 +79,7 @@ export class HostCluster implements Cluster {
       const message = 'not all peers have recorded that this disk replaces an earlier one'
       return { code: 'JOINING', group: `${name}-map`, message }
     })
+    parts.sets.call = (...given) => this.#callShard(...given)
     this.#operation = operationNames(host.clock, host.random.fork(`cluster/${name}/${host.id}`))
     this.admin = new PlacementAdmin({
       router: store.router,
@@ -151,21 +153,14 @@ export class HostCluster implements Cluster {
 
   register<Open extends OpenShard>(kind: ShardKind<Open>): KindHandle<Open> {
     requirePart('the kind', kind, ['open'], '{ name, open }')
-    const { store, sets, managed, identity } = this.#parts
+    const { sets, managed } = this.#parts
     this.#checkName(kind.name)
-    this.#channel ??= new PeerChannel({
-      host: this.host,
-      service: `sets-${this.name}`,
-      mapVersion: () => store.routes.version,
-      refresh: () => managed()?.reconciler.refresh(),
-      rejects: (peer) => identity.rejects(peer),
-      answer: (payload, timeoutMs) => this.#handleShardRequest(payload, timeoutMs),
-    })
+    const channel = this.#openChannel()
     sets.kinds.set(kind.name, kind)
     managed()?.reconciler.reconcileSets()
     const started = this.#awaitReconciler.bind(this)
     return new RegisteredKind(
-      { ...this.#parts, channel: this.#channel, operation: this.#operation, started },
+      { ...this.#parts, channel, operation: this.#operation, started },
       kind.name,
     )
   }
@@ -218,6 +213,35 @@ export class HostCluster implements Cluster {
     this.#stopReason ??= reason
     this.#channel?.close(reason)
     this.#parts.sets.events.clear()
+  }
+
+  #openChannel(): PeerChannel {
+    const { store, managed, identity } = this.#parts
+    return (this.#channel ??= new PeerChannel({
+      host: this.host,
+      service: `sets-${this.name}`,
+      mapVersion: () => store.routes.version,
+      refresh: () => managed()?.reconciler.refresh(),
+      rejects: (peer) => identity.rejects(peer),
+      answer: (payload, timeoutMs) => this.#handleShardRequest(payload, timeoutMs),
+    }))
+  }
+
+  async #callShard(
+    shard: ShardId,
+    payload: Uint8Array,
+    options: ShardCallOptions,
+  ): Promise<Uint8Array> {
+    if (this.#stopReason !== undefined) throw this.#stopReason
+    const [channel, { sets }] = [this.#openChannel(), this.#parts]
+    const { host, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    if (host === undefined) {
+      const what = `a request to ${shardName(sets.placement, shard)}`
+      return channel.admin(sets.route(shard), payload, options, what, shard)
+    }
+    const reply = await channel.ask(host, { kind: 'admin', timeoutMs, payload, shard }, signal)
+    if (!reply.ok) throw errorOf(reply.error)
+    return reply.body
   }
 
   #deadHosts(): ReadonlySet<NodeId> {

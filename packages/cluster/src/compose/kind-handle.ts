@@ -13,18 +13,10 @@ import type {
 } from '../api/sets.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { shardLimitError } from '../map/set-changes.ts'
-import {
-  holdersOf,
-  liveSets,
-  registrationOf,
-  setOf,
-  shardName,
-  shardNumber,
-} from '../map/shards.ts'
+import { holdersOf, liveSets, registrationOf, setOf, shardNumber } from '../map/shards.ts'
 import { placeSet } from '../plan/set-planner.ts'
 import type { HostZones } from '../plan/zones.ts'
 import type { SetChange } from '../protocol/map-changes.ts'
-import { errorOf } from '../protocol/reply.ts'
 import type { ShardPlacement } from '../protocol/shard-map.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
 import type { PeerChannel } from '../routing/peer-channel.ts'
@@ -148,18 +140,19 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
     )
   }
 
-  /** Like {@link local}, unless the host has stopped taking requests. Its replicas close a little later. */
-  serving(set: number, shard: ShardId): Open | undefined {
-    return this.#context.channel.isClosed ? undefined : this.local(set, shard)
+  /** The running replica of a shard in the map, unless the host has stopped taking requests. Replicas close a little later. */
+  serving(shard: ShardId): Open | undefined {
+    const { channel, sets } = this.#context
+    return channel.isClosed ? undefined : (sets.running(shard) as Open | undefined)
   }
 
-  /** Says so if this host has yet to load or replay a shard that a call waits for. */
-  replayNotice(set: number, shard: ShardId): string | undefined {
-    const replica = this.local(set, shard)?.replica as
+  /** Says so if this host has yet to load or replay a shard in the map that a call waits for. */
+  replayNotice(shard: ShardId): string | undefined {
+    const replica = this.#context.sets.running(shard)?.replica as
       | { readonly replayNotice?: string }
       | undefined
     if (replica !== undefined) return replica.replayNotice
-    return this.#context.managed()?.reconciler.setReplicas.hurry(shardNumber(set, shard))
+    return this.#context.managed()?.reconciler.setReplicas.hurry(shard)
   }
 
   locals(): readonly Open[] {
@@ -174,20 +167,15 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
     payload: Uint8Array,
     options: ShardCallOptions = {},
   ): Promise<Uint8Array> {
-    const { sets, channel } = this.#context
-    const number = await this.#numberOf(set, shard, options)
-    const { host, signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
-    if (host === undefined) {
-      const what = `a request to ${shardName(sets.placement, number)}`
-      return channel.admin(sets.route(number), payload, options, what, number)
-    }
-    const reply = await channel.ask(
-      host,
-      { kind: 'admin', timeoutMs, payload, shard: number },
-      signal,
-    )
-    if (!reply.ok) throw errorOf(reply.error)
-    return reply.body
+    // A retry must send the same bytes, whatever the caller does with its buffer.
+    const copy = new Uint8Array(payload)
+    return this.#context.sets.call(await this.#numberOf(set, shard, options), copy, options)
+  }
+
+  /** Like {@link call}, for a shard's number in the map and a payload that never changes. */
+  send(shard: ShardId, payload: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> {
+    if (this.#closing !== undefined) return Promise.reject(this.#closedError())
+    return this.#context.sets.call(shard, payload, options)
   }
 
   async reopen(set: number, shard: ShardId): Promise<void> {
@@ -262,9 +250,12 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
     )
   }
 
+  #closedError(): QuorateError {
+    return new QuorateError('CLOSED', `"${this.#kind}" is closed on this host`)
+  }
+
   #started(options: CallOptions): Promise<Reconciler> {
-    if (this.#closing !== undefined)
-      throw new QuorateError('CLOSED', `"${this.#kind}" is closed on this host`)
+    if (this.#closing !== undefined) throw this.#closedError()
     return this.#context.started(options)
   }
 }

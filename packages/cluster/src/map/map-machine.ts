@@ -17,6 +17,7 @@ import type { HostState, ShardMap, ShardPlacement } from '../protocol/shard-map.
 import { canonicalMap } from './canonical-map.ts'
 import { inNextEpoch } from './first-voters.ts'
 import { isMapChange, mapChanged } from './map-group.ts'
+import { isReshardChange, isWholeReshardChange, reshardChanged } from './reshard-changes.ts'
 import { isSetChange, isWholeSetChange, pruned, setChanged } from './set-changes.ts'
 import {
   allShards,
@@ -61,6 +62,7 @@ export function placementChanged(
   if (command.type === 'consensus') return { ...placement, version, consensus: command.algorithm }
   if (isMapChange(command)) return mapChanged(placement, command, index)
   if (isSetChange(command)) return setChanged(placement, command, index)
+  if (isReshardChange(command)) return reshardChanged(placement, command, index)
   const { shard } = command
   const held = placementOf(placement, shard)
   if (held === undefined) return `there is no shard ${shard}`
@@ -234,8 +236,8 @@ export class MapMachine implements StateMachine {
 }
 
 /**
- * Early 0.0.0 builds would ignore users, 0.1.0 would ignore sets, 0.2.0 zones, and 0.4.0 a change of algorithm. The mask
- * of the checksum makes them refuse such a snapshot.
+ * Early 0.0.0 builds would ignore users, 0.1.0 would ignore sets, 0.2.0 zones, 0.4.0 a change of algorithm, and 0.5.0
+ * a reshard. The mask of the checksum makes them refuse such a snapshot.
  */
 const MASKS = {
   first: 0,
@@ -243,9 +245,14 @@ const MASKS = {
   sets: 0x5e75_5e75,
   zones: 0x20e5_20e5,
   consensus: 0xc025_c025,
+  reshards: 0x2e5a_2e5a,
 }
 
-function formatOf({ consensus, zones, kinds }: ShardMap, hasUsers: boolean): keyof typeof MASKS {
+function formatOf(
+  { reshards, consensus, zones, kinds }: ShardMap,
+  hasUsers: boolean,
+): keyof typeof MASKS {
+  if (reshards !== undefined) return 'reshards'
   if (consensus !== undefined) return 'consensus'
   return zones ? 'zones' : kinds ? 'sets' : hasUsers ? 'users' : 'first'
 }
@@ -316,7 +323,7 @@ function isChange(value: PlacementChange): boolean {
     case 'map-cancel':
       return Number.isSafeInteger(value.move)
     default:
-      return isWholeSetChange(value)
+      return isReshardChange(value) ? isWholeReshardChange(value) : isWholeSetChange(value)
   }
 }
 

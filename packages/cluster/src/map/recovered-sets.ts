@@ -2,6 +2,7 @@
 import { QuorateError } from '@quorate/core'
 import type { GroupId, NodeId } from '@quorate/core'
 import type { ShardMap } from '../protocol/shard-map.ts'
+import { withRecoveredReshards } from './reshard-changes.ts'
 import { pruned } from './set-changes.ts'
 import { groupOfShard } from './shards.ts'
 
@@ -27,5 +28,5 @@ export function withRecoveredSets(map: ShardMap, voters: ReadonlyMap<GroupId, No
     })
     return { ...set, isAdopted: true, shards }
   })
-  return pruned({ ...map, sets })
+  return withRecoveredReshards(pruned({ ...map, sets }))
 }

@@ -97,7 +97,14 @@ export function setChanged(before: ShardMap, change: SetChange, index: number): 
     }
     case 'set-forget': {
       const kinds = map.kinds?.filter(({ name }) => name !== change.kind)
-      return { ...deleted(map, ({ kind }) => kind === change.kind), kinds }
+      const reshards = map.reshards?.filter(
+        ({ store }) => store === undefined || `store-${store}` !== change.kind,
+      )
+      return {
+        ...deleted(map, ({ kind }) => kind === change.kind),
+        kinds,
+        ...(reshards && { reshards }),
+      }
     }
   }
 }

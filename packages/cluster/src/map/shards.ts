@@ -3,6 +3,7 @@
 // has the number `id * 2^20 + n`.
 import type { GroupId, NodeId, ShardId } from '@quorate/core'
 import { memoized } from '../memoized.ts'
+import { isInLayout } from '../protocol/reshard.ts'
 import type { KindHost, PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 
 const STRIDE = 2 ** 20
@@ -82,9 +83,10 @@ export function withSet(map: ShardMap, next: PlacedSet): ShardMap {
 /** Names a shard for operators. */
 export function shardName(map: ShardMap, shard: ShardId): string {
   const set = setOf(map, shard)
-  return set === undefined
-    ? `shard ${shard}`
-    : `shard ${indexInSet(shard)} of ${set.kind} ${JSON.stringify(set.name)}`
+  if (set === undefined) return `shard ${shard}`
+  const isOld = map.reshards?.some(({ from }) => isInLayout(from, shard)) === true
+  const part = isOld ? ` of the old ${set.shards.length}` : ''
+  return `shard ${indexInSet(shard)}${part} of ${set.kind} ${JSON.stringify(set.name)}`
 }
 
 /** The consensus group of a set's shard. */

@@ -56,7 +56,9 @@ export function nextSetMoves(
 }
 
 /**
- * The first voters of a new set. Hosts that are down or have not registered the kind fill up the groups, so that a set
+ * The first voters of a new set, or without `kind` of new shards for the keys.
+ *
+ * Hosts that are down or have not registered the kind fill up the groups, so that a set
  * never acknowledges writes with fewer copies only because a host is still starting.
  *
  * @throws QuorateError `UNAVAILABLE` if the hosts with the kind would be no majority
@@ -67,13 +69,13 @@ export function placeSet(
     kind,
     shards,
     replicas,
-  }: { readonly kind: string; readonly shards: number; readonly replicas: number },
+  }: { readonly kind: string | undefined; readonly shards: number; readonly replicas: number },
   configured: HostZones | undefined,
   isReachable: (id: NodeId) => boolean,
 ): readonly (readonly NodeId[])[] {
   const zones = zonesOf(map, configured)
   const hosts = Object.keys(map.hosts)
-  const lacking = hosts.filter((id) => registrationOf(map, kind, id) === undefined)
+  const lacking = hosts.filter((id) => kind !== undefined && !registrationOf(map, kind, id))
   const size = Math.min(replicas, hosts.length)
   if ((hosts.length - lacking.length) * 2 <= size) {
     throw new QuorateError(

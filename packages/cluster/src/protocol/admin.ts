@@ -2,6 +2,8 @@
 import { QuorateError, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
 import type { LogIndex, Membership, NodeId, ShardId } from '@quorate/core'
 import type { PlacementChange, SetChange } from './map-changes.ts'
+import { isShardCount } from './reshard.ts'
+import type { Reshard } from './reshard.ts'
 import { isAlgorithmName, isZone } from './shard-map.ts'
 
 /** A request about placement, for the host that can carry it out. */
@@ -26,6 +28,14 @@ export type PlacementRequest<Change = PlacementChange> =
   /** Not a `change`: a leader of release 0.1.0 would propose that unread, and only newer followers would apply it. */
   | { readonly op: 'set-replicas'; readonly replicas: number; readonly operation: string }
   | { readonly op: 'set-consensus'; readonly algorithm: string; readonly operation: string }
+  /** Without `store`, it reshards the keys. Releases up to 0.5.0 refuse the request. */
+  | {
+      readonly op: 'reshard'
+      readonly store?: string | undefined
+      readonly shards: number
+      readonly force: boolean
+      readonly operation: string
+    }
   | { readonly op: 'set-zone'; readonly host: NodeId; readonly zone: string }
   /** Without `address`, it retires that of a host that is not in the map. Releases up to 0.5.0 refuse the request. */
   | { readonly op: 'set-address'; readonly host: NodeId; readonly address?: string | undefined }
@@ -66,6 +76,8 @@ export type PlacementRequest<Change = PlacementChange> =
   | { readonly op: 'features' }
   /** To any host: why it cannot change to an algorithm, or `null`. Releases up to 0.4.0 refuse the request. */
   | { readonly op: 'consensus-check'; readonly algorithm: string }
+  /** To any host: its {@link ReshardCheck}, or `null` if it does not run the store. Releases up to 0.5.0 refuse the request. */
+  | { readonly op: 'reshard-check'; readonly store?: string | undefined }
   /** To any host: which of its replicas have stopped for good; see {@link FailedReplicas}. */
   | { readonly op: 'failed' }
   /** To any host: the reasons why its other services, such as topics, still need `host`. */
@@ -149,6 +161,12 @@ export interface ConsensusReport {
   readonly waitingFor?: string | undefined
 }
 
+/** Whether a host can take part in a reshard. */
+export type ReshardCheck =
+  | { readonly code: 'NOT_SUPPORTED' | 'CONFLICT'; readonly objection: string }
+  /** `oldClients`: its connected clients that cannot follow a reshard. */
+  | { readonly hash: Reshard['hash']; readonly oldClients: number }
+
 /** The map, among the shards of {@link FailedReplicas}. */
 export const THE_MAP = -1
 
@@ -217,6 +235,11 @@ export function decodeRequest(
     (op === 'set-replicas' && whole(value['replicas']) && isId(operation)) ||
     (op === 'set-consensus' && isAlgorithmName(value['algorithm']) && isId(operation)) ||
     (op === 'consensus-check' && isAlgorithmName(value['algorithm'])) ||
+    (op === 'reshard' &&
+      isId(value['store'] ?? op) &&
+      isShardCount(value['shards']) &&
+      isId(operation)) ||
+    (op === 'reshard-check' && isId(value['store'] ?? op)) ||
     (op === 'set-zone' && isId(value['host']) && isZone(value['zone'])) ||
     (op === 'set-address' && isId(value['host']) && typeof (value['address'] ?? '') === 'string') ||
     (op === 'leave-objections' && isId(value['host'])) ||

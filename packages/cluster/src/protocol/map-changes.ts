@@ -1,6 +1,7 @@
 // The commands that change the shard map, and their results.
 import { decodeUtf8 } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
+import type { Reshard } from './reshard.ts'
 import type { HostState, PlacedSet } from './shard-map.ts'
 
 /** A command that the map of every cluster knows. */
@@ -31,6 +32,27 @@ export type PlacementChange =
   | { readonly type: 'consensus'; readonly algorithm: string }
   | MapChange
   | SetChange
+  | ReshardChange
+
+/** Every host must have passed the request `reshard-check` before the first of these. */
+export type ReshardChange =
+  /** Adds the new shards, with these voters. Those of a custom store form a new set. */
+  | ({
+      readonly type: 'reshard'
+      /** The first of the shards that it replaces. */
+      readonly from: ShardId
+      readonly voters: readonly (readonly NodeId[])[]
+    } & Pick<Reshard, 'store' | 'hash'> &
+      Pick<PlacedSet, 'group' | 'settings'>)
+  /** Routes the keys of a step to its new shards. */
+  | {
+      readonly type: 'reshard-step'
+      readonly id: number
+      readonly step: number
+      readonly floor: number
+    }
+  /** Deletes the old shards. */
+  | { readonly type: 'reshard-retire'; readonly id: number }
 
 /** A change of where the map is. */
 export type MapChange =

@@ -1,5 +1,6 @@
 // The types of the shard map, which the placement code reads and the map's state machine changes.
 import type { NodeId, ShardId } from '@quorate/core'
+import type { Reshard } from './reshard.ts'
 
 /**
  * Placement state of a host.
@@ -85,6 +86,8 @@ export interface ShardMap {
   readonly kinds?: readonly RecordedKind[] | undefined
   /** The sets of shards besides the store's own, in order of id. */
   readonly sets?: readonly PlacedSet[] | undefined
+  /** The past and running reshards, oldest first; absent if there has been none. */
+  readonly reshards?: readonly Reshard[] | undefined
 }
 
 /** A set of shards in the shard map. */
@@ -93,7 +96,7 @@ export interface PlacedSet {
   readonly id: number
   /** The name of its kind. */
   readonly kind: string
-  /** Set name, unique among the kind's sets that are not deleted. */
+  /** Set name, unique among the kind's sets that are not deleted. Only the old and new sets of a reshard share one. */
   readonly name: string
   /** Replication factor; `undefined` if the set follows the cluster's factor. */
   readonly replicas?: number | undefined

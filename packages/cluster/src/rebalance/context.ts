@@ -7,6 +7,7 @@ import type { HostZones } from '../plan/zones.ts'
 import type { GroupView, ShardWeights } from '../protocol/admin.ts'
 import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
+import type { ShardHandovers } from './handover.ts'
 import type { RateLimiter } from './rate-limiter.ts'
 import type { Obstacle } from './stuck-moves.ts'
 
@@ -124,6 +125,8 @@ export interface RebalancerTools {
 
 /** A store's own work on the leader of the map, such as splits. */
 export interface RebalancerHooks {
+  /** Moves the keys of the store's own shards in a reshard. */
+  readonly handovers?: ShardHandovers
   /** This host has become the leader. */
   reset(): void
   /** Continues background work, at the start of a check. */

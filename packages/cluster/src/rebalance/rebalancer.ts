@@ -1,6 +1,8 @@
 // Schedules the work of the shard map's leader. Once per interval, a check detects failures (`failure-detector.ts`),
 // advances moves (`shard-mover.ts`), plans new moves (`../plan`), reports on them (`move-reports.ts`) and balances leaders
-// (`leader-balancer.ts`). Each check starts from the replicated state, so the next leader can continue from any point.
+// (`leader-balancer.ts`). Reshards run beside the checks (`resharder.ts`).
+//
+// Each check starts from the replicated state, so the next leader can continue from any point.
 import type { NodeId, ShardId, Timer } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import type { JobReport } from '../hosts/administration.ts'
@@ -11,6 +13,7 @@ import type { PlannedMove } from '../plan/planner.ts'
 import { nextSetMoves } from '../plan/set-planner.ts'
 import { THE_MAP } from '../protocol/admin.ts'
 import type { ShardWeights } from '../protocol/admin.ts'
+import type { Reshard } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { LAG_ENTRIES_MAX } from './context.ts'
 import type { RebalancerContext, RebalancerHooks } from './context.ts'
@@ -21,6 +24,7 @@ import { rebalanceMap } from './map-rebalancer.ts'
 import type { MapRebalancerContext } from './map-rebalancer.ts'
 import { MoveReports } from './move-reports.ts'
 import { rateLimiter } from './rate-limiter.ts'
+import { Resharder } from './resharder.ts'
 import { ShardMover } from './shard-mover.ts'
 import { obstacleOf } from './stuck-moves.ts'
 import type { Obstacle } from './stuck-moves.ts'
@@ -38,6 +42,7 @@ export class Rebalancer {
   readonly #successors: Successors
   readonly #mover: ShardMover
   readonly #leaders: LeaderBalancer
+  readonly #resharder: Resharder
   readonly #reports: MoveReports
   readonly #hooks: RebalancerHooks | undefined
   readonly #stop = new AbortController()
@@ -79,6 +84,15 @@ export class Rebalancer {
     const parts = { ...context, groups, detector, successors }
     this.#mover = new ShardMover({ ...parts, limiter, copied, hooks: this.#hooks })
     this.#leaders = new LeaderBalancer(parts)
+    const fits = this.fits.bind(this)
+    this.#resharder = new Resharder({
+      ...parts,
+      limiter,
+      copied,
+      signal,
+      fits,
+      keys: this.#hooks?.handovers,
+    })
     this.#schedule()
   }
 
@@ -100,12 +114,17 @@ export class Rebalancer {
     return this.#detector.diskSpace.fits(host, bytes)
   }
 
+  checkSpace(map: ShardMap, reshard: Reshard): Promise<void> {
+    return this.#resharder.checkSpace(map, reshard)
+  }
+
   /** Stops the checks and waits for current work, which ends soon. */
   async close(): Promise<void> {
     this.#stop.abort()
     this.#timer?.cancel()
     await this.#currentCheck
     await this.#hooks?.idle()
+    await this.#resharder.idle()
     this.#reports.reset()
   }
 
@@ -132,6 +151,7 @@ export class Rebalancer {
     if (!wasLeader) {
       detector.reset()
       this.#hooks?.reset()
+      this.#resharder.reset()
     }
     if (!(await groups.attempt(() => groups.mapReadBarrier()))) return
     // The initial map is computed from the options, and is stored once the first entry is applied. Unlike Raft, Paxos
@@ -142,6 +162,7 @@ export class Rebalancer {
     const dead = detector.deadHosts()
     this.#reports.countMoves(this.#placement)
     this.#hooks?.resume(this.#placement)
+    this.#resharder.resume()
     await detector.poll(hasMoves(this.#placement) ? 'all' : 'next')
 
     const obstacles = new Map<string, Obstacle>()
@@ -151,6 +172,7 @@ export class Rebalancer {
       nextMoves(placement, { ...detector.planOptions(dead), weights: this.weights }),
     )
     await this.#planSetMoves(dead)
+    this.#resharder.addObstacles(obstacles)
     this.#reports.reportObstacles(this.#placement, obstacles, this.#hooks)
 
     await this.#inspectShards()

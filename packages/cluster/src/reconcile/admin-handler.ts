@@ -5,6 +5,7 @@ import { finishesWithin } from '@quorate/core/internal'
 import { leaveObjections } from '@quorate/runtime'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { encodeChange } from '../map/map-machine.ts'
+import { isReshardChange } from '../map/reshard-changes.ts'
 import { isSetChange } from '../map/set-changes.ts'
 import { allShards, isSetShard, shardName } from '../map/shards.ts'
 import type { NumberedShard } from '../map/shards.ts'
@@ -28,6 +29,7 @@ import type { MapFollower } from './map-follower.ts'
 import { briefAnswer } from './map-reader.ts'
 import type { MapReplica } from './map-replica.ts'
 import { hostProgress, isReady, jobReport, replicaProgress } from './replica-progress.ts'
+import { checkJoiningRelease, proposeReshard } from './reshard-requests.ts'
 import type { SetRequests } from './set-requests.ts'
 import { proposeZone } from './zone-record.ts'
 
@@ -102,6 +104,14 @@ export class AdminHandler {
         return proposeConsensus(this.#context, mapReplica, request, timeoutMs)
       case 'consensus-check':
         return encodeAnswerJson(consensusObjection(this.#context, request.algorithm))
+      case 'reshard':
+        return proposeReshard(this.#context, mapReplica, request, timeoutMs)
+      case 'reshard-check':
+        return encodeAnswerJson(
+          request.store === undefined
+            ? hooks.reshardCheck?.()
+            : this.#context.sets.reshardChecks.get(request.store)?.(),
+        )
       case 'weights':
         return this.#weights()
       case 'set-zone':
@@ -165,7 +175,8 @@ export class AdminHandler {
   async #checkChange(command: PlacementChange, timeoutMs: number): Promise<void> {
     if (
       ['replicas', 'map-shrink', 'zone', 'consensus'].includes(command.type) ||
-      isSetChange(command)
+      isSetChange(command) ||
+      isReshardChange(command)
     ) {
       throw new QuorateError(
         'MALFORMED',
@@ -173,7 +184,8 @@ export class AdminHandler {
       )
     }
     if (command.type === 'host' && command.state === 'active') {
-      await checkJoiningHost(this.#context, this.#parts.follower.placement, command.id, timeoutMs)
+      for (const check of [checkJoiningHost, checkJoiningRelease])
+        await check(this.#context, this.#parts.follower.placement, command.id, timeoutMs)
       const { replica } = this.#parts.mapReplica.require()
       return keepAddress(this.#context.store.host, replica, command.id, Math.ceil(timeoutMs / 4))
     }

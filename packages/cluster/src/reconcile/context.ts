@@ -3,8 +3,9 @@ import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { JobReport } from '../hosts/administration.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { MapMachine } from '../map/map-machine.ts'
-import type { PlacementRequest, ShardWeights } from '../protocol/admin.ts'
+import type { PlacementRequest, ReshardCheck, ShardWeights } from '../protocol/admin.ts'
 import type { HostZones } from '../plan/zones.ts'
+import type { Reshard } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import type { Loss } from './loss.ts'
@@ -18,6 +19,8 @@ export interface LocalMap {
     | {
         readonly lostHosts: ReadonlySet<NodeId>
         fits?(host: NodeId, bytes: number): boolean
+        /** Rejects with `NO_SPACE` unless the hosts have room for a reshard of a planned map. */
+        checkSpace?(map: ShardMap, reshard: Reshard): Promise<void>
         readonly weights?: ShardWeights | undefined
         readonly jobs?: Pick<JobReport, 'copied' | 'stuck'>
       }
@@ -98,4 +101,6 @@ export interface ReconcilerHooks {
   readonly isStoreRequest?: (value: object) => boolean
   /** Answers those requests, and the requests to the leaders of its own shards. */
   answer(request: PlacementRequest, timeoutMs: number): Promise<Uint8Array>
+  /** Whether the store's own shards can be resharded. */
+  reshardCheck?(): ReshardCheck
 }

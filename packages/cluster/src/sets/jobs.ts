@@ -4,6 +4,8 @@ import type { JobStatus, ServiceStatus } from '../api/status.ts'
 import type { JobReport } from '../hosts/administration.ts'
 import { allShards, shardName } from '../map/shards.ts'
 import { THE_MAP } from '../protocol/admin.ts'
+import { isRunning, subjectOf } from '../protocol/reshard.ts'
+import type { Reshard } from '../protocol/reshard.ts'
 import type { ShardMap, ShardMove, ShardPlacement } from '../protocol/shard-map.ts'
 
 /** The progress of a job in its last step. */
@@ -35,6 +37,7 @@ export function jobsOf(map: ShardMap, facts: JobFacts): readonly JobStatus[] {
   const jobs = [
     ...placedGroups(map).flatMap((group) => moveJob(map, group, facts) ?? []),
     ...map.shards.flatMap((held, shard) => rangeJob(map, shard, held, facts) ?? []),
+    ...(map.reshards ?? []).filter(isRunning).map((reshard) => reshardJob(reshard, map.paused)),
     ...[...facts.reports].flatMap(([host, report]) => rebuildJob(host, report) ?? []),
     ...(facts.services ?? []).flatMap((service) => serviceJob(service, map.paused) ?? []),
   ]
@@ -114,6 +117,15 @@ function rangeJob(
     detail: `into shard ${handover.to}`,
     step: copied === undefined ? 'waiting' : `copied ${(copied / 1_048_576).toFixed(1)} MiB`,
     progress: copied && expected ? Math.min(NEARLY_DONE, copied / expected) : 0,
+  }
+}
+
+function reshardJob({ store, from, to, steps, floors }: Reshard, paused: boolean): JobStatus {
+  return {
+    kind: to.shards > from.shards ? 'split' : 'merge',
+    subject: `reshard of ${subjectOf(store)}`,
+    detail: `${from.shards} → ${to.shards} shards${paused ? ', paused' : ''}`,
+    ...countedStep(steps - floors.length, steps, 'steps'),
   }
 }
 

@@ -3,11 +3,12 @@
 import { createEmitter } from '@quorate/core'
 import type { Emitter, GroupId, NodeId, ShardId } from '@quorate/core'
 import type { ClusterService } from '../api/cluster.ts'
-import type { OpenShard, ShardKind, ShardSet } from '../api/sets.ts'
+import type { OpenShard, ShardCallOptions, ShardKind, ShardSet } from '../api/sets.ts'
 import type { HostWithout } from '../hosts/features.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { groupsOf, holdersOf, indexInSet, placementOf, setOf, setShards } from '../map/shards.ts'
 import { memoized } from '../memoized.ts'
+import type { ReshardCheck } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
 import { SetMonitor } from './set-monitor.ts'
@@ -41,6 +42,10 @@ export class LocalSets {
   readonly open: Map<ShardId, LocalShard> = new Map()
   /** The monitors of the custom stores that run here. */
   readonly stores: Set<{ report(): StoreReport; measure(): void }> = new Set()
+  /** By the name of a custom store that runs here. */
+  readonly reshardChecks: Map<string, () => ReshardCheck> = new Map()
+  /** Sends a request to the leader of a shard, or to one host. The cluster sets it. */
+  call!: (shard: ShardId, payload: Uint8Array, options: ShardCallOptions) => Promise<Uint8Array>
   readonly quota: StoreQuota
   readonly events: Emitter<{ change: undefined }>
   readonly #store: PlacedStore

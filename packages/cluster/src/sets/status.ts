@@ -7,14 +7,16 @@ import type { ClusterStatus, ServiceHealth, ServiceStatus, SetStatus } from '../
 import { askJson } from '../hosts/placed-store.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { withMapHosts } from '../map/map-group.ts'
-import { holdersOf, liveSets, shardsOfSet } from '../map/shards.ts'
+import { holdersOf } from '../map/shards.ts'
 import { leaderZoneOf } from '../plan/leader-zone.ts'
 import { zoneStatus } from '../plan/zone-status.ts'
 import type { HostZones } from '../plan/zones.ts'
 import type { ConsensusReport, KindRequest } from '../protocol/admin.ts'
-import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 import { consensusProgress } from './consensus-progress.ts'
 import type { LocalSets } from './local-sets.ts'
+import { shownSets } from './resharded-sets.ts'
+import type { ShownSet } from './resharded-sets.ts'
 import type { QuotaReport } from './store-quota.ts'
 import { isStoreSet } from './store-report.ts'
 import type { StoreReport } from './store-report.ts'
@@ -133,9 +135,11 @@ export async function clusterStatus(
     ),
   ])
   const replicas = map.replicationFactor ?? store.partitioner.replicas
-  const sets = liveSets(map).map((set) => {
-    const status = statusOfSet(set, set.replicas ?? replicas, reports)
-    return isStoreSet(set) ? withStoreStatus(status, set, reports, map.users !== undefined) : status
+  const sets = shownSets(map).map((shown) => {
+    const { set, resharded } = shown
+    const status = { ...statusOfSet(shown, set.replicas ?? replicas, reports), ...resharded }
+    if (!isStoreSet(set)) return status
+    return withStoreStatus(status, set, reports, map.users !== undefined, shown)
   })
   const failuresTolerated = Math.min(
     votesToSpare(map.map?.hosts ?? [], (id) => reports.get(id)?.votesInMap === true),
@@ -198,11 +202,11 @@ async function serviceStatus(
 }
 
 function statusOfSet(
-  set: PlacedSet,
+  { set, shards: numbered }: ShownSet,
   replicas: number,
   reports: ReadonlyMap<NodeId, IndexedReport>,
 ): SetStatus {
-  const shards = shardsOfSet(set).map(([shard, held]) => {
+  const shards = numbered.map(([shard, held]) => {
     const votes = (id: NodeId): boolean => reports.get(id)?.voters.has(shard) === true
     const holders = holdersOf(held)
     // The group changes its voters before the map records that.

@@ -161,12 +161,14 @@ export class StoreQuota {
       for (const host of this.#sizes.votersOf(shard))
         growths.set(host, (growths.get(host) ?? 0) + growth)
     }
-    for (const [host, growth] of growths) {
-      const space = this.#spaceOn(host)
-      // The backup of a full host must fit on an equal host.
-      if (growth > 0 && space.used + growth > space.limit * (1 + 4 * EXCESS_RATIO))
-        throw noSpace(host, space, growth)
-    }
+    // The backup of a full host must fit on an equal host.
+    this.#checkGrowths(growths, 1 + 4 * EXCESS_RATIO)
+  }
+
+  /** @throws QuorateError `NO_SPACE` unless each host has room for so many more bytes */
+  async checkGrowths(growths: ReadonlyMap<NodeId, number>): Promise<void> {
+    await this.#refresh()
+    this.#checkGrowths(growths, 1)
   }
 
   /** @throws QuorateError `NO_SPACE` if a shard that is moving here does not fit */
@@ -209,6 +211,14 @@ export class StoreQuota {
     this.#hasWarned = true
     const fields = { alarm: 'quota', usedBytes: space.used, quotaBytes: space.limit }
     logger.warn(fields, `quota nearly reached: ${describe(id, space)}`)
+  }
+
+  #checkGrowths(growths: ReadonlyMap<NodeId, number>, ratio: number): void {
+    for (const [host, growth] of growths) {
+      const space = this.#spaceOn(host)
+      if (growth > 0 && space.used + growth > space.limit * ratio)
+        throw noSpace(host, space, growth)
+    }
   }
 
   /** Counts only the shards that this host holds too. */

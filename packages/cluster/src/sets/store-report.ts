@@ -3,7 +3,7 @@ import type { ShardId } from '@quorate/core'
 import type { RecordCounts, StoreHostStatus } from '../api/status.ts'
 import type { PlacedSet } from '../protocol/shard-map.ts'
 
-/** One custom store on one host. */
+/** One custom store on one host. Once it has been resharded, its shards have their numbers in the map here. */
 export interface StoreReport extends Omit<StoreHostStatus, 'id'> {
   readonly name: string
   /** Its running replicas. Version 0: unused. */

@@ -2,9 +2,11 @@
 import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import type { SetStatus, StoreHostStatus, StoreShardStatus, StoreStatus } from '../api/status.ts'
-import { groupOfShard, holdersOf, shardNumber } from '../map/shards.ts'
+import { holdersOf } from '../map/shards.ts'
 import type { PlacedSet } from '../protocol/shard-map.ts'
 import { recordStatus } from './record-status.ts'
+import { byPosition, wholeSet } from './resharded-sets.ts'
+import type { ShownSet } from './resharded-sets.ts'
 import type { StoreReport } from './store-report.ts'
 
 const LISTED_MAX = 8
@@ -30,14 +32,15 @@ export function withStoreStatus(
   set: PlacedSet,
   reports: ReadonlyMap<NodeId, HostReport>,
   hasUsers: boolean,
+  shown: ShownSet = wholeSet(set),
 ): SetStatus {
   const running = [...reports]
     .filter(([, { kinds }]) => kinds.includes(set.kind))
     .sort(([a], [b]) => compareIds(a, b))
-    .map(([id, { stores }]) => ({
-      id,
-      ...(stores?.find(({ name }) => name === set.name) ?? UNREPORTED),
-    }))
+    .map(([id, { stores }]) => {
+      const report = stores?.find(({ name }) => name === set.name) ?? UNREPORTED
+      return { id, ...(shown.resharded ? byPosition(report, shown.shards) : report) }
+    })
   const hosts = running.map(({ id, version, commands, queries, errors }) => ({
     id,
     version,
@@ -45,8 +48,8 @@ export function withStoreStatus(
     queries,
     errors,
   }))
-  const shards = shardsOf(set, reports, running)
-  const stranded = set.shards.flatMap((held, shard) => {
+  const shards = shardsOf(shown, reports, running)
+  const stranded = shown.shards.flatMap(([, held], shard) => {
     const version = shards[shard]?.version
     const runs = (host: StoreHostStatus): boolean =>
       host.version === version && holdersOf(held).includes(host.id)
@@ -67,7 +70,7 @@ export function withStoreStatus(
   }
   const { problem, ...records } = recordStatus(shards, running, hasUsers)
   if (problem !== undefined) problems.push(problem)
-  problems.push(...unimplementedTasks(set, running))
+  problems.push(...unimplementedTasks(shown, running))
   return {
     ...status,
     bytes: shards.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -78,14 +81,13 @@ export function withStoreStatus(
 
 /** Each shard as its leader reports it, or else as any replica does. */
 function shardsOf(
-  set: PlacedSet,
+  shown: ShownSet,
   reports: ReadonlyMap<NodeId, HostReport>,
   running: readonly (StoreReport & { readonly id: NodeId })[],
 ): readonly StoreShardStatus[] {
-  const shards = set.shards.map((held, shard): StoreShardStatus => {
-    const number = shardNumber(set.id, shard)
+  const shards = shown.shards.map(([number, held]): StoreShardStatus => {
     const leader = holdersOf(held).find((id) => reports.get(id)?.leads.has(number))
-    return { group: groupOfShard(set, number), leader, voters: held.voters, bytes: 0 }
+    return { group: shown.groupOf(number), leader, voters: held.voters, bytes: 0 }
   })
   for (const { id, replicas } of running)
     for (const [shard, version, bytes] of replicas) {
@@ -121,12 +123,12 @@ function timersAndTasksOf(
 }
 
 function unimplementedTasks(
-  set: PlacedSet,
+  { shards }: ShownSet,
   running: readonly (StoreReport & { readonly id: NodeId })[],
 ): readonly string[] {
   const names = new Set<string>()
   for (const [shard, name, pending] of running.flatMap(({ tasks = [] }) => tasks)) {
-    const holders = set.shards.slice(shard, shard + 1).flatMap(holdersOf)
+    const holders = shards.slice(shard, shard + 1).flatMap(([, held]) => holdersOf(held))
     const canRun = running.some(
       ({ id, implemented = [] }) => holders.includes(id) && implemented.includes(name),
     )

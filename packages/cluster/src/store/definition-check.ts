@@ -9,6 +9,9 @@ import type { Unsubscribe } from '@quorate/core'
 import { addHealthCheck } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { ShardSet } from '../api/sets.ts'
+import { fingerprint } from '../routing/fingerprint.ts'
+import { tableOf } from '../routing/layouts.ts'
+import type { Layouts } from '../routing/layouts.ts'
 import { readinessRuleOf } from '../sets/readiness.ts'
 import type { Obstacle } from '../sets/readiness.ts'
 import type { StoreSpec } from './spec.ts'
@@ -22,6 +25,7 @@ interface CheckContext {
   readonly hashing: number
   /** The store's set in this host's copy of the shard map. */
   stored(): ShardSet | undefined
+  layouts(): Layouts | undefined
   readonly onConflict: ((error: QuorateError) => void) | undefined
 }
 
@@ -35,6 +39,7 @@ export class DefinitionCheck {
   /** Whether a confirmed shard map has agreed with the definition. */
   #hasPassed = false
   #hasReported = false
+  #hasSameHash: boolean | undefined
 
   constructor(context: CheckContext) {
     this.#context = context
@@ -63,6 +68,10 @@ export class DefinitionCheck {
 
   close(): void {
     for (const unsubscribe of this.#subscriptions) unsubscribe?.()
+  }
+
+  fits(set: ShardSet): boolean {
+    return this.#conflictWith(set) === undefined
   }
 
   /** @throws QuorateError `INVALID_OPTIONS` if the definition would send keys to the wrong shards of `set` */
@@ -143,6 +152,15 @@ export class DefinitionCheck {
     else cluster.host.logger.error({ store: spec.name, code: error.code }, error.message)
   }
 
+  /** The map has the shards of a store that has been resharded, so only the hash function of the definition counts. */
+  #fitsReshards(): boolean | undefined {
+    const { hash } = this.#context.layouts() ?? {}
+    const { partitioner } = this.#context.spec
+    if (hash === undefined) return undefined
+    return (this.#hasSameHash ??=
+      fingerprint(partitioner) === fingerprint(tableOf(hash, partitioner.shards)))
+  }
+
   #conflictWith(set: ShardSet | undefined): QuorateError | undefined {
     if (set === undefined) return undefined
     const { name, partitioner, program } = this.#context.spec
@@ -153,11 +171,17 @@ export class DefinitionCheck {
       return new QuorateError('INVALID_OPTIONS', message)
     }
     const hasSameCount = set.shards === partitioner.shards
-    if (hasSameCount && hashing === this.#context.hashing) return undefined
-    const difference = hasSameCount ? 'maps keys differently' : `has ${partitioner.shards}`
+    const fitsReshards = this.#fitsReshards()
+    if (fitsReshards ?? (hasSameCount && hashing === this.#context.hashing)) return undefined
+    const remedy =
+      mark.perKey && !hasSameCount && fitsReshards === undefined
+        ? `, and change the number with "quorate reshard" (admin.reshard)`
+        : ''
+    const difference =
+      hasSameCount || fitsReshards === false ? 'maps keys differently' : `has ${partitioner.shards}`
     return new QuorateError(
       'INVALID_OPTIONS',
-      `store "${name}" was created with another partitioner, of ${set.shards} shards, but its definition ${difference}: use the original partitioner or number of shards`,
+      `store "${name}" was created with another partitioner, of ${set.shards} shards, but its definition ${difference}: use the original partitioner or number of shards${remedy}`,
     )
   }
 }

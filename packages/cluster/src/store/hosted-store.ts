@@ -1,10 +1,13 @@
 // A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
 import type { AbortOptions, CallOptions, QuorateError, ShardId } from '@quorate/core'
 import { activeCalls, rejectUnknownOptions, requirePart } from '@quorate/core/internal'
-import { TaskRunner, linesOf } from '@quorate/runtime/internal'
+import { TaskRunner } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
+import { placementOf, shardNumber } from '../map/shards.ts'
+import type { ReshardCheck } from '../protocol/admin.ts'
+import type { LocalSets } from '../sets/local-sets.ts'
 import { CallerSupport } from './caller-support.ts'
 import { DefinitionCheck } from './definition-check.ts'
 import type { StoreDefinition } from './definition.ts'
@@ -13,19 +16,22 @@ import { subscriptionMemory } from './queries/subscription-memory.ts'
 import { storeRecords } from './records/store-records.ts'
 import { StoreGateway } from './remote/gateway.ts'
 import type { HostChannel } from './remote/gateway.ts'
+import { HostRoutes } from './reshard/host-routes.ts'
+import { reshardCheck } from './reshard/reshard-check.ts'
 import { ShardLeaders } from './shard-leaders.ts'
 import type { StoreHandle } from './shard-leaders.ts'
 import { specOf } from './spec.ts'
 import type { StoreSpec } from './spec.ts'
+import type { StoreAccess } from './store-access.ts'
 import { ShardCalls } from './store-client.ts'
 import type { StoreClient } from './store-client.ts'
 import { StoreMonitor } from './store-monitor.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
-import type { StoreAccess, StoreShard } from './store-shard.ts'
-import { TAGS, taggedText } from './tags.ts'
+import type { StoreShard } from './store-shard.ts'
 import { addClient, clientOf } from './tasks/host-clients.ts'
 import { checkOutcomeCommands } from './tasks/public-outcomes.ts'
+import { taskRequests } from './tasks/task-requests.ts'
 import { StoreTimers } from './timers/store-timers.ts'
 import type { ClosableClient, PerKeyClientFor, PerKeyDefinition } from './typing/clients.ts'
 import { verifyStore } from './verify-store.ts'
@@ -119,10 +125,10 @@ export function hostStore(
 /** A {@link HostedStore} without types. */
 export class CustomStore extends ShardCalls {
   readonly spec: StoreSpec
-  readonly handle: KindHandle<StoreShard>
+  readonly handle: StoreHandle
   readonly gateway: StoreGateway
+  readonly #routes: HostRoutes
   readonly #leaders: ShardLeaders
-  readonly #hashing: number
   readonly #check: DefinitionCheck
   readonly #monitor: StoreMonitor
   readonly #tasks: TaskRunner
@@ -131,11 +137,14 @@ export class CustomStore extends ShardCalls {
 
   constructor(cluster: Cluster, spec: StoreSpec, options: HostStoreOptions) {
     const { id, clock, random, limits } = cluster.host
+    const { localSets } = cluster as Cluster & { readonly localSets: LocalSets }
     const support = new CallerSupport(cluster)
+    const routes = new HostRoutes(cluster, spec.name)
     const channel: HostChannel = {
       clock,
       random: random.fork(`store/${id}/${spec.name}`),
       commandBytesMax: limits.commandBytesMax,
+      routes: protocolOf(spec).hasRecords ? routes : undefined,
       commands: (shard, requests, within) => this.#leaders.commands(shard, requests, within),
       query: (shard, query, within) => this.#leaders.query(shard, query, within),
       send: (shard, request, within) => this.#leaders.send(shard, request, within),
@@ -147,27 +156,35 @@ export class CustomStore extends ShardCalls {
       listKeys: (...given) => listStoreKeys(access, ...given),
     }
     super(spec, { ...channel, isFromHost: true })
-    const exists = async (within: CallOptions): Promise<boolean> => {
-      if (this.handle.sets().length === 0) await cluster.refresh(within)
-      return this.handle.sets().length > 0
+    const access: StoreAccess = {
+      cluster,
+      spec,
+      routes,
+      send: channel.send,
+      exists: async (within) => {
+        if (this.handle.sets().length === 0) await cluster.refresh(within)
+        return this.handle.sets().length > 0
+      },
+      checkSizes: async (sizes, within) => {
+        await this.#set(cluster, within)
+        await localSets.quota.checkRestore(
+          sizes.map(([shard, bytes]) => [routes.numberOf(shard), bytes]),
+        )
+      },
     }
-    const access: StoreAccess = { cluster, spec, shards: this.shards, exists, send: channel.send }
-    const timers = new StoreTimers(access)
-    const checkSizes = async (sizes: readonly number[], within: CallOptions): Promise<void> =>
-      this.#monitor.checkRestore((await this.#set(within)).id, sizes)
-    const records = storeRecords({ ...access, checkSizes })
     this.gateway = new StoreGateway(spec, channel, subscriptionMemory(cluster.host), {
-      timers,
-      records,
+      timers: new StoreTimers(access),
+      records: storeRecords(access),
     })
     this.spec = spec
+    this.#routes = routes
     this.#leaders = new ShardLeaders({
       host: cluster.host,
       spec,
-      handle: () => this.handle as StoreHandle,
-      set: (within) => this.#set(within),
+      routes,
+      handle: () => this.handle,
+      set: (within) => this.#set(cluster, within),
     })
-    this.#hashing = protocolOf(spec).storedHashing(this.gateway.hashing)
     this.#monitor = new StoreMonitor(cluster, spec)
     this.#tasks = new TaskRunner({
       host: cluster.host,
@@ -175,8 +192,7 @@ export class CustomStore extends ShardCalls {
       random: channel.random,
       timeMs: () => cluster.timeMs(),
       use: (definition) => clientOf(cluster.host, definition),
-      submit: (shard, requests, within) =>
-        channel.send(shard, taggedText([TAGS.commands], requests.join('\n')), within).then(linesOf),
+      ...taskRequests(access),
       onStart: (commands) => checkOutcomeCommands(this.gateway, commands),
       onRun: (hasFailed) => this.#monitor.countRun('task', hasFailed),
     })
@@ -185,23 +201,26 @@ export class CustomStore extends ShardCalls {
     this.#check = new DefinitionCheck({
       cluster,
       spec,
-      hashing: this.#hashing,
+      hashing: protocolOf(spec).storedHashing(this.gateway.hashing),
       stored: () => this.handle.sets()[0],
+      layouts: () => routes.layouts(),
       onConflict: options.onConflict,
     })
     const kind = `store-${spec.name}`
-    const section = new StoreSection({
-      ...access,
-      kind,
-      hashing: this.#hashing,
-      checkSizes,
-    })
-    this.#unregister = registerBackupSection(cluster.host, section)
+    const unregisterSection = registerBackupSection(cluster.host, new StoreSection(kind, access))
     try {
-      this.handle = this.#register(cluster, kind, options)
+      this.handle = this.#register(cluster, kind, options) as StoreHandle
     } catch (error) {
-      this.#unregister()
+      unregisterSection()
       throw error
+    }
+    const check = (): ReshardCheck =>
+      reshardCheck(spec, this.handle.locals(), this.gateway.oldClients.size)
+    localSets.reshardChecks.set(spec.name, check)
+    this.#unregister = () => {
+      unregisterSection()
+      if (localSets.reshardChecks.get(spec.name) === check)
+        localSets.reshardChecks.delete(spec.name)
     }
     this.#monitor.start()
     this.#check.start()
@@ -223,15 +242,13 @@ export class CustomStore extends ShardCalls {
   }
 
   #replayNotice(shard: ShardId): string | undefined {
-    const [set] = this.handle.sets()
-    return set && (this.handle as StoreHandle).replayNotice(set.id, shard)
+    return this.handle.replayNotice(this.#routes.numberOf(shard))
   }
 
   /** A sole voter needs no majority. Until the shard map is loaded, the host's other groups show whether it is one. */
   #soleVoterAdvice({ host }: Cluster, shard: ShardId): string | undefined {
-    const [set] = this.handle.sets()
     const voters =
-      (set && this.handle.locate(set.id, shard)?.voters) ??
+      placementOf(this.#routes.map, this.#routes.numberOf(shard))?.voters ??
       host.replicas().flatMap((replica) => replica.consensus().membership.voters)
     if (voters.length === 0 || voters.some((id) => id !== host.id)) return undefined
     return `host ${host.id} may still be starting, or be overloaded: retry, or raise timeoutMs`
@@ -255,12 +272,19 @@ export class CustomStore extends ShardCalls {
       open: async (opening) => {
         this.#check.beforeOpen(opening.set)
         const shard = await openStoreShard(
-          { cluster, spec, monitor: this.#monitor, handle: () => this.handle },
+          {
+            cluster,
+            spec,
+            monitor: this.#monitor,
+            routes: this.#routes,
+            handle: () => this.handle,
+          },
           opening,
         )
         watchVersion(shard)
         const unwatch = this.#check.watchReplica(shard)
-        const stopTasks = this.#tasks.watch({ ...shard, shard: opening.shard })
+        const first = this.#routes.isAdded(opening.set.id) ? shardNumber(opening.set.id, 0) : 0
+        const stopTasks = this.#tasks.watch({ ...shard, shard: first + opening.shard })
         return {
           ...shard,
           async close() {
@@ -272,15 +296,15 @@ export class CustomStore extends ShardCalls {
       },
       verify: async (how) => {
         await cluster.refresh(how)
-        return verifyStore(this.handle, cluster.host.clock, how)
+        return verifyStore(this.handle, this.#routes, how)
       },
     })
   }
 
   /** The store's set, which the first call creates. */
-  async #set({ timeoutMs }: CallOptions): Promise<ShardSet> {
+  async #set(cluster: Cluster, { timeoutMs }: CallOptions): Promise<ShardSet> {
     const { name, replicas } = this.spec
-    const { shards } = this
+    const { shards } = this.spec.partitioner
     let [set] = this.handle.sets()
     if (set === undefined) {
       this.#creating ??= this.handle
@@ -288,6 +312,8 @@ export class CustomStore extends ShardCalls {
         .finally(() => (this.#creating = undefined))
       set = await this.#creating
     }
+    // The stored map may be from before a reshard to the definition's number of shards.
+    if (!this.#check.fits(set) && !cluster.view().isConfirmed) await cluster.refresh({ timeoutMs })
     this.#check.beforeCall(set)
     return set
   }

@@ -29,6 +29,8 @@ interface Header {
 interface Hooks {
   /** Gets the index of the entry that has replaced the state. */
   onRestored(index: LogIndex): void
+  /** Whether a reshard has sealed the shard, or is still filling it. */
+  isResharded?(): boolean
   /** Returns the result of a mark. */
   onMark(index: LogIndex): Uint8Array
 }
@@ -93,6 +95,8 @@ export class RestorableMachine implements StateMachine {
       .splice(0)
       .filter((_, at) => !skipped.some(([from, until]) => at >= from && at < until))
     if (op === 'discard') return null
+    if (this.#hooks.isResharded?.() === true)
+      return 'a reshard has begun: restore again once it is complete'
     try {
       await this.#inner.restore(concatenated(pages))
     } catch {

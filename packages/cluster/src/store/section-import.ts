@@ -1,7 +1,7 @@
 // Imports the snapshots in a store's backup section: each into its own shard, or record by record into other shards.
 import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
-import { Repartition } from '@quorate/runtime/internal'
+import { Repartition, isMovedError } from '@quorate/runtime/internal'
 import type { ShardUpload } from './shard-upload.ts'
 import type { StoreSpec } from './spec.ts'
 
@@ -89,7 +89,10 @@ export async function inGroups<T>(
 ): Promise<void> {
   for (let from = 0; from < items.length; from += PARALLEL_SHARDS) {
     const running = items.slice(from, from + PARALLEL_SHARDS).map(run)
-    await Promise.allSettled(running)
-    await Promise.all(running)
+    const failures = (await Promise.allSettled(running)).flatMap((end) =>
+      end.status === 'rejected' ? [end.reason as Error] : [],
+    )
+    // The caller may repeat what a sealed shard has refused, but must learn of any other failure.
+    if (failures.length > 0) throw failures.find((error) => !isMovedError(error)) ?? failures[0]
   }
 }

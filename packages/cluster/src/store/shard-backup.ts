@@ -9,6 +9,7 @@ import { isSectionRequest, toJson } from '../backup/section-protocol.ts'
 import { decodeWithData } from '../protocol/admin.ts'
 import type { SectionRequest } from '../backup/section-protocol.ts'
 import { SectionServer } from '../backup/section-server.ts'
+import type { WhileServing } from './reshard/shard-handover.ts'
 import { sliced } from './restorable-machine.ts'
 import type { RestorableMachine, RestoreStep } from './restorable-machine.ts'
 
@@ -35,7 +36,10 @@ export function shardBackup(
   replica: Replica,
   machine: RestorableMachine,
   program: ProgramReplica,
-): { answer(tagged: Uint8Array, timeoutMs: number): Promise<Uint8Array>; close(): void } {
+): {
+  answer(tagged: Uint8Array, timeoutMs: number, whileServing: WhileServing): Promise<Uint8Array>
+  close(): void
+} {
   const refuse = (): Promise<never> =>
     Promise.reject(new QuorateError('NOT_SUPPORTED', 'a shard is restored through its log'))
   const server = new SectionServer(host, (name) => ({
@@ -51,10 +55,17 @@ export function shardBackup(
     check: refuse,
     import: refuse,
   }))
-  async function answer(tagged: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+  async function answer(
+    tagged: Uint8Array,
+    timeoutMs: number,
+    whileServing: WhileServing,
+  ): Promise<Uint8Array> {
     const request = decodeWithData(tagged.subarray(1)) as ShardBackupRequest
     if (isSectionRequest(request)) return server.answer(request)
     if (request.op !== 'describe') return replica.propose(tagged, { timeoutMs })
+    return whileServing(describe(timeoutMs))
+  }
+  async function describe(timeoutMs: number): Promise<Uint8Array> {
     await replica.readBarrier('quorum', { timeoutMs })
     return toJson({
       host: replica.id,

@@ -18,13 +18,16 @@ import {
   parsedValueOf,
   requestBatcher,
 } from '@quorate/runtime/internal'
-import type { SubmitOptions } from '@quorate/runtime/internal'
+import type { PreparedCall, SubmitOptions } from '@quorate/runtime/internal'
 import { checkedIdempotencyKey } from './command-options.ts'
 import type { StoreCallOptions } from './command-options.ts'
 import { checkedRange, noKeysError } from './keys/key-range.ts'
 import type { KeyRange, StoreKeysOptions, StoreKeysPage } from './keys/key-range.ts'
 import { watchResults } from './queries/watch-results.ts'
 import type { Subscriber } from './queries/watch-results.ts'
+import { CommandLanes } from './reshard/command-lanes.ts'
+import { followingMoves } from './reshard/routes.ts'
+import type { KeyRoutes } from './reshard/routes.ts'
 import type { StoreSpec } from './spec.ts'
 import { protocolOf } from './form-protocol.ts'
 
@@ -89,7 +92,7 @@ export interface StoreWatches<Queries> {
  * @typeParam Queries - the queries of the store, by name
  */
 export interface StoreClient<Commands, Queries> {
-  /** The number of shards. */
+  /** The number of shards. After a reshard, a remote client learns the new number with its next calls. */
   readonly shards: number
   /**
    * Returns the commands and queries of the shard that holds `key`.
@@ -151,6 +154,8 @@ export interface ShardChannel {
   readonly commandBytesMax: number
   /** Marks calls as a host's own, which get stacks and may be internal commands. Gateways drop the mark. */
   readonly isFromHost?: boolean
+  /** Present for a store that can be resharded. */
+  readonly routes?: KeyRoutes | undefined
   /** The user as whom a remote client is signed in. */
   readonly user?: () => string | undefined
   /** On a host: throws unless all hosts support idempotency keys. */
@@ -179,7 +184,6 @@ type UntypedQueries = Record<string, (state: never, ...args: unknown[]) => unkno
 
 /** A {@link StoreClient} without types. */
 export class ShardCalls {
-  readonly shards: number
   readonly watch: StoreWatches<UntypedQueries> = {
     key: (key, options) => this.watchAt(...this.#locate(flatKey(key)), options),
     shard: (shard, options) => this.watchAt(shard, undefined, options),
@@ -200,16 +204,21 @@ export class ShardCalls {
   /** The method of a session that calls each function. */
   readonly #methods: Readonly<Record<string, 'call' | 'query'>>
   readonly #active = activeCalls(this)
+  readonly #lanes: CommandLanes | undefined
   #draining: Promise<void> | undefined
 
   constructor(spec: ClientSpec, channel: ShardChannel) {
-    this.shards = spec.partitioner.shards
+    this.#lanes = channel.routes && new CommandLanes(channel.routes)
     this.#spec = spec
     this.#channel = channel
     this.#methods = Object.fromEntries([
       ...Object.keys(spec.program.commands).map((name) => [name, 'call'] as const),
       ...Object.keys(spec.program.queries).map((name) => [name, 'query'] as const),
     ])
+  }
+
+  get shards(): number {
+    return this.#channel.routes?.layouts()?.serving.length ?? this.#spec.partitioner.shards
   }
 
   key(key: Key | readonly KeyPart[], options?: StoreCallOptions): UntypedCalls {
@@ -230,13 +239,14 @@ export class ShardCalls {
   }
 
   all(options: CallOptions = {}): UntypedCalls {
-    const key = protocolOf(this.#spec).queryKey(undefined)
+    // Throws if the store's calls need a key.
+    protocolOf(this.#spec).queryKey(undefined)
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
     const query = async (name: string, ...args: unknown[]): Promise<unknown[]> =>
       this.#active.run(() =>
         Promise.all(
           Array.from({ length: this.shards }, (_, shard) =>
-            this.#sessionOf(shard).query(name, args, options, key),
+            this.#sessionOf(shard).query(name, args, options),
           ),
         ),
       )
@@ -253,7 +263,7 @@ export class ShardCalls {
     return this.#active.run(() => listKeys(range, within))
   }
 
-  /** The commands and queries of a key whose shard the caller knows, or of a shard without a key. */
+  /** The commands and queries of a key whose shard the caller knows, or of a shard without a key. After a reshard, only the key counts. */
   at(shard: ShardId, key: string | undefined, options?: StoreCallOptions): UntypedCalls {
     const queryKey = protocolOf(this.#spec).queryKey(key)
     const names = this.#spec.program.hasContext ? STORE_CALL_OPTIONS : ['timeoutMs', 'signal']
@@ -264,10 +274,20 @@ export class ShardCalls {
     // This runs for most calls, and copying an object is much faster than adding its members one by one.
     const calls: Record<string, unknown> = { ...this.#methods }
     for (const name of Object.keys(calls)) {
-      const method = calls[name] as 'call' | 'query'
-      const sent = method === 'call' ? key : queryKey
-      calls[name] = async (...args: unknown[]) =>
-        this.#active.run(() => session[method](name, args, within, sent, idempotencyKey))
+      calls[name] =
+        calls[name] === 'call'
+          ? async (...args: unknown[]) =>
+              this.#active.run(() =>
+                this.#command(
+                  shard,
+                  session.prepareCommand(name, args, within, key, idempotencyKey),
+                  within,
+                ),
+              )
+          : async (...args: unknown[]) =>
+              this.#active.run(() =>
+                this.#query(shard, session.prepareQuery(name, args, queryKey), within),
+              )
     }
     return calls as UntypedCalls
   }
@@ -287,7 +307,22 @@ export class ShardCalls {
     return (this.#draining ??= this.#active.drain(this.#channel.clock, DRAIN_MS, options))
   }
 
+  #command(shard: ShardId, call: PreparedCall, options: CallOptions): Promise<unknown> {
+    const send = (to: ShardId, left: CallOptions): Promise<unknown> =>
+      this.#sessionOf(to).sendCommand(call, left)
+    return this.#lanes?.run(call.key as string, shard, options, send) ?? send(shard, options)
+  }
+
+  #query(shard: ShardId, call: PreparedCall, options: CallOptions): Promise<unknown> {
+    const { routes } = this.#channel
+    if (routes === undefined) return this.#sessionOf(shard).sendQuery(call, options)
+    return followingMoves(routes, options, (layouts, left) =>
+      this.#sessionOf(layouts?.shardOf(call.key as string) ?? shard).sendQuery(call, left),
+    )
+  }
+
   #checked(shard: ShardId): ShardId {
+    if (this.#channel.routes?.layouts() !== undefined) return shard
     if (!Number.isInteger(shard) || shard < 0 || shard >= this.shards) {
       const message = `the shard must be from 0 to ${this.shards - 1}, got ${String(shard)}`
       throw new QuorateError('INVALID_ARGUMENT', message)

@@ -4,7 +4,8 @@ import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
 import type { ProgramEnvironment, ProgramMachine, ProgramReplica } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { SetShard } from '../api/sets.ts'
-import { setOf, shardNumber } from '../map/shards.ts'
+import { placementOf, setOf, shardNumber } from '../map/shards.ts'
+import { reshardsOf, servingShards } from '../protocol/reshard.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import type { RecordReport, StoreReport } from '../sets/store-report.ts'
 import type { StoreSpec } from './spec.ts'
@@ -23,7 +24,9 @@ interface Watched {
   readonly program: ProgramReplica
 }
 
-function reportRecords({ shard, program }: Watched): RecordReport {
+type Reported = Pick<Watched, 'shard' | 'program'>
+
+function reportRecords({ shard, program }: Reported): RecordReport {
   const { records, version } = program.machine
   const [key] = records.failed
   return {
@@ -74,10 +77,14 @@ export class StoreMonitor {
         throw error
       }
     }
-    const localShards = (): number =>
-      setOf(this.#sets.placement, shardNumber(set.id, shard))?.shards.filter(({ voters }) =>
-        voters.includes(this.#host),
-      ).length ?? 0
+    const localShards = (): number => {
+      const { placement } = this.#sets
+      const last = reshardsOf(placement, this.#spec.name).at(-1)
+      const shards = last
+        ? servingShards(last).map((each) => placementOf(placement, each))
+        : setOf(placement, shardNumber(set.id, shard))?.shards
+      return shards?.filter((held) => held?.voters.includes(this.#host)).length ?? 0
+    }
     return {
       onRun: (kind, hasFailed) => {
         this.#counts[kind === 'query' ? 'queries' : 'commands']++
@@ -127,15 +134,12 @@ export class StoreMonitor {
     return response
   }
 
-  /** @throws QuorateError `NO_SPACE` unless the shards of the set fit on their hosts with these sizes */
-  checkRestore(set: number, sizes: readonly number[]): Promise<void> {
-    return this.#sets.quota.checkRestore(
-      sizes.map((bytes, shard) => [shardNumber(set, shard), bytes]),
-    )
-  }
-
   report(): StoreReport {
-    const running = this.#running()
+    const isResharded = reshardsOf(this.#sets.placement, this.#spec.name).length > 0
+    const running = this.#running().map(({ shard, number, program }) => ({
+      shard: isResharded ? number : shard,
+      program,
+    }))
     const failed = running.filter(({ program }) => program.report.failure !== undefined)
     const cause = failed[0]?.program.report.failure
     const shards = failed.map(({ shard }) => shard)
@@ -161,7 +165,9 @@ export class StoreMonitor {
     for (const watched of this.#watched) this.#resized(watched)
     const meters = this.#meters
     const { replicas, failure } = this.report()
-    const versions = replicas.flatMap(([, version]) => version || [])
+    const versions = this.#running().flatMap(({ program: { machine } }) =>
+      machine.handover ? [] : machine.version || [],
+    )
     const led = this.#running().filter(({ replica }) => replica.consensus().role === 'leader')
     meters.bytes.set(replicas.reduce((sum, [, , bytes]) => sum + bytes, 0))
     meters.replicas.set(replicas.length)
@@ -185,11 +191,11 @@ export class StoreMonitor {
   }
 }
 
-function countFailedTimers({ shard, program }: Watched): NonNullable<StoreReport['failedTimers']> {
+function countFailedTimers({ shard, program }: Reported): NonNullable<StoreReport['failedTimers']> {
   return [...program.machine.failureCounts.timer].map(([command, count]) => [shard, command, count])
 }
 
-function countTasks({ shard, program: { machine } }: Watched): NonNullable<StoreReport['tasks']> {
+function countTasks({ shard, program: { machine } }: Reported): NonNullable<StoreReport['tasks']> {
   const failed = machine.failureCounts.task
   return [...new Set([...machine.tasks.names(), ...failed.keys()])].map((name) => [
     shard,

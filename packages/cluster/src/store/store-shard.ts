@@ -1,5 +1,6 @@
 // One replica of a custom store. It handles commands, queries, verification and backups.
 import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
 import {
   ProgramMachine,
@@ -10,13 +11,7 @@ import {
 } from '@quorate/runtime/internal'
 import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
-import type {
-  KindHandle,
-  OpenShard,
-  OpeningShard,
-  ShardCallOptions,
-  SetShard,
-} from '../api/sets.ts'
+import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { logWindowBytes } from '../hosts/memory-limits.ts'
 import type { KeyRange } from './keys/key-range.ts'
@@ -31,22 +26,17 @@ import type { StoreMonitor } from './store-monitor.ts'
 import { TAGS, tagged } from './tags.ts'
 import { cancelShardTimer, listShardTimers } from './timers/shard-timers.ts'
 import { protocolOf } from './form-protocol.ts'
-import type { CallOptions, ShardId } from '@quorate/core'
+import { tableOf } from '../routing/layouts.ts'
+import type { HostRoutes } from './reshard/host-routes.ts'
+import { ShardHandover } from './reshard/shard-handover.ts'
 
 /** What the shards of a store share on one host. */
 export interface StoreContext {
   readonly cluster: Cluster
   readonly spec: StoreSpec
   readonly monitor: StoreMonitor
+  readonly routes: HostRoutes
   handle(): KindHandle
-}
-
-/** How a host reaches all shards of a store. */
-export interface StoreAccess extends Pick<StoreContext, 'cluster' | 'spec'> {
-  readonly shards: number
-  /** Ask this first, because `send` creates an unused store, and fixes its number of shards. */
-  exists(options: CallOptions): Promise<boolean>
-  send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
 }
 
 /** This host's replica of a shard. */
@@ -60,15 +50,21 @@ export async function openStoreShard(
   context: StoreContext,
   opening: OpeningShard,
 ): Promise<StoreShard> {
-  const { cluster, spec, monitor, handle } = context
+  const { cluster, spec, monitor, routes, handle } = context
   const { host } = cluster
+  const { id, shards } = opening.set
+  // After a reshard, the definition may have any number of shards.
+  const { hash } = routes.layouts() ?? {}
+  const partitioner = hash === undefined ? spec.partitioner : tableOf(hash, shards)
   const machine = new ProgramMachine(spec.program, host.clock, {
     shard: opening.shard,
-    shardOf: (key) => spec.partitioner.shardOf(key),
+    shardOf: (key) => partitioner.shardOf(key),
+    isAdded: routes.isAdded(id),
   })
   const digests = new StateDigests(machine, host.clock)
   const stateMachine = new RestorableMachine(machine, {
     onRestored: (index) => machine.revise(index),
+    isResharded: () => machine.handover !== undefined,
     onMark: (index) => digests.mark(index),
   })
   const snapshots = snapshotPolicyOf(machine, spec.snapshots)
@@ -87,6 +83,12 @@ export async function openStoreShard(
   const waits = new RevisionWaits(host, replica, program)
   const keys = new ShardKeys(machine, host.clock)
   const backup = shardBackup(host, replica, stateMachine, program)
+  const handover = new ShardHandover(host, replica, program)
+  const { whileServing } = handover
+  const listKeys = async (body: Uint8Array, options: CallOptions): Promise<Uint8Array> => {
+    await replica.readBarrier('quorum', options)
+    return toJson(await keys.list(fromJson(body) as KeyRange))
+  }
   const submit: StoreShard['submit'] = (requests, options) =>
     monitor.timed('command', () => program.submit(requests, options))
   const query: StoreShard['query'] = (text, options) =>
@@ -97,7 +99,7 @@ export async function openStoreShard(
     submit,
     query,
     async close() {
-      for (const part of [program, backup, digests, waits, keys]) part.close()
+      for (const part of [program, backup, digests, waits, keys, handover]) part.close()
       unwatch()
     },
     bytes: () => machine.tree.bytes,
@@ -116,14 +118,13 @@ export async function openStoreShard(
         case TAGS.revision:
           return waits.answer(body, within)
         case TAGS.keys:
-          await replica.readBarrier('quorum', within)
-          return toJson(await keys.list(fromJson(body) as KeyRange))
+          return whileServing(listKeys(body, within))
         case TAGS.recordAdmin:
-          return answerRecords({ replica, program, keys }, body, within)
+          return answerRecords({ replica, program, keys, whileServing }, body, within)
         case TAGS.program:
           return program.answer(body)
         case TAGS.listTimers:
-          return listShardTimers(replica, program, body, within)
+          return whileServing(listShardTimers(replica, program, body, within))
         case TAGS.cancelTimer:
           return cancelShardTimer(program, body, within)
         case TAGS.mark:
@@ -134,8 +135,10 @@ export async function openStoreShard(
         case TAGS.refetch:
           await handle().refetch(opening.set.id, opening.shard, within)
           return new Uint8Array(0)
+        case TAGS.handover:
+          return handover.answer(body, within)
         case TAGS.backup:
-          return backup.answer(request, timeoutMs)
+          return backup.answer(request, timeoutMs, whileServing)
         default:
           throw new QuorateError(
             'NOT_SUPPORTED',

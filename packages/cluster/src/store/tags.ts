@@ -1,6 +1,7 @@
 // The first byte of each request and log entry of a custom store says what it is.
 import { BytePool } from '@quorate/core/internal'
 import { bytesOf } from '@quorate/runtime/internal'
+import { HANDOVER_TAG } from '../protocol/record-handover.ts'
 
 const pool = new BytePool()
 
@@ -20,6 +21,7 @@ export const TAGS = {
   listTimers: 32,
   cancelTimer: 33,
   recordAdmin: 40,
+  handover: HANDOVER_TAG as typeof HANDOVER_TAG,
   backup: 255,
 } as const
 
@@ -28,7 +30,7 @@ export function tagged(
   tags: number | readonly number[],
   body: Uint8Array = new Uint8Array(0),
 ): Uint8Array {
-  const head = [tags].flat()
+  const head = typeof tags === 'number' ? [tags] : tags
   const bytes = pool.allocate(head.length + body.length)
   bytes.set(head)
   bytes.set(body, head.length)

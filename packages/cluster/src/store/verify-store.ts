@@ -1,38 +1,42 @@
 // Compares the replicas of a custom store at one log position per shard, and restores those that differ from the majority.
 import { decodeUtf8 } from '@quorate/core'
-import type { Clock, NodeId } from '@quorate/core'
-import type { KindHandle } from '../api/sets.ts'
+import type { NodeId } from '@quorate/core'
 import type { VerifyOptions, VerifyProblem, VerifyResult } from '../api/status.ts'
+import { placementOf } from '../map/shards.ts'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
+import type { HostRoutes } from './reshard/host-routes.ts'
+import type { StoreHandle } from './shard-leaders.ts'
 import { TAGS, tagged } from './tags.ts'
 
 /** Verifies all shards within `timeoutMs`. */
 export async function verifyStore(
-  handle: KindHandle,
-  clock: Clock,
+  handle: StoreHandle,
+  routes: HostRoutes,
   options: VerifyOptions,
 ): Promise<VerifyResult> {
   const { restore = true, timeoutMs = DEFAULT_TIMEOUT_MS } = options
+  const { clock } = routes
   const untilMs = clock.now() + timeoutMs
-  const [set] = handle.sets()
-  if (set === undefined) return { checked: 0, problems: [] }
+  const shards =
+    routes.layouts()?.serving ??
+    Array.from({ length: handle.sets()[0]?.shards ?? 0 }, (_, at) => at)
   const problems: VerifyProblem[] = []
-  for (let shard = 0; shard < set.shards; shard++) {
-    const item = `shard ${shard}`
+  for (const [at, shard] of shards.entries()) {
+    const [item, number] = [`shard ${at}`, routes.numberOf(shard)]
     // A shard without a quorum must leave time for the others.
     const call: ShardCall = (request, host) =>
-      handle.call(set.id, shard, request, {
+      handle.send(number, request, {
         host,
-        timeoutMs: Math.max(1, (untilMs - clock.now()) / Math.min(8, set.shards - shard + 2)),
+        timeoutMs: Math.max(1, (untilMs - clock.now()) / Math.min(8, shards.length - at + 2)),
       })
     try {
-      const found = await verifyShard(call, handle.locate(set.id, shard)?.voters ?? [], restore)
+      const found = await verifyShard(call, placementOf(routes.map, number)?.voters ?? [], restore)
       problems.push(...found.map((problem) => ({ item, ...problem })))
     } catch (error) {
       problems.push({ item, result: 'unknown', error: (error as Error).message })
     }
   }
-  return { checked: set.shards, problems }
+  return { checked: shards.length, problems }
 }
 
 type ShardCall = (request: Uint8Array, host?: NodeId) => Promise<Uint8Array>

@@ -101,6 +101,7 @@ export const ADMINISTRATION: Readonly<
   outcome: 'admin',
   'set-replicas': 'admin',
   'set-consensus': 'admin',
+  reshard: 'admin',
   'set-address': 'admin',
   transfer: 'admin',
   capture: 'admin',
@@ -134,6 +135,7 @@ export const ADMINISTRATION: Readonly<
   failed: 'hosts',
   'set-zone': 'hosts',
   'consensus-check': 'hosts',
+  'reshard-check': 'hosts',
   'set-change': 'hosts',
   'set-report': 'hosts',
   'kind-verify': 'hosts',
@@ -285,6 +287,16 @@ export function demandOfAdmin(request: AdminRequest): Demand {
         const subject = request.algorithm
         return {
           operation: 'placement-consensus',
+          needs: ALL,
+          isNoted: true,
+          subject,
+          isChange: true,
+        }
+      }
+      if (op === 'reshard') {
+        const subject = `${request.store ?? 'keys'} ${request.shards}${request.force ? ' forced' : ''}`
+        return {
+          operation: 'placement-reshard',
           needs: ALL,
           isNoted: true,
           subject,

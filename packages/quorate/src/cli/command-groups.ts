@@ -176,6 +176,11 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: LOOK_AFTER,
+    commands: { 'reshard [options] <shards>': 'change the number of shards' },
+    load: () => import('./cluster/reshard.ts').then(({ addReshard }) => addReshard),
+  },
+  {
+    heading: LOOK_AFTER,
     commands: {
       'user [options]': 'list the users of the cluster; subcommands change them',
       'token [options]': 'list access tokens',

@@ -2,7 +2,7 @@
 // say nothing about the cluster.
 import { QuorateError } from '@quorate/core'
 import type { Clock, ErrorCode, ShardId, Unsubscribe } from '@quorate/core'
-import { isBugResponse, isErrorResponse } from '@quorate/runtime/internal'
+import { MOVED, isBugResponse, isErrorResponse } from '@quorate/runtime/internal'
 import type { Response } from '@quorate/runtime/internal'
 import type { ReplyError } from '../../protocol/reply.ts'
 import { decodeStreamFrame } from '../../streams/stream-frame.ts'
@@ -14,7 +14,14 @@ import type { Account } from './accounts.ts'
 import { isUnintended } from './unintended-errors.ts'
 
 /** Kinds that later releases add are refused until they are listed here. */
-const KINDS: readonly StoreRequest['kind'][] = ['hosts', 'locate', 'commands', 'query', 'stream']
+const KINDS: readonly StoreRequest['kind'][] = [
+  'hosts',
+  'locate',
+  'commands',
+  'query',
+  'stream',
+  'reshards',
+]
 /** The messages of other errors can name hosts, addresses and files. */
 const CALLER_ERRORS: readonly ErrorCode[] = [
   'INVALID_ARGUMENT',
@@ -95,7 +102,7 @@ export class EndUserPolicy implements SessionPolicy {
 
   /** The application's refusals pass unchanged. Other errors keep their name and code. */
   response(response: string, isFromCluster: boolean = false): string {
-    if (!isErrorResponse(response)) return response
+    if (!isErrorResponse(response) || response === MOVED) return response
     const { error, isBug } = JSON.parse(response) as Response & Pick<Required<Response>, 'error'>
     const { name, code, details } = error
     const withMessage = (message: string): string =>

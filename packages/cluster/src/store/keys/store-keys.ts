@@ -6,18 +6,31 @@ import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 import { callBudgetOf } from '../remote/call-budget.ts'
 import { TAGS, tagged } from '../tags.ts'
 import type { KeyRange, StoreKeysPage } from './key-range.ts'
-import type { StoreAccess } from '../store-shard.ts'
+import { followingMoves } from '../reshard/routes.ts'
+import { servingUnder } from '../store-access.ts'
+import type { ServingShards, StoreAccess } from '../store-access.ts'
 
 const PARALLEL_SHARDS = 16
 /** What a shard's page of long keys takes, as JSON and parsed. */
 const SHARD_PAGE_BYTES = 524_288
 
 export async function listStoreKeys(
-  { cluster, shards, exists, send }: StoreAccess,
+  store: StoreAccess,
+  range: KeyRange,
+  options: CallOptions,
+): Promise<StoreKeysPage> {
+  checkTimeout(options.timeoutMs)
+  return followingMoves(store.routes, options, async (layouts, left) =>
+    listPage(store, servingUnder(store, layouts), range, left),
+  )
+}
+
+async function listPage(
+  { cluster, exists }: StoreAccess,
+  { shards, send }: ServingShards,
   range: KeyRange,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
 ): Promise<StoreKeysPage> {
-  checkTimeout(timeoutMs)
   const { clock } = cluster.host
   const untilMs = clock.now() + timeoutMs
   let page: StoreKeysPage = { keys: [] }

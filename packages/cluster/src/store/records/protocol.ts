@@ -20,6 +20,8 @@ export type RecordRequest =
       readonly prefix: string
       readonly after?: string | undefined
       readonly forEdit: boolean
+      /** The version of the routes when the export began. Absent while the store has never been resharded. */
+      readonly routing?: number | undefined
     }
   /** `plan` is the dry run of `write`. */
   | {

@@ -21,11 +21,19 @@ export interface StoreRecordAction {
 /** @throws QuorateError `INVALID_ARGUMENT` or `LIMIT_EXCEEDED` */
 export function parseRecordRequest(bytes: Uint8Array): RecordRequest {
   checkSize(bytes.length, RECORD_REQUEST_BYTES_MAX)
-  const { op, key, shard, prefix, after, forEdit, documents, overwrite, growths } = parse(bytes)
+  const { op, key, shard, prefix, after, forEdit, documents, overwrite, growths, routing } =
+    parse(bytes)
   if (op === 'get') return { op, key: checkedKey(key) }
   if (op === 'scan' && isInteger(shard, 0)) {
     const from = after === undefined ? undefined : checkedKey(after)
-    return { op, shard, prefix: checkedKey(prefix), after: from, forEdit: forEdit === true }
+    return {
+      op,
+      shard,
+      prefix: checkedKey(prefix),
+      after: from,
+      forEdit: forEdit === true,
+      routing: isInteger(routing, 0) ? routing : undefined,
+    }
   }
   if (op === 'fit' && Array.isArray(growths) && growths.every(Number.isSafeInteger))
     return { op, growths: growths as number[] }

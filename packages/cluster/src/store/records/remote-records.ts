@@ -5,11 +5,16 @@ import { recordsNotSupported } from './protocol.ts'
 import type { RecordAdmin } from './protocol.ts'
 
 export function remoteRecords(hosts: RemoteHosts): RecordAdmin {
+  const routing = hosts.layouts()?.version
   return (request, timeoutMs) =>
     hosts
-      .callJson<never>(request.op === 'write' ? 'write-records' : 'read-records', request, {
-        timeoutMs,
-      })
+      .callJson<never>(
+        request.op === 'write' ? 'write-records' : 'read-records',
+        { ...request, routing },
+        {
+          timeoutMs,
+        },
+      )
       .catch((error: unknown) => {
         throw isQuorateError(error, 'MALFORMED') ? recordsNotSupported() : error
       })

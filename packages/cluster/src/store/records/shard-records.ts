@@ -8,6 +8,7 @@ import { fromJson, toJson } from '../../backup/section-protocol.ts'
 import { PAGE_KEYS_MAX } from '../keys/key-range.ts'
 import type { StoreKeysPage } from '../keys/key-range.ts'
 import type { ShardKeys } from '../keys/shard-keys.ts'
+import type { WhileServing } from '../reshard/shard-handover.ts'
 import { RECORD_BYTES_MAX, RECORD_PAGE_BYTES, recordsNotSupported } from './protocol.ts'
 import type { RecordRequest } from './protocol.ts'
 
@@ -15,21 +16,27 @@ interface Shard {
   readonly replica: Replica
   readonly program: ProgramReplica
   readonly keys: ShardKeys
+  readonly whileServing: WhileServing
 }
 
 /** Responds to `get` and `scan` with a page, to `plan` and `write` with a `WriteResult`, and to `fit` with the shard's size. */
 export async function answerRecords(
-  { replica, program, keys }: Shard,
+  shard: Shard,
   body: Uint8Array,
   options: CallOptions,
 ): Promise<Uint8Array> {
   const request = fromJson(body) as RecordRequest
-  const { machine } = program
-  if (request.op === 'write') {
-    const response = await program.writeRecords({ ...request, type: 'write' }, options)
-    if (decodeUtf8(response) === EXPIRED) throw recordsNotSupported()
-    return response
-  }
+  if (request.op !== 'write') return shard.whileServing(read(shard, request, options))
+  const response = await shard.program.writeRecords({ ...request, type: 'write' }, options)
+  if (decodeUtf8(response) === EXPIRED) throw recordsNotSupported()
+  return response
+}
+
+async function read(
+  { replica, program: { machine }, keys }: Shard,
+  request: RecordRequest,
+  options: CallOptions,
+): Promise<Uint8Array> {
   await replica.readBarrier('quorum', options)
   const listed =
     request.op === 'scan'

@@ -2,30 +2,30 @@
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
-import { ProgramMachine, planWrites } from '@quorate/runtime/internal'
+import { ProgramMachine, movedError, planWrites } from '@quorate/runtime/internal'
 import type { RecordDocument, WriteOutcome, WriteResult } from '@quorate/runtime/internal'
 import { fromJson, toJson } from '../../backup/section-protocol.ts'
 import { protocolOf } from '../form-protocol.ts'
+import { followingMoves } from '../reshard/routes.ts'
 import { inGroups } from '../section-import.ts'
-import type { BackedUpStore } from '../store-section.ts'
-import type { StoreAccess } from '../store-shard.ts'
+import { servingUnder } from '../store-access.ts'
+import type { ServingShards, StoreAccess } from '../store-access.ts'
 import { TAGS, tagged } from '../tags.ts'
 import { RECORD_BYTES_MAX } from './protocol.ts'
 import type { RecordAdmin, RecordPage, RecordRequest, RecordResponses } from './protocol.ts'
 
-type Store = StoreAccess & Pick<BackedUpStore, 'checkSizes'>
 type Writes = Extract<RecordRequest, { readonly documents: unknown }>
 
-export function storeRecords(store: Store): RecordAdmin {
+export function storeRecords(store: StoreAccess): RecordAdmin {
   return (request, timeoutMs) => new RecordCall(store, timeoutMs).run(request) as Promise<never>
 }
 
 /** One request, whose steps share a deadline. */
 class RecordCall {
-  readonly #store: Store
+  readonly #store: StoreAccess
   readonly #untilMs: number
 
-  constructor(store: Store, timeoutMs: number) {
+  constructor(store: StoreAccess, timeoutMs: number) {
     this.#store = store
     this.#untilMs = store.cluster.host.clock.now() + timeoutMs
   }
@@ -37,58 +37,73 @@ class RecordCall {
       throw new QuorateError('NOT_SUPPORTED', message)
     }
     if (request.op === 'get') return this.#get(request.key)
-    if (request.op === 'scan') return this.#page(request.shard, request)
-    return request.op === 'fit' ? this.#fit(request.growths) : this.#write(request)
+    if (request.op === 'scan') return this.#scan(request)
+    if (request.op === 'fit')
+      return this.#following((serving) => this.#fit(serving, request.growths))
+    return this.#write(request)
   }
 
   async #get(key: string): Promise<RecordResponses['get']> {
-    const shard = this.#store.spec.partitioner.shardOf(key)
-    const { documents, oversized } = await this.#page(shard, { op: 'get', key })
+    const { documents, oversized } = await this.#following((serving) =>
+      this.#page(serving, serving.shardOf(key), { op: 'get', key }),
+    )
     if (oversized.length === 0) return { document: documents[0] }
     const message = `the record has more than ${RECORD_BYTES_MAX} bytes of JSON; read its parts with a query`
     throw new QuorateError('LIMIT_EXCEEDED', message)
   }
 
-  async #page(shard: ShardId, request: RecordRequest): Promise<RecordPage> {
-    checkInteger('the shard', shard, 0, this.#store.shards - 1, 'INVALID_ARGUMENT')
-    if (await this.#store.exists(this.#left())) return this.#ask(shard, request)
+  /** The positions of shards change with each step of a reshard, so an export that went on would miss records. */
+  async #scan(request: RecordRequest & { readonly op: 'scan' }): Promise<RecordPage> {
+    const { routes } = this.#store
+    if ((request.routing ?? 0) > (routes.layouts()?.version ?? 0)) await routes.relearn()
+    const layouts = routes.layouts()
+    if (request.routing !== layouts?.version) throw movedError()
+    return this.#page(servingUnder(this.#store, layouts), request.shard, request)
+  }
+
+  async #page(serving: ServingShards, shard: ShardId, request: RecordRequest): Promise<RecordPage> {
+    checkInteger('the shard', shard, 0, serving.shards - 1, 'INVALID_ARGUMENT')
+    if (await this.#store.exists(this.#left())) return this.#ask(serving, shard, request)
     return { documents: [], oversized: [] }
   }
 
-  async #fit(growths: readonly number[]): Promise<object> {
-    const sizes = Array.from({ length: this.#store.shards }, () => 0)
+  async #fit(serving: ServingShards, growths: readonly number[]): Promise<object> {
+    const sizes = Array.from({ length: serving.shards }, () => 0)
     await inGroups([...sizes.keys()], async (shard) => {
-      const bytes = await this.#ask<number>(shard, { op: 'fit', growths: [] })
+      const bytes = await this.#ask<number>(serving, shard, { op: 'fit', growths: [] })
       sizes[shard] = bytes + (growths[shard] ?? 0)
     })
-    await this.#store.checkSizes(sizes, this.#left())
+    await serving.checkSizes(sizes, this.#left())
     return {}
   }
 
   async #write(request: Writes): Promise<RecordResponses['write']> {
     const { spec, cluster, exists } = this.#store
-    const byShard = new Map<ShardId, Map<number, RecordDocument>>()
-    for (const [at, document] of request.documents.entries()) {
-      const shard = spec.partitioner.shardOf(document.key)
-      byShard.set(
-        shard,
-        (byShard.get(shard) ?? new Map<number, RecordDocument>()).set(at, document),
-      )
-    }
     // A file that turns out to be invalid must not create the store, which would fix its number of shards.
     const isUnused = request.op === 'plan' && !(await exists(this.#left()))
     const empty = isUnused ? new ProgramMachine(spec.program, cluster.host.clock) : undefined
     const outcomes: WriteOutcome[] = []
     const growths: [ShardId, number][] = []
-    await inGroups([...byShard], async ([shard, documents]) => {
-      const part = { ...request, documents: [...documents.values()] }
-      const result =
-        empty === undefined
-          ? await this.#ask<WriteResult>(shard, part)
-          : planWrites(empty, { ...part, type: 'write' })
-      for (const [index, at] of [...documents.keys()].entries())
-        outcomes[at] = result.outcomes[index] as WriteOutcome
-      growths.push([shard, result.growth])
+    await this.#following(async (serving) => {
+      const byShard = new Map<ShardId, Map<number, RecordDocument>>()
+      for (const [at, document] of request.documents.entries()) {
+        const shard = serving.shardOf(document.key)
+        if (at in outcomes) continue
+        byShard.set(
+          shard,
+          (byShard.get(shard) ?? new Map<number, RecordDocument>()).set(at, document),
+        )
+      }
+      await inGroups([...byShard], async ([shard, documents]) => {
+        const part = { ...request, documents: [...documents.values()] }
+        const result =
+          empty === undefined
+            ? await this.#ask<WriteResult>(serving, shard, part)
+            : planWrites(empty, { ...part, type: 'write' })
+        for (const [index, at] of [...documents.keys()].entries())
+          outcomes[at] = result.outcomes[index] as WriteOutcome
+        growths.push([shard, result.growth])
+      })
     })
     const unrelated = request.documents.filter(({ state }) =>
       isUnrelated(state, spec.program.initial),
@@ -96,11 +111,21 @@ class RecordCall {
     return { outcomes, growths, unrelated: unrelated.length }
   }
 
-  async #ask<Response>(shard: ShardId, request: RecordRequest): Promise<Response> {
+  #following<T>(attempt: (serving: ServingShards) => Promise<T>): Promise<T> {
+    return followingMoves(this.#store.routes, this.#left(), (layouts) =>
+      attempt(servingUnder(this.#store, layouts)),
+    )
+  }
+
+  async #ask<Response>(
+    { send }: ServingShards,
+    shard: ShardId,
+    request: RecordRequest,
+  ): Promise<Response> {
     // A retry could replace what a command has written in the meantime.
     const options = { ...this.#left(), once: request.op === 'write' }
     const message = tagged(TAGS.recordAdmin, toJson(request))
-    return fromJson(await this.#store.send(shard, message, options)) as Response
+    return fromJson(await send(shard, message, options)) as Response
   }
 
   #left(): CallOptions {

@@ -48,7 +48,7 @@ import type { StoreDescription, StoreWelcome } from './protocol.ts'
 import { RemoteHosts } from './remote-hosts.ts'
 import { RemoteSubscriptions } from './remote-subscriptions.ts'
 import { withToken } from './token-dialer.ts'
-import { markedForm } from '../form-protocol.ts'
+import { markedForm, protocolOf } from '../form-protocol.ts'
 
 /** Options of {@link connectStore}. `signal` and `timeoutMs` apply to connecting. */
 export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
@@ -222,12 +222,12 @@ export async function connectByName(
     : undefined
   if (partitioner !== undefined) {
     const hashing = fingerprint(partitioner)
-    if (hashing !== welcome.hashing) {
+    if (!hosts.fits({ shards: partitioner.shards, hashing }, welcome)) {
       await hosts.close()
       const message = `store "${name}" has another partitioner: pass that of its definition as the option partitioner`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
-    hosts.expected = { shards, hashing }
+    hosts.expected = { shards: partitioner.shards, hashing }
   }
   const spec = { program, partitioner: partitioner ?? { shards, shardOf: () => Number.NaN } }
   return {
@@ -259,6 +259,7 @@ class RemoteCalls extends ShardCalls {
       random: hosts.context.random,
       commandBytesMax,
       user: () => hosts.user(),
+      routes: protocolOf(spec).hasRecords ? hosts : undefined,
       commands: (shard, requests, options) =>
         send('commands', shard, requests, options).then(linesOf),
       query: (shard, query, options) => send('query', shard, [query], options).then(decodeUtf8),

@@ -4,7 +4,9 @@ import type { CallOptions, MaybePromise, ShardId, Unsubscribe } from '@quorate/c
 import { checkInteger } from '@quorate/core/internal'
 import {
   AGAIN,
+  MOVED,
   invocationOf,
+  isMovedError,
   queryCalls,
   refuseInternal,
   sizeOver,
@@ -12,7 +14,11 @@ import {
   withReplayNotice,
 } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
+import { SET_SHARDS_MAX } from '../../map/set-changes.ts'
+import { isSetShard } from '../../map/shards.ts'
+import type { Reshard } from '../../protocol/reshard.ts'
 import { fingerprint } from '../../routing/fingerprint.ts'
+import type { Layouts } from '../../routing/layouts.ts'
 import { protocolOf } from '../form-protocol.ts'
 import { QueryQueue } from '../queries/query-queue.ts'
 import { ShardSubscriptions } from '../queries/shard-subscriptions.ts'
@@ -20,13 +26,15 @@ import type { SubscriptionMemory } from '../queries/subscription-memory.ts'
 import { valueJsonOf, watchResults } from '../queries/watch-results.ts'
 import type { Subscriber, Watched } from '../queries/watch-results.ts'
 import type { RecordAdmin } from '../records/protocol.ts'
+import { subscribeFollowing } from '../reshard/following-subscription.ts'
 import type { StoreSpec } from '../spec.ts'
+import { positionOf } from '../store-access.ts'
 import { ShardCalls } from '../store-client.ts'
 import type { ShardChannel } from '../store-client.ts'
 import type { TimerAdmin } from '../timers/protocol.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription } from './protocol.ts'
-import { checkedCommands, checkedKeyRange, checkedQuery } from './untrusted.ts'
+import { checkedCommands, checkedKeyRange, checkedQuery, targetOfQuery } from './untrusted.ts'
 import type { Target } from './untrusted.ts'
 
 /** Most users whose sessions this host keeps. */
@@ -58,10 +66,12 @@ interface Readers {
 /** It validates requests, and leaves permissions and the call budget to its callers. */
 export class StoreGateway {
   readonly spec: StoreSpec
-  readonly description: StoreDescription
+  /** The connections whose clients cannot follow a reshard. */
+  readonly oldClients: Set<object> = new Set()
   readonly hashing: number
   readonly timers: TimerAdmin
   readonly records: RecordAdmin
+  readonly #description: StoreDescription
   readonly #channel: HostChannel
   readonly #memory: SubscriptionMemory
   readonly #readers = new Map<ShardId, Readers>()
@@ -77,7 +87,7 @@ export class StoreGateway {
   ) {
     const { name, partitioner, program } = spec
     this.spec = spec
-    this.description = {
+    this.#description = {
       name,
       version: program.version,
       shards: partitioner.shards,
@@ -92,6 +102,33 @@ export class StoreGateway {
     this.#memory = memory
   }
 
+  get layouts(): Layouts | undefined {
+    return this.#channel.routes?.layouts()
+  }
+
+  get description(): StoreDescription {
+    const { layouts } = this
+    return layouts ? { ...this.#description, shards: layouts.serving.length } : this.#description
+  }
+
+  /** The number by which operators know the shard of a key. */
+  locate(key: string): ShardId {
+    return positionOf(this.layouts, key) ?? this.spec.partitioner.shardOf(key)
+  }
+
+  /** The store's reshards. If they have no later version than the client knows, it waits a moment for one. */
+  async reshardsAfter(version: number): Promise<readonly Reshard[]> {
+    if ((this.layouts?.version ?? 0) <= version) await this.#channel.routes?.relearn()
+    return this.layouts?.reshards ?? []
+  }
+
+  /** @throws QuorateError `WIRE_VERSION_MISMATCH` if the client of a connection would send keys to the wrong shards */
+  checkClient(connection: object): void {
+    if (!this.oldClients.has(connection) || this.layouts === undefined) return
+    const message = `store "${this.spec.name}" has been resharded, which clients of release 0.5.0 or earlier cannot follow: upgrade this client`
+    throw new QuorateError('WIRE_VERSION_MISMATCH', message)
+  }
+
   /** Sends a message of `requestBatcher` once. The client resends a request that is left out, alone, and then gets its error. */
   async commands(
     user: User,
@@ -101,7 +138,8 @@ export class StoreGateway {
     { permit, isEndUser, bytesMax }: CommandGuards = {},
   ): Promise<readonly string[]> {
     const { commandBytesMax } = this.#channel
-    this.#check(shard, lines)
+    this.#checkShard(shard)
+    this.#check(lines)
     const permits: Promise<void>[] = []
     const inspect = (target: Target, at: number, hasIdempotencyKey: boolean): void => {
       if (hasIdempotencyKey) this.#channel.checkIdempotency?.()
@@ -141,7 +179,8 @@ export class StoreGateway {
     options: CallOptions,
     permit?: (target: Target) => MaybePromise<void>,
   ): Promise<string> {
-    const [checked, target] = this.#checkedQuery(user, shard, query)
+    this.#checkShard(shard)
+    const [checked, target] = this.#checkedQuery(user, query)
     await permit?.(target)
     refuseInternal(this.spec.program, target.name ?? '')
     const response = await this.#explainingReplay(shard, options, (timeoutMs) =>
@@ -157,7 +196,8 @@ export class StoreGateway {
     range: Uint8Array,
     options: CallOptions,
   ): Promise<Uint8Array> {
-    this.#check(shard, [])
+    this.#checkShard(shard)
+    this.#check([])
     const page = await this.clientOf(user).keys({ ...checkedKeyRange(range), ...options })
     return encodeUtf8(JSON.stringify(page))
   }
@@ -165,19 +205,25 @@ export class StoreGateway {
   /** What a remote query calls. Throws if the query is invalid. */
   targetOf(query: string): Target {
     checkSize(query.length, this.#channel.commandBytesMax)
-    return checkedQuery(query, undefined)[1]
+    return targetOfQuery(query)
   }
 
   subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
-    const [checked, { name = '' }] = this.#checkedQuery(user, shard, query)
+    const [checked, { name = '', key }] = this.#checkedQuery(user, query)
     refuseInternal(this.spec.program, name)
-    return this.#readersOf(shard).subscriptions.subscribe(checked, user, subscriber)
+    return this.#subscribe(user, shard, key, checked, subscriber)
   }
 
   /** Subscribes for a caller in this process. Its responses can have a stack, so it shares no run with remote callers. */
   subscribeEmbedded(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
-    const checked = `${this.#checkedQuery(undefined, shard, query)[0].slice(0, -1)},"isFromHost":true}`
-    return this.#readersOf(shard).subscriptions.subscribe(checked, undefined, subscriber)
+    const [checked, { key }] = this.#checkedQuery(undefined, query)
+    return this.#subscribe(
+      undefined,
+      shard,
+      key,
+      `${checked.slice(0, -1)},"isFromHost":true}`,
+      subscriber,
+    )
   }
 
   /** Yields the JSON of each shard's result. Subscribers share these strings, whereas each would need its own parsed value. */
@@ -240,18 +286,49 @@ export class StoreGateway {
     })
   }
 
-  #check(shard: ShardId, lines: readonly string[]): void {
+  /** With `perKey`, the key selects the shard, because the caller may not know of a reshard. */
+  #subscribe(
+    user: User,
+    shard: ShardId,
+    key: string | undefined,
+    query: string,
+    subscriber: Subscriber,
+  ): Unsubscribe {
+    const { routes } = this.#channel
+    const subscribe = (to: ShardId, own: Subscriber): Unsubscribe =>
+      this.#readersOf(to).subscriptions.subscribe(query, user, own)
+    if (routes === undefined || key === undefined) {
+      this.#checkShard(shard)
+      return subscribe(shard, subscriber)
+    }
+    const shardOf = (layouts?: Layouts): ShardId => (layouts ?? this.spec.partitioner).shardOf(key)
+    return subscribeFollowing(routes, shardOf, subscribe, subscriber)
+  }
+
+  #checkShard(shard: ShardId): void {
+    const { layouts } = this
+    const { routes } = this.#channel
+    if (routes === undefined || !isSetShard(shard)) {
+      const shards = layouts ? SET_SHARDS_MAX : this.#description.shards
+      checkInteger('the shard', shard, 0, shards - 1, 'INVALID_ARGUMENT')
+    } else if (layouts?.layoutOf(shard) === undefined) {
+      // The client has learned of a reshard from another host.
+      routes.relearn().catch(() => {})
+      throw new QuorateError('UNAVAILABLE', 'this host does not know the shard yet')
+    }
+  }
+
+  #check(lines: readonly string[]): void {
     const { commandBytesMax } = this.#channel
     if (this.#closeReason !== undefined) throw this.#closeReason
-    checkInteger('the shard', shard, 0, this.description.shards - 1, 'INVALID_ARGUMENT')
     checkSize(sizeOver(lines, commandBytesMax) ?? 0, commandBytesMax)
   }
 
   /** Numbers such as 1e20 grow when they are encoded again. */
-  #checkedQuery(user: User, shard: ShardId, query: string): [string, Target] {
-    this.#check(shard, [query])
+  #checkedQuery(user: User, query: string): [string, Target] {
+    this.#check([query])
     const [checked, target] = checkedQuery(query, user)
-    this.#check(shard, [checked])
+    this.#check([checked])
     return [checked, target]
   }
 
@@ -261,12 +338,18 @@ export class StoreGateway {
     const { clock, random } = this.#channel
     const send = (request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> =>
       this.#channel.send(shard, request, options)
-    const queue = new QueryQueue(clock, send)
+    const queue = new QueryQueue(clock, (...given) => send(...given).catch(movedResponse))
     const [newCall, memory] = [queryCalls(clock, random.fork(`watch/${shard}`)), this.#memory]
     const subscriptions = new ShardSubscriptions({ clock, queue, send, memory, newCall })
     this.#readers.set(shard, { queue, subscriptions })
     return { queue, subscriptions }
   }
+}
+
+/** The response of a sealed shard to the first query of a page. */
+function movedResponse(error: unknown): Uint8Array {
+  if (isMovedError(error)) return encodeUtf8(MOVED)
+  throw error
 }
 
 /** @throws QuorateError `INVALID_OPTIONS` unless `store` is a result of `hostStore` */

@@ -1,6 +1,7 @@
 // The protocol between a remote client and a host of custom stores. A connection belongs to the store that its hello names.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { ByteReader, NodeId, ShardId } from '@quorate/core'
+import type { Reshard } from '../../protocol/reshard.ts'
 import type { Codec, HostWelcome, TimedRequest } from '../../rpc/codec.ts'
 import { FrameBuilder, WELCOME_RECORD, eachReply } from '../../rpc/frames.ts'
 import { PING_TIMEOUT_MS } from '../../rpc/heartbeat.ts'
@@ -22,7 +23,10 @@ const KINDS = [
   'write-records',
   'retry-failures',
   'dismiss-failures',
+  'reshards',
 ] as const
+/** The `shard` of a hello says that the client can follow a reshard. Releases up to 0.5.0 send 0, and ignore it. */
+export const FOLLOWS_RESHARDS = 1
 const TIMEOUT_MAX_MS = 60_000
 
 /**
@@ -51,6 +55,8 @@ export interface StoreWelcome extends HostWelcome {
   readonly stores: readonly StoreDescription[]
   /** The fingerprint of the named store's partitioner. */
   readonly hashing: number | undefined
+  /** Present once the named store has been resharded. */
+  readonly reshards?: readonly Reshard[] | undefined
   /** Whether the host has identified its cluster. */
   readonly hasCluster: boolean
   /** The user of this connection. Release 0.4.0 names none. */
@@ -93,7 +99,12 @@ export function storeCodec(store: string): Codec<StoreRequest, StoreWelcome> {
     hello() {
       const frame = new RequestFrames()
       const payload = encodeUtf8(store)
-      frame.request(WELCOME_RECORD, '', { kind: 'hello', shard: 0, timeoutMs: 0, payload })
+      frame.request(WELCOME_RECORD, '', {
+        kind: 'hello',
+        shard: FOLLOWS_RESHARDS,
+        timeoutMs: 0,
+        payload,
+      })
       return frame.take()
     },
     readWelcome: (body) => JSON.parse(decodeUtf8(body)) as StoreWelcome,

@@ -10,12 +10,17 @@ import type {
   NodeId,
   Random,
 } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { errorReply } from '../../protocol/reply.ts'
 import type { Reply } from '../../protocol/reply.ts'
+import type { Reshard } from '../../protocol/reshard.ts'
+import { fingerprint } from '../../routing/fingerprint.ts'
+import { Layouts, routingVersion, tableOf } from '../../routing/layouts.ts'
 import { unavailable } from '../../rpc/channel.ts'
 import type { Link } from '../../rpc/link.ts'
 import { Pool } from '../../rpc/pool.ts'
 import { RoutedCalls } from '../../rpc/routed-calls.ts'
+import type { KeyRoutes } from '../reshard/routes.ts'
 import { OverdueCalls } from './overdue-calls.ts'
 import { storeCodec, unknownStore } from './protocol.ts'
 import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
@@ -27,6 +32,9 @@ const DISCOVERY: StoreRequest = {
   payload: new Uint8Array(0),
 }
 const DISCOVER_EVERY_MS = 5_000
+/** A host holds the request for up to a second. */
+const RELEARN: CallOptions = { timeoutMs: 2_500 }
+const RELEARN_PAUSE_MS = 100
 
 /** Failures that another host may not have. */
 export const HOST_FAILURES: readonly ErrorCode[] = [
@@ -39,6 +47,11 @@ export const HOST_FAILURES: readonly ErrorCode[] = [
 /** Sends a request over one connection, and calls `respond` within its timeout. Only a call may still succeed afterwards. */
 export type SendToHost = (request: StoreRequest, respond: (reply: Reply) => void) => void
 
+interface Partitioning {
+  readonly shards: number
+  readonly hashing: number
+}
+
 export interface RemoteContext extends ConnectionObserver {
   readonly addresses: readonly string[]
   readonly dialer: ClientDialer
@@ -49,10 +62,11 @@ export interface RemoteContext extends ConnectionObserver {
   readonly store: string | undefined
 }
 
-export class RemoteHosts {
+export class RemoteHosts implements KeyRoutes {
+  readonly clock: Clock
   readonly context: RemoteContext
   /** The partitioning that hosts must use. A client that connects by name sets it after its first welcome, since a restore can change the shards. */
-  expected: { readonly shards: number; readonly hashing: number } | undefined
+  expected: Partitioning | undefined
   readonly #pool: Pool<StoreRequest, StoreWelcome>
   readonly #calls: RoutedCalls<StoreRequest>
   readonly #overdue: OverdueCalls
@@ -66,8 +80,12 @@ export class RemoteHosts {
   #hasUsers = false
   #members: readonly NodeId[] = []
   #discoverAtMs = -Infinity
+  #isClosed = false
+  #layouts: Layouts | undefined
+  #relearning: Promise<void> | undefined
 
   constructor(context: RemoteContext) {
+    this.clock = context.clock
     this.context = context
     this.#overdue = new OverdueCalls(context.clock)
     this.#pool = new Pool({
@@ -78,6 +96,9 @@ export class RemoteHosts {
       onDiscovery: (body) => this.#learn(body),
       verify: (welcome, address, isReplaced) => {
         this.#verify(welcome, address, isReplaced)
+        // Another cluster has taken the address, perhaps with a restored store.
+        if (isReplaced) this.#layouts = undefined
+        this.#install(welcome.reshards)
         this.#users.set(address, (this.#user = welcome.user))
         this.#hasUsers ||= welcome.user !== undefined
       },
@@ -138,6 +159,24 @@ export class RemoteHosts {
     return JSON.parse(decodeUtf8(await this.call({ kind, shard: 0, payload }, options))) as T
   }
 
+  layouts(): Layouts | undefined {
+    return this.#layouts
+  }
+
+  relearn(): Promise<void> {
+    return (this.#relearning ??= this.#askForReshards().finally(
+      () => (this.#relearning = undefined),
+    ))
+  }
+
+  /** Whether a partitioner routes keys as a host does. After a reshard, only its hash function counts. */
+  fits({ shards, hashing }: Partitioning, { reshards, hashing: ofHost }: StoreWelcome): boolean {
+    const hash = reshards?.[0]?.hash ?? this.#layouts?.hash
+    return (
+      hashing === ofHost || (hash !== undefined && hashing === fingerprint(tableOf(hash, shards)))
+    )
+  }
+
   /** The user as whom a request would run now; without a connection, the last such user. */
   user(): string | undefined {
     const link = this.#hasUsers ? this.#best() : undefined
@@ -152,8 +191,28 @@ export class RemoteHosts {
   }
 
   close(): Promise<void> {
+    this.#isClosed = true
     this.#calls.close()
     return this.#pool.close()
+  }
+
+  async #askForReshards(): Promise<void> {
+    const request = {
+      kind: 'reshards',
+      shard: this.#layouts?.version ?? 0,
+      payload: new Uint8Array(0),
+    } as const
+    try {
+      this.#install(JSON.parse(decodeUtf8(await this.call(request, RELEARN))) as Reshard[])
+    } catch (error) {
+      if (this.#isClosed || isQuorateError(error, 'UNAUTHORIZED')) throw error
+      await sleep(this.clock, RELEARN_PAUSE_MS)
+    }
+  }
+
+  #install(reshards: readonly Reshard[] = []): void {
+    if (routingVersion(reshards) > (this.#layouts?.version ?? 0))
+      this.#layouts = new Layouts(reshards)
   }
 
   /** The connection whose last failure is longest ago. */
@@ -204,11 +263,8 @@ export class RemoteHosts {
       throw this.#lacks(address, new QuorateError('NOT_SUPPORTED', message, { cause }))
     })
 
-  #verify(
-    { stores, hashing, hasCluster }: StoreWelcome,
-    address: string,
-    isReplaced: boolean,
-  ): void {
+  #verify(welcome: StoreWelcome, address: string, isReplaced: boolean): void {
+    const { stores, hasCluster } = welcome
     const { addresses, store } = this.context
     const { expected } = this
     // From this machine, an advertised address may lead to another cluster.
@@ -225,7 +281,7 @@ export class RemoteHosts {
           stores.map(({ name }) => name),
         ),
       )
-    if (expected === undefined || expected.hashing === hashing) return
+    if (expected === undefined || this.fits(expected, welcome)) return
     const difference =
       expected.shards === found.shards
         ? 'another partitioner than'

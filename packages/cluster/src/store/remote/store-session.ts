@@ -15,7 +15,7 @@ import type { StoreRecordAction } from '../records/record-requests.ts'
 import { parseTimerMessage } from '../timers/protocol.ts'
 import { callBudgetOf } from './call-budget.ts'
 import type { StoreGateway } from './gateway.ts'
-import { checkSize, readRequest } from './protocol.ts'
+import { FOLLOWS_RESHARDS, checkSize, readRequest } from './protocol.ts'
 import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
 import type { SessionPolicy } from './session-policy.ts'
 import { verdictsOn } from './subscription-stream.ts'
@@ -64,6 +64,7 @@ const OPERATIONS: Readonly<
   hello: 'describe',
   hosts: 'describe',
   locate: 'describe',
+  reshards: 'describe',
   commands: 'command',
   query: 'query',
   keys: 'query',
@@ -151,6 +152,7 @@ export class StoreSession implements Session<StoreCall> {
 
   onClose(): void {
     this.#closed.abort()
+    this.#gateway?.oldClients.delete(this)
     this.#server.streams.disconnect(this.#id)
   }
 
@@ -160,8 +162,11 @@ export class StoreSession implements Session<StoreCall> {
     const request = readRequest(reader)
     if ((request.kind === 'hello') !== (id === WELCOME_RECORD))
       throw malformed('a connection must begin with one hello')
-    if (request.kind === 'hello')
+    if (request.kind === 'hello') {
       this.#gateway = this.#server.gateways.get(decodeUtf8(request.payload))
+      if (request.shard < FOLLOWS_RESHARDS) this.#gateway?.oldClients.add(this)
+    }
+    this.#gateway?.checkClient(this)
     this.#policy?.admit(request)
     const untilMs = this.#server.host.clock.now() + request.timeoutMs
     const call = { id, request, bytes, weight: 1, isPoll: request.kind === 'stream', untilMs }
@@ -202,8 +207,8 @@ export class StoreSession implements Session<StoreCall> {
     if (kind === 'hosts') return encodeUtf8(JSON.stringify(await this.#server.addresses()))
     const gateway = this.#gateway
     if (gateway === undefined) throw malformed('the hello has named no store of this host')
-    if (kind === 'locate')
-      return encodeUtf8(`${gateway.spec.partitioner.shardOf(decodeUtf8(payload))}`)
+    if (kind === 'locate') return encodeUtf8(`${gateway.locate(decodeUtf8(payload))}`)
+    if (kind === 'reshards') return encodeUtf8(JSON.stringify(await gateway.reshardsAfter(shard)))
     if (kind === 'stream') return this.#stream(gateway, payload)
     const call = {
       user: this.user,
@@ -287,6 +292,7 @@ export class StoreSession implements Session<StoreCall> {
       commandBytesMax: host.limits.commandBytesMax,
       stores: [...gateways.values()].map(({ description }) => description),
       hashing: this.#gateway?.hashing,
+      reshards: this.#gateway?.layouts?.reshards,
       hasCluster: clusterIds().length > 0,
       user: this.user,
     }

@@ -68,6 +68,12 @@ export function checkedQuery(query: string, user: string | undefined): [string, 
   return [JSON.stringify({ call, ...invocation, user }), { name, key }]
 }
 
+/** What a valid query calls. */
+export function targetOfQuery(query: string): Target {
+  const { name, key }: Target = invocationOf(parse(query))
+  return { name, key }
+}
+
 /** The request for a page of keys. */
 export function checkedKeyRange(request: Uint8Array): KeyRange {
   return checkedRange(parse(decodeUtf8(request)))

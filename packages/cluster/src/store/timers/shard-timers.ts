@@ -32,9 +32,10 @@ export async function listShardTimers(
     (afterId === undefined || isAfter(row, { id: afterId, key: cursor.key })) &&
     matchesFilter(row, filter)
   // One more row than the limit shows whether another page follows.
-  const rows = firstById(timerRows(machine, key), matches, limit + 1).map((row) =>
-    withKeptWork(machine, row),
-  )
+  const rows = firstById(timerRows(machine, key), matches, limit + 1).map((row) => ({
+    ...withKeptWork(machine, row),
+    shard,
+  }))
   return encodeUtf8(JSON.stringify(pageOf(rows, limit)))
 }
 

@@ -1,7 +1,14 @@
 // Lists, cancels and retries the timers of a whole store, from any host. It validates requests, and leaves permissions to its callers.
 import { encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
-import { EXPIRED, RESOLVED, linesOf, requestBatcher } from '@quorate/runtime/internal'
+import {
+  EXPIRED,
+  MOVED,
+  RESOLVED,
+  linesOf,
+  movedError,
+  requestBatcher,
+} from '@quorate/runtime/internal'
 import type { ResolveRequest } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../../api/sets.ts'
 import { checkSize } from '../remote/protocol.ts'
@@ -24,7 +31,9 @@ import type {
   TimerRow,
 } from './protocol.ts'
 import { pageOf } from './shard-timers.ts'
-import type { StoreAccess } from '../store-shard.ts'
+import { followingMoves } from '../reshard/routes.ts'
+import { positionOf, servingUnder } from '../store-access.ts'
+import type { ServingShards, StoreAccess } from '../store-access.ts'
 
 const PARALLEL_SHARDS_MAX = 32
 
@@ -35,8 +44,38 @@ export class StoreTimers implements TimerAdmin {
     this.#context = context
   }
 
-  async list(filter: TimerFilter, timeoutMs: number): Promise<TimerPage> {
-    const { shards } = this.#context
+  list(filter: TimerFilter, timeoutMs: number): Promise<TimerPage> {
+    return this.#following(timeoutMs, (serving, leftMs) => this.#list(serving, filter, leftMs))
+  }
+
+  cancel(timer: TimerRef, timeoutMs: number): Promise<boolean> {
+    return this.#following(timeoutMs, (serving, leftMs) => this.#cancel(serving, timer, leftMs))
+  }
+
+  resolve(action: FailureAction, filter: TimerFilter, timeoutMs: number): Promise<ResolvedPage> {
+    return this.#following(timeoutMs, (serving, leftMs) =>
+      this.#resolve(serving, action, filter, leftMs),
+    )
+  }
+
+  #following<T>(
+    timeoutMs: number,
+    attempt: (serving: ServingShards, leftMs: number) => Promise<T>,
+  ): Promise<T> {
+    return followingMoves(this.#context.routes, { timeoutMs }, (layouts, left) =>
+      attempt(servingUnder(this.#context, layouts), left.timeoutMs as number),
+    )
+  }
+
+  /** A reshard can change the position of a key's shard between two requests. */
+  #byKey<Ref extends Pick<TimerFilter, 'key' | 'shard'>>(ref: Ref): Ref {
+    const shard =
+      typeof ref.key === 'string' ? positionOf(this.#context.routes.layouts(), ref.key) : undefined
+    return shard === undefined ? ref : { ...ref, shard }
+  }
+
+  async #list(serving: ServingShards, given: TimerFilter, timeoutMs: number): Promise<TimerPage> {
+    const [{ shards }, filter] = [serving, this.#byKey(given)]
     checkFilter(filter, shards)
     const left = this.#countdown(timeoutMs)
     const first = parseCursor(filter.after).shard
@@ -49,7 +88,9 @@ export class StoreTimers implements TimerAdmin {
     for (let width = 1; unread.length > 0; width = Math.min(2 * width, PARALLEL_SHARDS_MAX)) {
       const pages = unread
         .splice(0, width)
-        .map((shard) => this.#ask<TimerPage>(TAGS.listTimers, { ...filter, shard }, left()))
+        .map((shard) =>
+          this.#ask<TimerPage>(serving, TAGS.listTimers, { ...filter, shard }, left()),
+        )
       for (const ofShard of await Promise.all(pages)) {
         // A leader of release 0.4.0 ignores `id` and `name`.
         rows.push(...ofShard.rows.filter((row) => matchesFilter(row, filter)))
@@ -61,23 +102,25 @@ export class StoreTimers implements TimerAdmin {
     return { rows }
   }
 
-  async cancel(timer: TimerRef, timeoutMs: number): Promise<boolean> {
-    checkRef(timer, this.#context.shards)
+  async #cancel(serving: ServingShards, given: TimerRef, timeoutMs: number): Promise<boolean> {
+    const timer = this.#byKey(given)
+    checkRef(timer, serving.shards)
     const left = this.#countdown(timeoutMs)
     if (!(await this.#context.exists({ timeoutMs }))) return false
     // A retry could cancel a timer that a command has scheduled in the meantime.
     const options = { ...left(), once: true }
-    return (await this.#ask<{ value: boolean }>(TAGS.cancelTimer, timer, options)).value
+    return (await this.#ask<{ value: boolean }>(serving, TAGS.cancelTimer, timer, options)).value
   }
 
-  async resolve(
+  async #resolve(
+    serving: ServingShards,
     action: FailureAction,
     filter: TimerFilter,
     timeoutMs: number,
   ): Promise<ResolvedPage> {
-    const { send, cluster } = this.#context
+    const [{ send }, { cluster }] = [serving, this.#context]
     const left = this.#countdown(timeoutMs)
-    const { rows, next } = await this.list({ ...filter, state: 'failed' }, timeoutMs)
+    const { rows, next } = await this.#list(serving, { ...filter, state: 'failed' }, timeoutMs)
     const chosen = rows.filter(({ canRetry }) => canRetry === true || action === 'dismiss')
     const options = left()
     const sent = [...new Set(chosen.map(({ shard }) => shard))].flatMap((shard) => {
@@ -99,6 +142,7 @@ export class StoreTimers implements TimerAdmin {
     })
     const responses = await Promise.all(sent)
     if (responses.includes(EXPIRED)) throw resolveNotSupported()
+    if (responses.includes(MOVED)) throw movedError()
     const count = responses.filter((response) => response === RESOLVED).length
     return { count, skipped: rows.length - chosen.length, next }
   }
@@ -110,11 +154,12 @@ export class StoreTimers implements TimerAdmin {
   }
 
   async #ask<Result>(
+    { send }: ServingShards,
     tag: number,
     request: { readonly shard: ShardId },
     options: ShardCallOptions,
   ): Promise<Result> {
-    const { send, cluster } = this.#context
+    const { cluster } = this.#context
     const body = encodeUtf8(JSON.stringify(request))
     checkSize(body.length, cluster.host.limits.commandBytesMax)
     return parseTimerMessage(await send(request.shard, tagged(tag, body), options))

@@ -3,7 +3,7 @@
 import { CommandRunner } from './command-runner.ts'
 import type { BatchContext } from './command-runner.ts'
 import type { Step } from '../state/entries.ts'
-import { EARLY, EXPIRED, MIGRATED, NOT_MIGRATED, valueResponse } from '../calls/messages.ts'
+import { EARLY, EXPIRED, MIGRATED, MOVED, NOT_MIGRATED, valueResponse } from '../calls/messages.ts'
 import type { BatchRequest, CallRequest, OpenRequest } from '../calls/messages.ts'
 import { ENDED_FLOOR } from '../state/sessions.ts'
 import { withStack } from '../calls/stacks.ts'
@@ -161,6 +161,15 @@ export class Batch {
   #add(step: Step): void {
     this.#runner.writes.add(JSON.stringify(step))
   }
+}
+
+/** A sealed state never changes, so any replica of it knows for certain whether a call has run. */
+export function sealedResponse({ sessions }: BatchContext['machine'], text: string): string {
+  const request = JSON.parse(text) as BatchRequest
+  if (request.type !== 'call') return MOVED
+  const session = ownedBy(request.user, request.session)
+  if (!sessions.accepts(session, request.seq)) return EXPIRED
+  return sessions.responseTo(session, request.seq) ?? MOVED
 }
 
 /** The id under which a session is stored. A client cannot name another user's. */

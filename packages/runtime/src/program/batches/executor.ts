@@ -10,7 +10,7 @@
 import { QuorateError } from '@quorate/core'
 import { retry } from '../../time/retry.ts'
 import { ignore, within } from '../../time/waiting.ts'
-import { Batch } from './batch.ts'
+import { Batch, sealedResponse } from './batch.ts'
 import { checkNotHeld } from '../limits/claims.ts'
 import type { ProgramContext } from '../replica/context.ts'
 import { pageLength } from '../state/entries.ts'
@@ -136,6 +136,7 @@ export class Executor {
     while (this.#jobs.length > 0) {
       try {
         if (machine.applying !== undefined) await machine.applying
+        else if (machine.handover !== undefined) this.#answerWithoutBatch()
         else if (machine.fitsProgram) await this.#runBatch()
         else await this.#declareProgram()
       } catch (error) {
@@ -143,6 +144,17 @@ export class Executor {
       }
     }
     this.#isRunning = false
+  }
+
+  #answerWithoutBatch(): void {
+    const { machine, name } = this.#context
+    if (machine.handover?.stage === 'filling')
+      throw new QuorateError('UNAVAILABLE', `${name} is still receiving its records`)
+    for (let job; (job = this.#jobs[0]) !== undefined; this.#jobs.shift()) {
+      for (const request of job.requests.slice(job.results.length))
+        addResult(job, sealedResponse(machine, request))
+      this.#finish(job)
+    }
   }
 
   /**
@@ -153,7 +165,7 @@ export class Executor {
     const { machine, name, host } = this.#context
     await catchUp(this.#context)
     const { version, ledger, program } = machine
-    if (machine.fitsProgram || machine.applying !== undefined) return
+    if (machine.fitsProgram || (machine.applying ?? machine.handover) !== undefined) return
     if (version === 0 || ledger?.version === program.version) return declare(this.#context)
     const message = `${name} has version ${version}, and host ${host.id} cannot run it with version ${program.version}`
     throw new QuorateError('UNAVAILABLE', message)
@@ -238,7 +250,7 @@ export class Executor {
     let round: Round | undefined
     const fill = (begin: Begin): void => {
       if (this.#caughtUpAfterMs < slow.blockedAtMs && (!wasBlocked || slow.committing)) return
-      if (machine.applying !== undefined || !machine.fitsProgram) return
+      if ((machine.applying ?? machine.handover) !== undefined || !machine.fitsProgram) return
       checkNotHeld(this.#context)
       if (this.#migrator.isClaimed)
         throw new QuorateError('UNAVAILABLE', `${name} is being migrated`)

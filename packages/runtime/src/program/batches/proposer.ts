@@ -2,7 +2,7 @@
 import type { CallOptions, LogIndex } from '@quorate/core'
 import { checkNotHeld } from '../limits/claims.ts'
 import type { ProgramContext } from '../replica/context.ts'
-import { APPLIED, encodeEntry, pageLength } from '../state/entries.ts'
+import { APPLIED, encodeEntry, firstPage, pageLength } from '../state/entries.ts'
 import type { Header } from '../state/entries.ts'
 import { retry } from '../../time/retry.ts'
 
@@ -75,9 +75,7 @@ export class Upload {
   async write(lines: string): Promise<boolean> {
     const { id, clock } = this.#context.host
     for (this.#text += lines; this.#text.length > this.#pageLength; this.#page++) {
-      // Each page is encoded as UTF-8 by itself, which would corrupt half of a surrogate pair.
-      const splitsPair = (this.#text.codePointAt(this.#pageLength - 1) as number) > 0xffff
-      const text = this.#text.slice(0, this.#pageLength - (splitsPair ? 1 : 0))
+      const text = firstPage(this.#text, this.#pageLength)
       this.#text = this.#text.slice(text.length)
       this.#id ??= `${id}/${clock.wallNow()}/${this.#context.random.uint32()}`
       const header = { ...this.#header(), more: true } as const

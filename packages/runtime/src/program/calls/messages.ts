@@ -122,6 +122,20 @@ export const EARLY = '{"early":true}'
 export const POSTPONED =
   '{"error":{"name":"QuorateError","message":"the query is slow, and waits while a slow function blocks a host","code":"UNAVAILABLE"}}'
 
+/** The response of a shard that a reshard has sealed, to a request that has not run. No function can produce it. */
+export const MOVED =
+  '{"error":{"name":"QuorateError","message":"the store was resharded: retry, with a client of the same release as the hosts","code":"CROSS_SHARD"},"isMoved":true}'
+
+/** The error for {@link MOVED}. */
+export function movedError(): QuorateError {
+  const message = 'the store is being resharded: retry once that has finished'
+  return new QuorateError('CROSS_SHARD', message, { details: { reason: 'resharded' } })
+}
+
+export function isMovedError(error: unknown): boolean {
+  return isQuorateError(error) && error.details['reason'] === 'resharded'
+}
+
 /** The UTF-8 of a message. Short ones share buffers, because allocating one costs more than encoding. */
 export function bytesOf(text: string): Uint8Array {
   const bytes = pool.allocate(text.length)

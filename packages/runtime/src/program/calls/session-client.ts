@@ -7,7 +7,7 @@ import { ApplicationError } from './application-error.ts'
 import { CallOrder, orderOf } from './call-order.ts'
 import type { OrderedCall } from './call-order.ts'
 import { repeatsRefusal } from './retried-refusals.ts'
-import { EARLY, EXPIRED, POSTPONED } from './messages.ts'
+import { EARLY, EXPIRED, MOVED, POSTPONED, movedError } from './messages.ts'
 import type { Request, Response } from './messages.ts'
 import { retry, sharedPauses } from '../../time/retry.ts'
 import type { Obstructed, Pause } from '../../time/retry.ts'
@@ -35,10 +35,18 @@ export interface SessionChannel {
   query?: ((query: string, options: CallOptions) => Promise<string>) | undefined
 }
 
+/** A call with its arguments and its user fixed. It can be sent in any session of the client that has made it. */
+export interface PreparedCall {
+  readonly name: string
+  readonly key: string | undefined
+  readonly hasIdempotencyKey: boolean
+  /** The JSON members that all attempts share. */
+  readonly members: string
+}
+
 /** A command across its attempts. */
 interface Command {
   readonly place: OrderedCall
-  /** The JSON members that all attempts share. */
   readonly members: string
   readonly deadline: number
   /** Set by the first attempt with an unknown outcome. */
@@ -63,6 +71,35 @@ export class SessionClient {
     this.#newCall = queryCalls(channel.clock, channel.random)
   }
 
+  async call(
+    name: string,
+    args: readonly unknown[],
+    options: CallOptions = {},
+    key?: string,
+  ): Promise<unknown> {
+    return this.sendCommand(this.prepareCommand(name, args, options, key), options)
+  }
+
+  async query(name: string, args: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
+    return this.sendQuery(this.prepareQuery(name, args), options)
+  }
+
+  prepareCommand(
+    name: string,
+    args: readonly unknown[],
+    options: CallOptions,
+    key?: string,
+    idempotencyKey?: string,
+  ): PreparedCall {
+    const members =
+      this.#headOf(idempotencyKey, repeatsRefusal(options)) + this.#invocationOf(name, args, key)
+    return { name, key, hasIdempotencyKey: idempotencyKey !== undefined, members }
+  }
+
+  prepareQuery(name: string, args: readonly unknown[], key?: string): PreparedCall {
+    return { name, key, hasIdempotencyKey: false, members: this.#invocationOf(name, args, key) }
+  }
+
   /**
    * Calls a command, and retries until the deadline. If it resolves, the command's effects were
    * applied exactly once. After `OUTCOME_UNKNOWN` they are applied once or not at all. If the
@@ -73,12 +110,9 @@ export class SessionClient {
    * evicted. In a new session, call 7 would be applied again, so it fails with `OUTCOME_UNKNOWN`
    * instead. If no attempt can have run, the call moves to a new session unnoticed.
    */
-  async call(
-    name: string,
-    args: readonly unknown[],
-    options: CallOptions = {},
-    key?: string,
-    idempotencyKey?: string,
+  async sendCommand(
+    { name, key, hasIdempotencyKey, members }: PreparedCall,
+    options: CallOptions,
   ): Promise<unknown> {
     if (this.#pending.size >= CALLS_MAX) {
       throw new QuorateError('LIMIT_EXCEEDED', `${CALLS_MAX} commands are already in flight`, {
@@ -86,13 +120,11 @@ export class SessionClient {
       })
     }
     const { clock, replica, checkIdempotency } = this.#channel
-    const members =
-      this.#headOf(idempotencyKey, repeatsRefusal(options)) + this.#invocationOf(name, args, key)
     const deadline = clock.now() + timeoutOf(options)
     const place = this.#order.add(key, ++this.#seq)
     const command: Command = { place, members, deadline, pinnedSession: undefined }
     const attempt = (left: CallOptions): Promise<string> => {
-      if (idempotencyKey !== undefined) checkIdempotency?.()
+      if (hasIdempotencyKey) checkIdempotency?.()
       return this.#attempt(command, left)
     }
     this.#pending.add(place.seq)
@@ -112,15 +144,10 @@ export class SessionClient {
     return parsedValueOf(response)
   }
 
-  async query(
-    name: string,
-    args: readonly unknown[],
-    options: CallOptions = {},
-    key?: string,
-  ): Promise<unknown> {
+  async sendQuery({ name, members }: PreparedCall, options: CallOptions): Promise<unknown> {
     const { clock, query, replica } = this.#channel
     if (query === undefined) throw new TypeError('commandClient needs the option query for this')
-    const text = this.#newCall(`{${this.#invocationOf(name, args, key)}}`)
+    const text = this.#newCall(`{${members}}`)
     const attempt = (left: CallOptions): Promise<string> => query(text, left).then(unlessPostponed)
     const response = await retry(clock, name, options, attempt, replica, this.#pause)
     return parsedValueOf(response)
@@ -261,6 +288,7 @@ export function unlessPostponed(response: string): string {
 export function parsedValueOf(response: string): unknown {
   const { value, error, stack } = JSON.parse(response) as Response
   if (error === undefined) return value
+  if (response === MOVED) throw movedError()
   if (error.name === 'QuorateError') throw new QuorateError(error.code as ErrorCode, error.message)
   const { name, message, details } = error
   const Plain = name === 'TypeError' ? TypeError : Error

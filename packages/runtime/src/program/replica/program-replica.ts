@@ -12,6 +12,7 @@ import { applyBacklogOf } from '../../lanes/apply-backlog.ts'
 import { lacksService } from '../../rpc/calls.ts'
 import { ignore, timeoutOf } from '../../time/waiting.ts'
 import { BackgroundJob } from './background.ts'
+import type { BackgroundWork } from './background.ts'
 import type { ProgramContext, ProgramEnvironment } from './context.ts'
 import { Executor, notRun } from '../batches/executor.ts'
 import { abandonedClaims } from '../limits/interruptions.ts'
@@ -27,7 +28,8 @@ import {
   surveyMembers,
 } from './peers.ts'
 import type { Report, Survey } from './peers.ts'
-import { catchUp, declare } from '../batches/proposer.ts'
+import type { HandoverEntry } from '../state/entries.ts'
+import { catchUp, declare, propose } from '../batches/proposer.ts'
 import { Queries } from './queries.ts'
 import type { WriteRequest } from '../store/records/record-admin.ts'
 import { FailureExpiry } from '../store/timers/failure-expiry.ts'
@@ -88,11 +90,8 @@ export class ProgramReplica {
     const sweep = new RecordSweep(context, (requests, options) => this.submit(requests, options))
     this.#sweep = sweep
     this.#jobs = [
-      new BackgroundJob(host.clock, sweep),
-      new BackgroundJob(
-        host.clock,
-        new FailureExpiry(context, (...given) => this.submit(...given)),
-      ),
+      this.#whileServing(sweep),
+      this.#whileServing(new FailureExpiry(context, (...given) => this.submit(...given))),
       this.#job(...abandonedClaims(context)),
       this.#job(
         () => this.#timerDueInMs(),
@@ -183,6 +182,7 @@ export class ProgramReplica {
   async #submit(requests: readonly string[], options: SubmitOptions): Promise<readonly string[]> {
     const { host, machine } = this.#context
     if (this.#leader !== host.id) throw this.#notLeader()
+    if (machine.handover !== undefined) return this.#execute(requests, options)
     // Only the executor's queue limits the memory of parsed requests.
     if (machine.ledger?.version !== machine.program.version) options.parsed?.splice(0)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
@@ -252,6 +252,11 @@ export class ProgramReplica {
   ): Promise<T | undefined> {
     await this.#context.replica.readBarrier(mode, options)
     return this.#queries.whenReadable(options, read)
+  }
+
+  /** Proposes an entry of a reshard once, and resolves with whether it has taken effect. */
+  handOver(entry: HandoverEntry, text: string | undefined, options: CallOptions): Promise<boolean> {
+    return propose(this.#context, entry, text, options)
   }
 
   /** Handles a request of another replica. */
@@ -399,10 +404,18 @@ export class ProgramReplica {
     if (ledger === this.machine.ledger) this.#delegate = undefined
   }
 
+  #whileServing(work: BackgroundWork): BackgroundJob {
+    const { host, machine } = this.#context
+    return new BackgroundJob(host.clock, {
+      dueInMs: () => (machine.handover === undefined ? work.dueInMs() : Infinity),
+      run: () => work.run(),
+    })
+  }
+
   /** A job continues at once after it has changed the state, and otherwise waits. */
   #job(dueInMs: () => number, step: () => Promise<void>): BackgroundJob {
     const { host, replica, logFields, machine } = this.#context
-    return new BackgroundJob(host.clock, {
+    return this.#whileServing({
       dueInMs: () => (replica.status === 'open' ? dueInMs() : Infinity),
       async run() {
         const { ledger } = machine

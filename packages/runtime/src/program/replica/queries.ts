@@ -5,6 +5,7 @@ import { retry } from '../../time/retry.ts'
 import { ignore, timeoutOf } from '../../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
 import {
+  MOVED,
   POSTPONED,
   RESPONSES_LENGTH_MAX,
   errorResponse,
@@ -75,7 +76,8 @@ export class Queries {
       })
     } while (responses.length === 0 && queries.length > 0)
     for (const response of responses)
-      if (response !== POSTPONED) this.#context.onRun?.('query', isErrorResponse(response))
+      if (response !== POSTPONED && response !== MOVED)
+        this.#context.onRun?.('query', isErrorResponse(response))
     return responses
   }
 
@@ -98,8 +100,9 @@ export class Queries {
   }
 
   get #isReadable(): boolean {
-    const { applying, ledger, fitsProgram, version, program } = this.#context.machine
+    const { applying, handover, ledger, fitsProgram, version, program } = this.#context.machine
     if (applying !== undefined) return false
+    if (handover !== undefined) return true
     return ledger === undefined ? version === 0 || version === program.version : fitsProgram
   }
 

@@ -51,7 +51,26 @@ export interface Page {
   readonly more?: true | undefined
 }
 
-export type Header = Declaration | Raise | Claim | Page
+/** The entries of a reshard; see `handover.ts`. Each is safe to repeat. */
+export type HandoverEntry =
+  /** Empties a new shard for another attempt, and refuses the pieces of all earlier attempts. */
+  | { readonly type: 'receive'; readonly token: string }
+  /** Continues the lines of steps that fill a new shard. Pieces are numbered from 1. */
+  | { readonly type: 'install'; readonly token: string; readonly piece: number }
+  /** Opens a new shard. */
+  | {
+      readonly type: 'own'
+      /** The copy that the shard must have. Absent only if a forced recovery has lost the original. */
+      readonly copy?: { readonly token: string; readonly pieces: number } | undefined
+      /** Absent if the old shards were unused. */
+      readonly declared?: Pick<Declaration, 'version' | 'initial'> | undefined
+    }
+  /** Ends the service of a shard permanently. */
+  | { readonly type: 'seal' }
+  /** Deletes the records of a sealed shard. */
+  | { readonly type: 'clear' }
+
+export type Header = Declaration | Raise | Claim | Page | HandoverEntry
 
 /** The result of an entry that took effect. */
 export const APPLIED: Uint8Array = Uint8Array.of(1)
@@ -81,4 +100,10 @@ export function lineOf(steps: readonly string[]): string {
 /** The most characters of a page. Each can take three bytes. */
 export function pageLength(commandBytesMax: number): number {
   return Math.max(16, Math.floor((Math.min(commandBytesMax, 1_048_576) - HEADER_BYTES) / 3))
+}
+
+/** The start of a text. Each page is encoded as UTF-8 by itself, which would corrupt half of a surrogate pair. */
+export function firstPage(text: string, lengthMax: number): string {
+  const splitsPair = (text.codePointAt(lengthMax - 1) ?? 0) > 0xffff
+  return text.slice(0, lengthMax - (splitsPair ? 1 : 0))
 }

@@ -57,8 +57,12 @@ import { inTurns } from '../../snapshot/in-turns.ts'
 import { ignore, isPromise } from '../../time/waiting.ts'
 import { APPLIED, STALE, decodeEntry } from './entries.ts'
 import type { Claim, Declaration, Page, Raise, Step } from './entries.ts'
+import { UNFILLED, applyHandover, isHandoverEntry } from './handover.ts'
+import type { Handover, HandoverTarget } from './handover.ts'
 import {
   EXPIRED,
+  MOVED,
+  POSTPONED,
   errorResponse,
   parse,
   replayedErrorResponse,
@@ -114,12 +118,14 @@ export interface Ledger {
 
 /**
  * A snapshot. Format 1 is that of release 0.2.0. Format 2 adds `ledger` and `timers`. In format 3,
- * `state` holds records. Formats 4 and 5 are 2 and 3 with the tables of callers.
+ * `state` holds records. Formats 4 and 5 are 2 and 3 with the tables of callers. Format 6 is 3 or 5
+ * with `handover`, and may lack `ledger`.
  */
 interface Saved {
   readonly format: number
   readonly sessions: SavedSessions
   readonly ledger?: Ledger
+  readonly handover?: Handover
 }
 
 export class ProgramMachine implements StateMachine {
@@ -134,6 +140,8 @@ export class ProgramMachine implements StateMachine {
   sessions: Sessions = new Sessions()
   /** `undefined` while the group is unused, or replays commands. */
   ledger: Ledger | undefined
+  /** Set unless the shard serves. Its timers and tasks then stay in their records, and `timers` is empty. */
+  handover: Handover | undefined
   /** Set while a large batch is applied in steps. The state must not be read until it is `undefined`. */
   applying: Promise<void> | undefined
   /** The index of the switch to effects, if the log before it has commands for replay. */
@@ -162,6 +170,9 @@ export class ProgramMachine implements StateMachine {
     this.form = FORMS[program.form]
     this.#clock = clock
     this.tree.put(this.tree.root, 'state', this.#unusedState())
+    if (placement.isAdded !== true) return
+    this.handover = UNFILLED
+    this.#replaceTree(this.#unusedState())
   }
 
   get tasks(): TaskIndex {
@@ -252,6 +263,7 @@ export class ProgramMachine implements StateMachine {
 
   /** The response of a query on the local state. */
   answer(query: Invocation): string {
+    if (this.handover !== undefined) return this.handover.stage === 'filling' ? POSTPONED : MOVED
     try {
       this.form.checkKey(this, query.key)
       return this.form.runQuery(this, query)
@@ -269,12 +281,13 @@ export class ProgramMachine implements StateMachine {
   }
 
   snapshot(): Iterable<Uint8Array> {
-    const { ledger, tree, state } = this
+    const { ledger, tree, state, handover } = this
     const sessions = this.sessions.save()
-    if (ledger !== undefined) {
+    if (ledger !== undefined || handover !== undefined) {
       const format = this.form.snapshotFormat
-      const saved = { format, sessions, ledger, state, timers: tree.root['timers'] }
-      Object.assign(saved, this.callers.save(format))
+      const timers = tree.root['timers'] ?? {}
+      const saved = { format, sessions, ...(ledger && { ledger }), state, timers }
+      Object.assign(saved, this.callers.save(format), handover && { format: 6, handover })
       return tree.captured((capture) => encodeTree(capture, saved))
     }
     // Replayed commands bypass the tree, so its captures and its index do not hold.
@@ -289,11 +302,11 @@ export class ProgramMachine implements StateMachine {
   async restore(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<void> {
     const tree = await decodeTree(inTurns(this.#clock, chunks))
     const { root } = tree
-    const { format, sessions, ledger } = root as unknown as Saved
-    if (!(ledger === undefined ? [1] : [2, 3, 4, 5]).includes(format))
+    const { format, sessions, ledger, handover } = root as unknown as Saved
+    if (!(ledger === undefined ? [1, 6] : [2, 3, 4, 5, 6]).includes(format))
       throw unknownFormat('snapshot')
-    if (root['state'] !== null) this.#checkForm(format === 3 || format === 5 ? 'perKey' : 'initial')
-    for (const key of ['format', 'sessions', 'ledger']) tree.put(root, key, undefined)
+    if (root['state'] !== null) this.#checkForm([3, 5, 6].includes(format) ? 'perKey' : 'initial')
+    for (const key of ['format', 'sessions', 'ledger', 'handover']) tree.put(root, key, undefined)
     if (root['state'] === null) tree.put(root, 'state', this.#unusedState())
     const timers = new TimersAndTasks((root['timers'] ?? {}) as StoredTimers)
     const records = new RecordIndex(tree, timers)
@@ -301,7 +314,8 @@ export class ProgramMachine implements StateMachine {
     const callers = new CallerTables(tree)
     await callers.load(this.#clock)
     this.callers = callers
-    Object.assign(this, { tree, ledger, timers, records, sessions: new Sessions(sessions) })
+    Object.assign(this, { tree, ledger, handover, records, sessions: new Sessions(sessions) })
+    this.#useTimers()
     this.reportRecord(undefined)
     this.onChange()
   }
@@ -346,6 +360,8 @@ export class ProgramMachine implements StateMachine {
 
   #applyEntry({ index, payload }: Command): MaybePromise<Uint8Array> {
     const [header, text] = decodeEntry(payload)
+    if (this.handover !== undefined || isHandoverEntry(header))
+      return applyHandover(this.#forHandover(), header, text, index) ? APPLIED : STALE
     switch (header.type) {
       case 'page':
         return this.#applyPage(header, text, index)
@@ -365,6 +381,39 @@ export class ProgramMachine implements StateMachine {
       default:
         throw unknownFormat('log entry')
     }
+  }
+
+  #forHandover(): HandoverTarget {
+    return {
+      handover: this.handover,
+      enter: (handover) => void (this.handover = handover),
+      empty: () => this.#replaceTree(this.#unusedState()),
+      applyLines: (text) => this.#applyLines(text),
+      settle: (revision, declared) => {
+        this.revise(revision)
+        if (declared !== undefined) {
+          const initial = copyOf(declared.initial as Container, 'initial')
+          this.ledger = { version: declared.version, revision, initial }
+        }
+        this.#useTimers()
+        this.reportRecord(undefined)
+      },
+    }
+  }
+
+  #replaceTree(state: Container): void {
+    const [tree, timers] = [new Tree(), emptyLike({})]
+    tree.put(tree.root, 'state', state)
+    tree.put(tree.root, 'timers', timers)
+    this.tree = tree
+    this.callers = new CallerTables(tree)
+    this.records = new RecordIndex(tree, new TimersAndTasks(timers as StoredTimers))
+    this.#useTimers()
+    this.reportRecord(undefined)
+  }
+
+  #useTimers(): void {
+    this.timers = this.handover === undefined ? this.records.queue : new TimersAndTasks({})
   }
 
   /**
@@ -493,17 +542,9 @@ export class ProgramMachine implements StateMachine {
       (version === declared.version ? declared.initial : {}) as Container,
       'initial',
     )
-    const [tree, timers] = [new Tree(), emptyLike({})]
-    const state = isUsed ? this.state : this.form.firstState(copyOf(initial, 'initial'))
-    tree.put(tree.root, 'state', state)
-    tree.put(tree.root, 'timers', timers)
-    this.tree = tree
-    this.callers = new CallerTables(tree)
-    this.timers = new TimersAndTasks(timers as StoredTimers)
-    this.records = new RecordIndex(tree, this.timers)
     this.ledger = { version, revision, initial }
     if (isUsed) this.replayedUntil = revision
-    this.reportRecord(undefined)
+    this.#replaceTree(isUsed ? this.state : this.form.firstState(copyOf(initial, 'initial')))
     return APPLIED
   }
 

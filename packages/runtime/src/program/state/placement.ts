@@ -7,6 +7,8 @@ export const KEY_BYTES_MAX = 1_024
 export interface Placement {
   readonly shard: number
   shardOf(key: string): number
+  /** Whether a reshard has created the shard, so that it must be filled before it serves. */
+  readonly isAdded?: boolean | undefined
 }
 
 /** Throws unless this shard may serve `key`. A key in the wrong shard would get a second record. */

@@ -1,7 +1,7 @@
 // What a shard stores about its callers (ADR 105): a receipt for each idempotency key, and the bytes that end users are
 // charged for. Both tables are members of the tree, so they count toward the quota and travel in snapshots. They are
 // created with the first row, because release 0.4.0 cannot read them.
-import type { Clock } from '@quorate/core'
+import type { Clock, Unsubscribe } from '@quorate/core'
 import type { Tree } from '../../../json/tree.ts'
 import { emptyLike, footprint } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
@@ -42,6 +42,7 @@ export class CallerTables {
   readonly #bytesByUser = new Map<string | null, number>()
   readonly #chargesByKey = new Map<string | null, Set<string>>()
   readonly #receiptsByExpiry = new Map<number, Set<string>>()
+  readonly #listeners = new Set<(table: Table, id: string) => void>()
   #nextExpiry: number | undefined
 
   constructor(tree: Tree) {
@@ -92,6 +93,12 @@ export class CallerTables {
     }
   }
 
+  /** Calls `listener` after each change of a row. */
+  onRow(listener: (table: Table, id: string) => void): Unsubscribe {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
   /** Applies a committed step. */
   put(table: Table, id: string, row: Row): void {
     const tree = this.#tree
@@ -99,6 +106,7 @@ export class CallerTables {
     this.#index(table, id, -1)
     tree.apply(row === null ? ['delete', [table], id] : ['set', [table], id, row])
     this.#index(table, id, 1)
+    for (const listener of this.#listeners) listener(table, id)
   }
 
   #index(table: Table, id: string, sign: 1 | -1): void {

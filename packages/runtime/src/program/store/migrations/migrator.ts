@@ -84,7 +84,8 @@ export class Migrator {
 
   /** Whether {@link Migrator.step} has work, now or once other hosts are upgraded. */
   get hasWork(): boolean {
-    const { ledger, program } = this.#context.machine
+    const { ledger, program, handover } = this.#context.machine
+    if (handover !== undefined) return false
     if (this.isCatchingUp) return true
     if (ledger === undefined) return false
     return ledger.version < program.version || this.#hasClaim

@@ -124,7 +124,8 @@ function newTally(): Tally {
 }
 
 function isOld({ machine }: ProgramContext): boolean {
-  return machine.version > 0 && machine.version < machine.program.version
+  const { handover, version, program } = machine
+  return handover === undefined && version > 0 && version < program.version
 }
 
 function isTolerated({ passed, presumed, failed }: Tally, program: Program): boolean {

@@ -17,13 +17,14 @@ export class RecordIndex {
   readonly withTimers: Set<string> = new Set()
   /** The keys whose migration has failed. */
   readonly failed: Set<string> = new Set()
+  /** The timers and tasks of all records. */
+  readonly queue: TimersAndTasks
   readonly #tree: Tree
-  readonly #queue: TimersAndTasks
   readonly #sizeByVersion = new Map<number, number>()
 
   constructor(tree: Tree, queue: TimersAndTasks) {
     this.#tree = tree
-    this.#queue = queue
+    this.queue = queue
   }
 
   get(key: string): StoredRecord | undefined {
@@ -91,19 +92,19 @@ export class RecordIndex {
     if (record === undefined) return
     this.#count(record, -1)
     this.failed.delete(key)
-    this.#queue.failures.remove(key)
+    this.queue.failures.remove(key)
     this.withTimers.delete(key)
     for (const id in record.timers) this.#leaveTimer(record, id)
   }
 
   /** The timers of a failed record cannot run. In the queue, they would be due again and again. Its tasks need no state. */
   #enterTimer(key: string, { timers, failure }: StoredRecord, id: string): void {
-    this.#queue.failures.update(key, timers ?? {}, id)
-    if (failure === undefined || isTask(timers?.[id])) this.#queue.enter(timers?.[id], id, key)
+    this.queue.failures.update(key, timers ?? {}, id)
+    if (failure === undefined || isTask(timers?.[id])) this.queue.enter(timers?.[id], id, key)
   }
 
   #leaveTimer({ timers }: StoredRecord, id: string): void {
-    this.#queue.leave(timers?.[id])
+    this.queue.leave(timers?.[id])
   }
 
   #count({ version, state }: StoredRecord, change: number): void {

@@ -23,6 +23,8 @@ interface Output {
 export class Repartition {
   /** The bytes that the records of each new shard count against the quota, as of the last `end`. */
   sizes: readonly number[]
+  /** The number of keys that each new shard has got. */
+  readonly records: number[] = []
   /** The characters that `take` would return. */
   bufferedLength = 0
   readonly #partitioner: Pick<Partitioner, 'shardOf'>
@@ -103,6 +105,9 @@ export class Repartition {
     // Deeper items are the members of a large record, and follow it.
     if (depth === 1)
       this.#shard = this.#partitioner.shardOf(isTable ? (partsOf(key)[0] ?? '') : key)
+    // A deleted key can have a record without `state`. The members of a large record follow it.
+    if (!isTable && (depth === 1 ? 'state' in Object(value) : depth === 2 && key === 'state'))
+      this.records[this.#shard] = (this.records[this.#shard] ?? 0) + 1
     if (this.#hasTables && this.#members.get(this.#shard) !== this.#rootMember) {
       this.#members.set(this.#shard, this.#rootMember)
       this.#write(JSON.stringify([0, this.#rootMember, {}] satisfies Item))

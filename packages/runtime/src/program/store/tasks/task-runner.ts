@@ -4,7 +4,7 @@
 // from timers or commands.
 import type { AbortOptions, CallOptions, Random, ShardId, Unsubscribe } from '@quorate/core'
 import { BackgroundJob } from '../../replica/background.ts'
-import { EXPIRED } from '../../calls/messages.ts'
+import { EXPIRED, MOVED } from '../../calls/messages.ts'
 import { TASK_LEASE_MS } from './task-steps.ts'
 import { requestBatcher } from '../../calls/request-batcher.ts'
 import { within } from '../../../time/waiting.ts'
@@ -36,6 +36,8 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
     requests: readonly string[],
     options: CallOptions,
   ): Promise<readonly string[]>
+  /** Sends a request to the shard that has taken over a key. */
+  follow(key: string, request: string, options: CallOptions): Promise<string>
   /** An attempt is about to start. */
   onStart(outcomeCommands: readonly (string | undefined)[]): void
   /** An attempt has returned, thrown or timed out. */
@@ -46,6 +48,7 @@ interface RunnerContext extends Pick<ShardTasksContext, 'host' | 'timeMs'> {
 interface Source {
   readonly tasks: ShardTasks
   readonly send: ReturnType<typeof requestBatcher>
+  isSealed(): boolean
   /** With their idempotency keys. */
   readonly attempts: Map<TaskAttempt, string>
   /** How many attempts wait for their lease. Their tasks still look due, so no more are taken meanwhile. */
@@ -115,7 +118,8 @@ export class TaskRunner {
       (requests, options) => submit(local.shard, requests, options),
       host.limits.commandBytesMax,
     )
-    const source: Source = { tasks, send, attempts: new Map(), starting: 0 }
+    const isSealed = (): boolean => local.program.machine.handover !== undefined
+    const source: Source = { tasks, send, isSealed, attempts: new Map(), starting: 0 }
     const update = (): void => this.#update(source)
     const subscriptions = [local.program.onChange(update), local.replica.on('leadership', update)]
     update()
@@ -151,7 +155,9 @@ export class TaskRunner {
 
   #update(source: Source): void {
     const { index, survey } = source.tasks
-    for (const [attempt, key] of source.attempts) if (index.get(key) === undefined) attempt.cancel()
+    // A lease moves to the new shard with its record, so attempts continue through a reshard.
+    for (const [attempt, key] of source.isSealed() ? [] : source.attempts)
+      if (index.get(key) === undefined) attempt.cancel()
     if (index.size === 0) return void this.#sources.delete(source)
     this.#sources.add(source)
     survey.update()
@@ -190,7 +196,7 @@ export class TaskRunner {
   }
 
   #attemptContext(source: Source, stored: StoredTask): AttemptContext {
-    const { host, spec, use, onRun } = this.#context
+    const { host, spec, use, follow, onRun } = this.#context
     const { idempotencyKey } = stored.task
     const lease = `${this.#random.uint32()}`
     const closed = this.#closed.signal
@@ -200,9 +206,10 @@ export class TaskRunner {
       closed,
       send: async (step: TaskStep) => {
         const request: TaskRequest = { type: 'task', idempotencyKey, lease, ...step }
-        const response = await source
-          .send(JSON.stringify(request), { timeoutMs: REQUEST_MS, signal: closed })
-          .catch(() => '{}')
+        const [text, options] = [JSON.stringify(request), { timeoutMs: REQUEST_MS, signal: closed }]
+        let response = await source.send(text, options).catch(() => '{}')
+        if (response === MOVED)
+          response = await follow(stored.key ?? '', text, options).catch(() => '{}')
         if (response === EXPIRED) this.#log.oldLeader(stored.name)
         return (JSON.parse(response) as { readonly value?: boolean }).value
       },

@@ -1,0 +1,213 @@
+// Copies records between the shards of a custom store. The text of the records is opaque here, so the leader of the map
+// need not run the store.
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { CallOptions, NodeId, ShardId } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import { firstPage, pageLength, retry } from '@quorate/runtime/internal'
+import type { HandoverEntry } from '@quorate/runtime/internal'
+import { decodeWithData, encodeWithData } from '../protocol/admin.ts'
+import { HANDOVER_TAG } from '../protocol/record-handover.ts'
+import type {
+  FeedPosition,
+  HandoverRequest,
+  RecordPage,
+  ShardStage,
+} from '../protocol/record-handover.ts'
+import type { LocalSets } from '../sets/local-sets.ts'
+import { forEvery } from './handover.ts'
+import type { ReshardStep, ShardCopy, ShardHandovers } from './handover.ts'
+
+/** The copy stops catching up if this many rounds have not reduced its backlog. */
+const CATCH_UP_ROUNDS = 16
+/** So many sources are read at once, which bounds the memory of their pages. */
+const PARALLEL_SOURCES = 16
+
+export class RecordHandovers implements ShardHandovers {
+  readonly host: Host
+  readonly #sets: LocalSets
+  readonly #options: CallOptions
+  #copies = 0
+
+  constructor(host: Host, sets: LocalSets, options: CallOptions) {
+    this.host = host
+    this.#sets = sets
+    this.#options = options
+  }
+
+  stageOf(shard: ShardId): Promise<ShardStage> {
+    return this.ask(shard, { op: 'stage' })
+  }
+
+  copy(step: ReshardStep): ShardCopy {
+    const { id, clock, random } = this.host
+    const nonce = random.fork(`reshard/${clock.now()}/${this.#copies++}`).uint32()
+    return new RecordCopy(this, step, `${id}/${clock.wallNow()}/${nonce}`)
+  }
+
+  async openIncomplete({ targets }: ReshardStep): Promise<void> {
+    await forEvery(targets, (shard) => this.propose(shard, { type: 'own' }))
+  }
+
+  clear(shard: ShardId): Promise<void> {
+    return this.propose(shard, { type: 'clear' })
+  }
+
+  checkQuota(growths: ReadonlyMap<NodeId, number>): Promise<void> {
+    return this.#sets.quota.checkGrowths(growths)
+  }
+
+  /** @throws QuorateError `CONFLICT` if the entry has not taken effect */
+  async propose(shard: ShardId, entry: HandoverEntry, text?: string): Promise<void> {
+    const data = text === undefined ? undefined : encodeUtf8(text)
+    if (await this.ask<boolean>(shard, { op: 'propose', entry, data })) return
+    throw new QuorateError(
+      'CONFLICT',
+      `another attempt has overtaken the "${entry.type}" of this one`,
+    )
+  }
+
+  async ask<Response>(shard: ShardId, request: HandoverRequest): Promise<Response> {
+    const body = encodeWithData(request)
+    const payload = new Uint8Array(1 + body.length).fill(HANDOVER_TAG, 0, 1)
+    payload.set(body, 1)
+    const send = (options: CallOptions & { readonly host?: NodeId }): Promise<Uint8Array> =>
+      this.#sets.call(shard, payload, options)
+    // A feed stays on its replica, whichever host leads.
+    const response = await (request.op === 'read'
+      ? retry(
+          this.host.clock,
+          'reading records',
+          { ...this.#options, host: request.host },
+          (left) =>
+            this.host.reachable(request.host) ? send(left) : Promise.reject(lostFeed(request.host)),
+        )
+      : send(this.#options))
+    return decodeWithData(response) as Response
+  }
+}
+
+interface Source {
+  readonly shard: ShardId
+  position: FeedPosition
+  /** The start of a line that continues in the next page. */
+  rest: string
+  page?: Omit<RecordPage, 'data'>
+}
+
+class RecordCopy implements ShardCopy {
+  readonly #shards: RecordHandovers
+  readonly #step: ReshardStep
+  readonly #token: string
+  /** The number of pieces that each target has. */
+  readonly #pieces: Map<ShardId, number>
+  #sources: readonly Source[] = []
+
+  constructor(shards: RecordHandovers, step: ReshardStep, token: string) {
+    this.#shards = shards
+    this.#step = step
+    this.#token = token
+    this.#pieces = new Map(step.targets.map((shard) => [shard, 0]))
+  }
+
+  async fence(): Promise<void> {
+    const receive = { type: 'receive', token: this.#token } as const
+    await forEvery(this.#step.targets, (shard) => this.#shards.propose(shard, receive))
+  }
+
+  async copyWhileServed(): Promise<void> {
+    const { reshard, sources } = this.#step
+    const follow = { op: 'follow', hash: reshard.hash, to: reshard.to } as const
+    this.#sources = await forEvery(sources, async (shard) => ({
+      shard,
+      position: await this.#shards.ask<FeedPosition>(shard, follow),
+      rest: '',
+    }))
+    await this.#copyUntil(({ isScanning }) => !isScanning, 'scan')
+    // Changes are exempt from the move rate, as in a move, or the copy might never catch up.
+    for (let round = 0, before = Infinity; ; round++) {
+      await this.#copyRound(this.#sources, 'changes')
+      const backlog = this.#sources.reduce((sum, { page }) => sum + (page?.backlog ?? 0), 0)
+      const isCheck = round % CATCH_UP_ROUNDS === 0
+      if (backlog === 0 || (isCheck && backlog >= before)) return
+      if (isCheck) before = backlog
+    }
+  }
+
+  async seal(): Promise<number> {
+    await forEvery(this.#step.sources, (shard) => this.#shards.propose(shard, { type: 'seal' }))
+    return 0
+  }
+
+  copyRest(): Promise<void> {
+    return this.#copyUntil(({ last }) => last !== undefined, 'rest')
+  }
+
+  async open(): Promise<void> {
+    const versions = this.#sources.flatMap(({ page }) => page?.last?.declared ?? [])
+    // Records keep their own versions, and the new shard migrates the older ones.
+    const [declared] = versions.sort((a, b) => b.version - a.version)
+    await forEvery([...this.#pieces], ([shard, pieces]) =>
+      this.#shards.propose(shard, { type: 'own', copy: { token: this.#token, pieces }, declared }),
+    )
+  }
+
+  async #copyUntil(
+    isDone: (page: Omit<RecordPage, 'data'>) => boolean,
+    phase: Phase,
+  ): Promise<void> {
+    for (;;) {
+      const left = this.#sources.filter(({ page }) => page === undefined || !isDone(page))
+      if (left.length === 0) return
+      await this.#copyRound(left, phase)
+    }
+  }
+
+  /** Copies one page of each source. */
+  async #copyRound(sources: readonly Source[], phase: Phase): Promise<void> {
+    for (let at = 0; at < sources.length; at += PARALLEL_SOURCES) {
+      const some = sources.slice(at, at + PARALLEL_SOURCES)
+      const lines = (await forEvery(some, (source) => this.#read(source, phase))).flat()
+      const texts = new Map<ShardId, string>()
+      for (const line of lines) {
+        const space = line.indexOf(' ')
+        const shard = Number(line.slice(0, space))
+        texts.set(shard, `${texts.get(shard) ?? ''}${line.slice(space + 1)}\n`)
+      }
+      await forEvery([...this.#pieces.keys()], (shard) =>
+        this.#install(shard, texts.get(shard) ?? ''),
+      )
+    }
+  }
+
+  /** Resolves with the lines that end in the next page. */
+  async #read(source: Source, phase: Phase): Promise<string[]> {
+    const { shard, position } = source
+    const request = { op: 'read', isAfterSeal: phase === 'rest', ...position } as const
+    const { data, ...page } = await this.#shards.ask<RecordPage>(shard, request)
+    await this.#step.limitRate(data.length, phase !== 'scan')
+    const [first = '', ...others] = decodeUtf8(data).split('\n')
+    const lines = [source.rest + first, ...others]
+    Object.assign(source, {
+      page,
+      rest: lines.pop(),
+      position: { ...position, page: position.page + 1 },
+    })
+    return lines
+  }
+
+  async #install(shard: ShardId, lines: string): Promise<void> {
+    const lengthMax = pageLength(this.#shards.host.limits.commandBytesMax)
+    for (let left = lines; left !== '';) {
+      const [text, piece] = [firstPage(left, lengthMax), (this.#pieces.get(shard) ?? 0) + 1]
+      await this.#shards.propose(shard, { type: 'install', token: this.#token, piece }, text)
+      this.#pieces.set(shard, piece)
+      left = left.slice(text.length)
+    }
+  }
+}
+
+type Phase = 'scan' | 'changes' | 'rest'
+
+function lostFeed(host: NodeId): QuorateError {
+  return new QuorateError('CONFLICT', `host ${host} has failed while its records were being copied`)
+}

@@ -1,0 +1,177 @@
+// Keeps the commands of one client in call order while a reshard moves their keys.
+//
+// A command stays with its shard until that shard has responded, because only its sessions know whether the command has
+// run. Once a shard is sealed, its lane closes: refused commands and new ones wait there, and go on together and in order
+// when no command is pending at the shard any longer. Sending each refused command on by itself would let it be overtaken.
+import { abortError, offAbort, onAbort } from '@quorate/core'
+import type { CallOptions, ShardId, Unsubscribe } from '@quorate/core'
+import { isMovedError } from '@quorate/runtime/internal'
+import type { Layouts } from '../../routing/layouts.ts'
+import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
+import { leftMs, stillMoving } from './routes.ts'
+import type { KeyRoutes } from './routes.ts'
+
+type Send = (shard: ShardId, options: CallOptions) => Promise<unknown>
+
+interface Command {
+  readonly number: number
+  readonly key: string
+  /** Its shard while no reshard is known. */
+  readonly firstShard: ShardId
+  readonly options: CallOptions
+  readonly untilMs: number
+  readonly send: Send
+  resolve(value: unknown): void
+  reject(error: unknown): void
+}
+
+/** The commands of one shard. */
+interface Lane {
+  readonly shard: ShardId
+  /** The routes that have led to the shard. */
+  layouts: Layouts | undefined
+  pending: number
+  /** The waiting commands, each with the function that ends its timeout. */
+  readonly held: Map<Command, Unsubscribe>
+  /** The routes under which the shard has refused a command. The lane waits for newer ones. */
+  readonly refused: Set<Layouts | undefined>
+  isLearning: boolean
+}
+
+export class CommandLanes {
+  readonly #routes: KeyRoutes
+  readonly #open = new Map<ShardId, Lane>()
+  /** Older shards first, since a key's earlier commands are there. */
+  #closed: readonly Lane[] = []
+  #layouts: Layouts | undefined
+  #count = 0
+
+  constructor(routes: KeyRoutes) {
+    this.#routes = routes
+  }
+
+  /** @param send - sends the command in the session of a shard */
+  run(key: string, firstShard: ShardId, options: CallOptions, send: Send): Promise<unknown> {
+    const untilMs = this.#routes.clock.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
+    return new Promise((resolve, reject) => {
+      const number = ++this.#count
+      this.#dispatch({ number, key, firstShard, options, untilMs, send, resolve, reject }, options)
+    })
+  }
+
+  #dispatch(command: Command, options: CallOptions): void {
+    const layouts = this.#currentLayouts()
+    for (const lane of this.#closed)
+      if (shardOf(command, lane.layouts) === lane.shard) return this.#hold(lane, command)
+    const shard = shardOf(command, layouts)
+    const lane = this.#open.get(shard) ?? this.#newLane(shard)
+    lane.layouts = layouts
+    lane.pending++
+    command.send(shard, options).then(
+      (value) => {
+        command.resolve(value)
+        this.#leave(lane)
+      },
+      (error: unknown) => {
+        if (isMovedError(error)) {
+          lane.refused.add(layouts)
+          this.#close(lane)
+          this.#hold(lane, command)
+        } else command.reject(error)
+        this.#leave(lane)
+      },
+    )
+  }
+
+  /** Closes the lanes of replaced shards first. */
+  #currentLayouts(): Layouts | undefined {
+    const layouts = this.#routes.layouts()
+    if (layouts === this.#layouts) return layouts
+    this.#layouts = layouts
+    for (const lane of this.#open.values()) {
+      if (lane.pending === 0) this.#open.delete(lane.shard)
+      else if (layouts?.serves(lane.shard) !== true) this.#close(lane)
+    }
+    return layouts
+  }
+
+  #newLane(shard: ShardId): Lane {
+    const lane: Lane = {
+      shard,
+      layouts: undefined,
+      pending: 0,
+      held: new Map(),
+      refused: new Set(),
+      isLearning: false,
+    }
+    this.#open.set(shard, lane)
+    return lane
+  }
+
+  #close(lane: Lane): void {
+    if (this.#open.get(lane.shard) !== lane) return
+    this.#open.delete(lane.shard)
+    this.#closed = [...this.#closed, lane].sort((a, b) => a.shard - b.shard)
+  }
+
+  #hold(lane: Lane, command: Command): void {
+    const { clock } = this.#routes
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = command.options
+    const fail = (error: unknown): void => {
+      lane.held.get(command)?.()
+      lane.held.delete(command)
+      command.reject(error)
+    }
+    const abort = (): void => fail(abortError(signal as AbortSignal, 'the command'))
+    if (signal?.aborted === true) return abort()
+    const timer = clock.setTimer(leftMs(clock, command.untilMs), () => fail(stillMoving(timeoutMs)))
+    if (signal !== undefined) onAbort(signal, abort)
+    lane.held.set(command, () => {
+      timer.cancel()
+      if (signal !== undefined) offAbort(signal, abort)
+    })
+  }
+
+  #leave(lane: Lane): void {
+    lane.pending--
+    if (this.#closed.includes(lane)) this.#release(lane)
+  }
+
+  /** Sends the commands of a closed lane on, if it is time. */
+  #release(lane: Lane): void {
+    if (lane.held.size > 0 && lane.refused.has(this.#routes.layouts())) return this.#learn(lane)
+    if (lane.pending > 0) return
+    this.#closed = this.#closed.filter((other) => other !== lane)
+    for (const command of takeHeld(lane)) {
+      const timeoutMs = leftMs(this.#routes.clock, command.untilMs)
+      this.#dispatch(command, { ...command.options, timeoutMs })
+    }
+  }
+
+  #learn(lane: Lane): void {
+    if (lane.isLearning) return
+    lane.isLearning = true
+    this.#routes
+      .relearn()
+      .catch((error: unknown) => takeHeld(lane).forEach((command) => command.reject(error)))
+      .then(
+        () => {
+          lane.isLearning = false
+          this.#release(lane)
+        },
+        () => {},
+      )
+  }
+}
+
+function shardOf({ key, firstShard }: Command, layouts: Layouts | undefined): ShardId {
+  return layouts?.shardOf(key) ?? firstShard
+}
+
+/** The waiting commands in call order. */
+function takeHeld({ held }: Lane): Command[] {
+  const commands = [...held.keys()].sort((a, b) => a.number - b.number)
+  for (const end of held.values()) end()
+  held.clear()
+  return commands
+}

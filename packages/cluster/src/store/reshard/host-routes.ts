@@ -1,0 +1,79 @@
+// The shards of a custom store according to this host's copy of the shard map.
+import { isQuorateError } from '@quorate/core'
+import type { Clock, ShardId } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
+import type { Cluster } from '../../api/cluster.ts'
+import { isSetShard, liveSets, shardNumber } from '../../map/shards.ts'
+import { isInLayout, reshardsOf } from '../../protocol/reshard.ts'
+import type { Reshard } from '../../protocol/reshard.ts'
+import type { ShardMap } from '../../protocol/shard-map.ts'
+import { Layouts, routingVersion } from '../../routing/layouts.ts'
+import type { LocalSets } from '../../sets/local-sets.ts'
+import type { KeyRoutes } from './routes.ts'
+
+const RELEARN_MS = 1_000
+
+/** Clients number the first shards of a store from 0. Those that a reshard adds have their numbers in the map. */
+export class HostRoutes implements KeyRoutes {
+  readonly clock: Clock
+  readonly #cluster: Cluster
+  readonly #sets: LocalSets
+  readonly #name: string
+  #map: ShardMap | undefined
+  #layouts: Layouts | undefined
+  /** The map's number of shard 0. */
+  #first = Number.NaN
+  #relearning: Promise<void> | undefined
+
+  constructor(cluster: Cluster, name: string) {
+    this.clock = cluster.host.clock
+    this.#cluster = cluster
+    this.#sets = (cluster as Cluster & { readonly localSets: LocalSets }).localSets
+    this.#name = name
+  }
+
+  /** A new object after each change. */
+  get map(): ShardMap {
+    return this.#sets.placement
+  }
+
+  layouts(): Layouts | undefined {
+    if (this.#map !== this.map) this.#install(this.map)
+    return this.#layouts
+  }
+
+  relearn(): Promise<void> {
+    return (this.#relearning ??= this.#poll().finally(() => (this.#relearning = undefined)))
+  }
+
+  /** The number of a shard in the map. */
+  numberOf(shard: ShardId): ShardId {
+    this.layouts()
+    return isSetShard(shard) ? shard : this.#first + shard
+  }
+
+  /** Whether a reshard has created a set. */
+  isAdded(set: number): boolean {
+    return this.layouts()?.reshards.some(({ to }) => isInLayout(to, shardNumber(set, 0))) === true
+  }
+
+  #install(map: ShardMap): void {
+    const [first, ...later] = reshardsOf(map, this.#name)
+    this.#map = map
+    this.#first =
+      first?.from.first ?? shardNumber(liveSets(map, `store-${this.#name}`)[0]?.id ?? 0, 0)
+    if (first === undefined) return void (this.#layouts = undefined)
+    const reshards: Reshard[] = [{ ...first, from: { ...first.from, first: 0 } }, ...later]
+    if (routingVersion(reshards) !== this.#layouts?.version) this.#layouts = new Layouts(reshards)
+  }
+
+  async #poll(): Promise<void> {
+    const [seen, untilMs] = [this.layouts(), this.clock.now() + RELEARN_MS]
+    for (let polls = 0; this.layouts() === seen && this.clock.now() < untilMs; polls++) {
+      if (polls > 0) await sleep(this.clock, backoffMs(polls >> 1, 5, 100))
+      await this.#cluster.refresh({ timeoutMs: RELEARN_MS }).catch((error: unknown) => {
+        if (isQuorateError(error, 'CLOSED')) throw error
+      })
+    }
+  }
+}

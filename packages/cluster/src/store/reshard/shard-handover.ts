@@ -1,0 +1,133 @@
+// Answers the leader of the map during a reshard, on one replica of a store with `perKey`.
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { CallOptions, Replica, Timer } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import { MOVED, RecordFeed, pageLength } from '@quorate/runtime/internal'
+import type { HandoverEntry, ProgramReplica } from '@quorate/runtime/internal'
+import { decodeWithData, encodeAnswerJson, encodeWithData } from '../../protocol/admin.ts'
+import type { FeedPosition, HandoverRequest, RecordPage } from '../../protocol/record-handover.ts'
+import { tableOf } from '../../routing/layouts.ts'
+
+/** A feed that is not read for this long belongs to an attempt that has failed. */
+const IDLE_MS = 600_000
+const PAGE_LENGTH_MAX = 262_144
+
+/** Passes the response of a read on, unless the shard is sealed or not filled yet. */
+export type WhileServing = (read: Promise<Uint8Array>) => Promise<Uint8Array>
+
+interface Feed {
+  readonly id: string
+  readonly records: RecordFeed
+  /** The number of pages that have been read, and the last of them. */
+  pages: number
+  last: Uint8Array | undefined
+  idle: Timer | undefined
+}
+
+export class ShardHandover {
+  readonly #host: Host
+  readonly #replica: Replica
+  readonly #program: ProgramReplica
+  #feed: Feed | undefined
+  #feeds = 0
+
+  constructor(host: Host, replica: Replica, program: ProgramReplica) {
+    this.#host = host
+    this.#replica = replica
+    this.#program = program
+    const stop = program.onChange(() => {
+      if (program.machine.handover?.stage !== 'cleared') return
+      stop()
+      this.close()
+      // The disk keeps the deleted records until the next snapshot.
+      host.clock.defer(() => void replica.takeSnapshot().catch(() => {}))
+    })
+  }
+
+  async answer(body: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const request = decodeWithData(body) as HandoverRequest
+    const { machine } = this.#program
+    if (request.op === 'propose') {
+      const text = request.data && decodeUtf8(request.data)
+      return encodeAnswerJson(
+        await this.#program.handOver(this.#completed(request.entry), text, options),
+      )
+    }
+    if (request.op !== 'read' || request.isAfterSeal)
+      await this.#replica.readBarrier('quorum', options)
+    while (machine.applying !== undefined) await machine.applying
+    if (request.op === 'stage') return encodeAnswerJson(machine.handover?.stage ?? 'serving')
+    return request.op === 'follow' ? encodeAnswerJson(this.#follow(request)) : this.#read(request)
+  }
+
+  /** A seal is permanent, so a shard that still serves afterwards has also served during the read. */
+  readonly whileServing: WhileServing = async (read) => {
+    const response = await read
+    const { handover } = this.#program.machine
+    if (handover === undefined) return response
+    if (handover.stage !== 'filling') return encodeUtf8(MOVED)
+    throw new QuorateError('UNAVAILABLE', 'the shard is still receiving its records')
+  }
+
+  close(): void {
+    this.#feed?.records.close()
+    this.#feed?.idle?.cancel()
+    this.#feed = undefined
+  }
+
+  /** No old shard is left to say which version an incomplete copy has. */
+  #completed(entry: HandoverEntry): HandoverEntry {
+    if (entry.type !== 'own' || entry.copy !== undefined) return entry
+    const { version, initial } = this.#program.machine.program
+    return { ...entry, declared: { version, initial } }
+  }
+
+  #follow({ hash, to }: HandoverRequest & { readonly op: 'follow' }): FeedPosition {
+    const { id: host, clock } = this.#host
+    const { machine } = this.#program
+    if (machine.handover !== undefined && machine.handover.stage !== 'sealed') throw lost()
+    const table = tableOf(hash, to.shards)
+    const records = new RecordFeed(machine, (key) => to.first + table.shardOf(key))
+    const id = `${clock.wallNow()}/${clock.now()}/${this.#feeds++}`
+    this.close()
+    this.#feed = { id, records, pages: 0, last: undefined, idle: undefined }
+    this.#keep(this.#feed)
+    return { host, feed: id, page: 0 }
+  }
+
+  #read({ feed: id, page }: FeedPosition): Uint8Array {
+    const feed = this.#feed
+    if (feed?.id !== id || feed.records.isLost) throw lost()
+    if (page === feed.pages - 1 && feed.last !== undefined) return feed.last
+    if (page !== feed.pages) throw lost()
+    const { handover, ledger } = this.#program.machine
+    const text = feed.records.read(
+      Math.min(PAGE_LENGTH_MAX, pageLength(this.#host.limits.commandBytesMax)),
+    )
+    const { isScanning, backlog } = feed.records
+    const isLast = handover?.stage === 'sealed' && !isScanning && backlog === 0
+    const declared = ledger && { version: ledger.version, initial: ledger.initial }
+    const response: RecordPage = {
+      op: 'page',
+      isScanning,
+      backlog,
+      ...(isLast && { last: { declared } }),
+      data: encodeUtf8(text),
+    }
+    feed.pages++
+    this.#keep(feed)
+    return (feed.last = encodeWithData(response))
+  }
+
+  #keep(feed: Feed): void {
+    feed.idle?.cancel()
+    feed.idle = this.#host.clock.setTimer(IDLE_MS, () => this.close())
+  }
+}
+
+function lost(): QuorateError {
+  return new QuorateError(
+    'CONFLICT',
+    'the records have been replaced during their copy, which starts again',
+  )
+}

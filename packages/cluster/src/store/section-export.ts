@@ -1,0 +1,158 @@
+// Exports the snapshots in a store's backup section.
+//
+// A backup has the shards that the store had when it began, and never waits for a reshard. If a shard has been replaced
+// meanwhile, its snapshot is put together from the records of the shards that serve its keys now.
+import { encodeUtf8, isQuorateError } from '@quorate/core'
+import type { CallOptions, ShardId } from '@quorate/core'
+import { Repartition, isMovedError } from '@quorate/runtime/internal'
+import type { ShardCallOptions } from '../api/sets.ts'
+import { transformed } from '../backup/records.ts'
+import { remoteSection } from '../backup/remote-section.ts'
+import { fromJson } from '../backup/section-protocol.ts'
+import { encodeWithData } from '../protocol/admin.ts'
+import { tableOf } from '../routing/layouts.ts'
+import type { Layouts } from '../routing/layouts.ts'
+import { followingMoves } from './reshard/routes.ts'
+import { RECORDS } from './section-import.ts'
+import type { ShardBackupRequest, ShardDescription } from './shard-backup.ts'
+import type { StoreAccess } from './store-access.ts'
+import { TAGS, tagged } from './tags.ts'
+
+const ATTEMPTS_MAX = 5
+const REPLICA_LOST = new Set([
+  'UNAVAILABLE',
+  'NOT_LEADER',
+  'NO_QUORUM',
+  'TIMEOUT',
+  'OUTCOME_UNKNOWN',
+  'CLOSED',
+  'ABORTED',
+])
+
+/** What a backup records of one snapshot. */
+export interface Exported extends Pick<ShardDescription, 'version' | 'hasCallers'> {
+  readonly bytes: number
+  /** `NaN` if the count is unknown, since a host of release 0.4.0 reports none. */
+  readonly records: number
+  /** The bytes that count against the quota. */
+  readonly size: number
+}
+
+type Snapshot = AsyncGenerator<Uint8Array, Omit<Exported, 'bytes'>>
+type Sender = Pick<StoreAccess, 'send'>
+
+export function sendBackupRequest(
+  { send }: Sender,
+  shard: ShardId,
+  request: ShardBackupRequest,
+  options: ShardCallOptions,
+): Promise<Uint8Array> {
+  return send(shard, tagged(TAGS.backup, encodeWithData(request)), options)
+}
+
+export async function describeShard(
+  store: Sender,
+  shard: ShardId,
+  options: CallOptions,
+): Promise<ShardDescription> {
+  return fromJson(
+    await sendBackupRequest(store, shard, { op: 'describe' }, options),
+  ) as ShardDescription
+}
+
+/** Yields the records of the section for shard `index` of `shards`. */
+export async function* exportShard(
+  store: StoreAccess,
+  index: ShardId,
+  shards: number,
+  options: CallOptions,
+): AsyncGenerator<Uint8Array, Exported> {
+  for (let failures = 0; ;) {
+    const { layouts, sources, hosts } = await followingMoves(
+      store.routes,
+      options,
+      async (routes, left) => {
+        const covering = routes?.covering(index, shards) ?? [index]
+        const described = await Promise.all(
+          covering.map((shard) => describeShard(store, shard, left)),
+        )
+        return { layouts: routes, sources: covering, hosts: described.map(({ host }) => host) }
+      },
+    )
+    const snapshots = sources.map((shard, at) =>
+      snapshotOf(store, shard, { ...options, host: hosts[at] }),
+    )
+    const isWhole =
+      layouts === undefined || sources.every((shard) => layouts.layoutOf(shard)?.shards === shards)
+    let bytes = 0
+    yield tagged(RECORDS.begin)
+    try {
+      const snapshot = isWhole
+        ? (snapshots[0] as Snapshot)
+        : combined(snapshots, layouts, index, shards)
+      const exported = yield* transformed(snapshot, async function* (chunks) {
+        for await (const chunk of chunks) {
+          bytes += chunk.length
+          yield tagged(RECORDS.data, chunk)
+        }
+      })
+      yield tagged(RECORDS.end)
+      return { ...exported, bytes }
+    } catch (error) {
+      if (isMovedError(error)) continue
+      if (!isQuorateError(error) || !REPLICA_LOST.has(error.code) || ++failures === ATTEMPTS_MAX)
+        throw error
+    }
+  }
+}
+
+async function* snapshotOf(
+  store: StoreAccess,
+  shard: ShardId,
+  { host, ...options }: ShardCallOptions,
+): Snapshot {
+  const replica = remoteSection(
+    { name: `shard ${shard}` },
+    (request, call) => sendBackupRequest(store, shard, request, { ...call, host }),
+    store.cluster.host.limits.commandBytesMax,
+  )
+  const { counts } = yield* replica.export(options)
+  // Asked afterwards, because a migration or a seal may have come just before the snapshot.
+  const { version, hasCallers, bytes: size = 0 } = await describeShard(store, shard, options)
+  return { version, hasCallers, size, records: counts['records'] ?? Number.NaN }
+}
+
+/** A snapshot with the keys of shard `index` of `shards`, out of snapshots that have them among others. */
+async function* combined(
+  snapshots: readonly Snapshot[],
+  { hash }: Layouts,
+  index: ShardId,
+  shards: number,
+): Snapshot {
+  const table = tableOf(hash, shards)
+  const repartition = new Repartition({
+    shards: 2,
+    shardOf: (key) => Number(table.shardOf(key) !== index),
+  })
+  let [version, hasCallers] = [0, false]
+  yield encodeUtf8(repartition.firstLine())
+  for (const snapshot of snapshots) {
+    repartition.begin()
+    const source = yield* transformed(snapshot, async function* (chunks) {
+      for await (const chunk of chunks) {
+        repartition.read(chunk)
+        for (const [part, text] of repartition.take()) if (part === 0) yield encodeUtf8(text)
+      }
+    })
+    repartition.end()
+    version = Math.max(version, source.version ?? 0)
+    hasCallers ||= source.hasCallers === true
+  }
+  yield encodeUtf8(repartition.lastLine())
+  return {
+    version: version || undefined,
+    hasCallers,
+    size: repartition.sizes[0] ?? 0,
+    records: repartition.records[0] ?? 0,
+  }
+}

@@ -1,0 +1,100 @@
+// Reads the records of a serving shard for a reshard: first all of them, and then those that have changed since.
+//
+// The feed keeps only the names of changed items, and reads each item when its turn comes. Its memory is thus bounded by
+// the shard's keys, and a record that changes all the time is copied once per page.
+import type { ShardId, Unsubscribe } from '@quorate/core'
+import { deleteText, setText } from '../../../json/changes.ts'
+import type { Tree } from '../../../json/tree.ts'
+import type { Container } from '../../../json/values.ts'
+import { firstPage } from '../../state/entries.ts'
+import type { Step } from '../../state/entries.ts'
+import type { ProgramMachine } from '../../state/machine.ts'
+import { TABLES, partsOf } from '../callers/caller-tables.ts'
+
+const MEMBERS = ['state', ...TABLES] as const
+const RECORDS_PATH = '["state"]'
+
+type Item = readonly [member: (typeof MEMBERS)[number], id: string]
+
+export class RecordFeed {
+  /** Whether some items have not been read once. */
+  isScanning = true
+  readonly close: Unsubscribe
+  readonly #machine: ProgramMachine
+  readonly #tree: Tree
+  readonly #targetOf: (key: string) => ShardId
+  readonly #changed = {
+    state: new Set<string>(),
+    receipts: new Set<string>(),
+    charges: new Set<string>(),
+  }
+  readonly #scan = this.#allItems()
+  /** The part of a large record that did not fit the last page. */
+  #unsent = ''
+
+  /** @param targetOf - the new shard of a key */
+  constructor(machine: ProgramMachine, targetOf: (key: string) => ShardId) {
+    this.#machine = machine
+    this.#tree = machine.tree
+    this.#targetOf = targetOf
+    const subscriptions = [
+      machine.onRecord((key) => key === undefined || this.#changed.state.add(key)),
+      machine.callers.onRow((table, id) => this.#changed[table].add(id)),
+    ]
+    this.close = () => subscriptions.forEach((unsubscribe) => unsubscribe())
+  }
+
+  /** Whether the whole state has been replaced, as by a snapshot or a restore. */
+  get isLost(): boolean {
+    return this.#machine.tree !== this.#tree
+  }
+
+  /** After the scan, the number of items to read until a copy equals the local state. */
+  get backlog(): number {
+    return MEMBERS.reduce((sum, member) => sum + this.#changed[member].size, this.#unsent ? 1 : 0)
+  }
+
+  /** The next text, which may end within a line. Each line has the number of a new shard, a space, and a line of steps. */
+  read(lengthMax: number): string {
+    let text = this.#unsent
+    const changed = this.#changedItems()
+    while (text.length < lengthMax) {
+      const { done, value } = (this.isScanning ? this.#scan : changed).next()
+      if (done !== true) text += this.#lineOf(value)
+      else if (this.isScanning) this.isScanning = false
+      else break
+    }
+    const page = firstPage(text, lengthMax)
+    this.#unsent = text.slice(page.length)
+    return page
+  }
+
+  *#allItems(): Generator<Item, void> {
+    const { root, index } = this.#tree
+    for (const member of MEMBERS)
+      for (const id of index.iterate((root[member] ?? {}) as Container))
+        // Otherwise the scan would chase new keys, and might never end.
+        if (!this.#changed[member].has(id)) yield [member, id]
+  }
+
+  *#changedItems(): Generator<Item, void> {
+    for (const member of MEMBERS)
+      for (const id of this.#changed[member]) {
+        this.#changed[member].delete(id)
+        yield [member, id]
+      }
+  }
+
+  #lineOf([member, id]: Item): string {
+    const { records, callers } = this.#machine
+    if (member !== 'state') {
+      const step: Step = ['row', member, id, callers.get(member, id)]
+      return `${this.#targetOf(partsOf(id)[0] ?? '')} [${JSON.stringify(step)}]\n`
+    }
+    const record = records.get(id)
+    const step = record
+      ? setText(RECORDS_PATH, id, JSON.stringify(record))
+      : deleteText(RECORDS_PATH, id)
+    return `${this.#targetOf(id)} [${step}]\n`
+  }
+}
