@@ -96,6 +96,6 @@ async function untilComplete(
 function textOf({ store, shards, steps, stepsDone, paused }: Result): string {
   const subject = store === undefined ? 'keys' : `store ${store}`
   if (stepsDone === steps) return `${subject}: ${shards} ${shards === 1 ? 'shard' : 'shards'}`
-  const pause = paused ? '; paused, see "quorate members resume"' : ''
+  const pause = paused ? '; paused, see "quorate plan resume"' : ''
   return `${subject}: changing to ${shards} shards, ${stepsDone} of ${steps} steps done${pause}`
 }
