@@ -4,7 +4,7 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import type { ProgramMachine } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
-import type { HostStart, SimCluster } from '@quorate/sim'
+import type { HostStart, SimCluster, SimClusterOptions } from '@quorate/sim'
 import { createCluster, shardedStore } from '../../src/index.ts'
 import type { Cluster, ClusterOptions, SetStatus, StandaloneCluster } from '../../src/index.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
@@ -56,6 +56,7 @@ export async function simulated<Part>(
   algorithm = 'raft',
   quotas: Readonly<Record<string, number>> = {},
   optionsOf: (host: string, consensus: ConsensusFactory) => Partial<ClusterOptions> = () => ({}),
+  { runMs = 200_000, ...simOptions }: Partial<SimClusterOptions & { runMs: number }> = {},
 ): Promise<void> {
   const running = new Map<string, ReturnType<World<Part>['on']>>()
   const members = ['a', 'b', 'c']
@@ -64,6 +65,7 @@ export async function simulated<Part>(
     hosts: [...members, 'd', 'e', 'f'],
     rightDates: true,
     promises: algorithm === 'paxos' ? { leaderPerEpoch: false, epochsAgree: false } : {},
+    ...simOptions,
     async program(host, given) {
       const consensus = (algorithm === 'raft' ? raft : paxos)({
         electionTimeoutMs: 600,
@@ -112,8 +114,10 @@ export async function simulated<Part>(
       () => (isDone = true),
       (error: unknown) => sim.fail(error),
     )
-  await sim.run(200_000, () => isDone)
+  await sim.run(runMs, () => isDone)
   sim.close()
   if (isDone && sim.failure === undefined) return
-  throw new Error(`the scenario failed with SOAK_SEED=${seed}`, { cause: sim.failure?.error })
+  throw new Error(`the scenario failed with SOAK_SEED=${simOptions.seed ?? seed}`, {
+    cause: sim.failure?.error,
+  })
 }

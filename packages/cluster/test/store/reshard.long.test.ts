@@ -1,0 +1,445 @@
+// Resharding a store with `perKey` on simulated hosts.
+import { createRandom, silentLogger } from '@quorate/core'
+import type { Logger } from '@quorate/core'
+import { hashRing, redisSlotHash } from '@quorate/ring'
+import { expect, test } from 'vitest'
+import { defineStore, hostStore, withTasks } from '../../src/index.ts'
+import type { Cluster, ClusterOptions } from '../../src/index.ts'
+import { shardNumber } from '../../src/map/shards.ts'
+import type { CustomStore } from '../../src/store/hosted-store.ts'
+import { connectByName } from '../../src/store/remote/connect-store.ts'
+import { gatewayOf } from '../../src/store/remote/gateway.ts'
+import {
+  JournalLoad,
+  PATIENT,
+  backupOf,
+  checkJournals,
+  connectJournals,
+  hostJournals,
+  reshard,
+} from '../support/journals.ts'
+import type { Journals } from '../support/journals.ts'
+import { simulated } from '../support/world.ts'
+import type { World } from '../support/world.ts'
+
+const STORE = { store: 'journals' }
+const KEYS = Array.from({ length: 60 }, (_, at) => `idle-${at}`)
+const SLOW = () => ({ moveBytesPerSecond: 20_000 })
+
+const fourShards = (cluster: Cluster) => hostJournals(cluster, 4)
+
+function run(
+  scenario: (world: World<Journals>) => Promise<void>,
+  optionsOf?: () => Partial<ClusterOptions>,
+  simOptions?: Parameters<typeof simulated>[5],
+): Promise<void> {
+  return simulated(fourShards, scenario, 'raft', {}, optionsOf, simOptions)
+}
+
+const fill = (store: Journals, length = 1_000): Promise<unknown> =>
+  Promise.all(KEYS.map((key) => store.key(key, PATIENT).append(key.padEnd(length))))
+
+async function expectFilled(store: Journals): Promise<void> {
+  const texts = await Promise.all(
+    KEYS.map(async (key) => (await store.key(key, PATIENT).read()).text.trim()),
+  )
+  expect(texts).toEqual(KEYS)
+}
+
+/** The stage of each local replica. */
+const stagesOf = (store: object): string[] =>
+  (store as CustomStore).handle
+    .locals()
+    .map(({ program }) => program.machine.handover?.stage ?? 'serving')
+
+async function untilStep({ status, pass }: World<unknown>, step: number): Promise<void> {
+  while (((await status('a'))!.reshard?.stepsDone ?? Infinity) < step) await pass(50)
+}
+
+test.each(['raft', 'paxos'])(
+  'with %s, no call fails while the shards go from 4 to 16 to 6 to 1',
+  (algorithm) =>
+    simulated(
+      fourShards,
+      async (world) => {
+        const { on, status } = world
+        const remote = await connectJournals(world, 'remote', 4)
+        const load = new JournalLoad(world, createRandom(1))
+        await fill(remote)
+        load.write('remote', () => remote, 10)
+        load.write('embedded', () => on('b').part, 10)
+        load.watch(remote, load.keys.slice(0, 4))
+        load.watch(on('c').part, load.keys.slice(4, 8))
+        for (const shards of [16, 6, 1]) {
+          await reshard(world, shards)
+          expect([on('a').part.shards, await status('a')]).toMatchObject([
+            shards,
+            { name: 'journals', shards },
+          ])
+        }
+        await load.check(remote)
+        expect(load.failures).toEqual([])
+        await expectFilled(remote)
+        expect((await on('a').cluster.status()).sets).toMatchObject([
+          { unavailable: [], store: { records: { total: 72 }, problems: [] } },
+        ])
+        expect((await remote.keys({ prefix: 'idle-' })).keys).toEqual(KEYS.toSorted())
+        expect(await on('a').cluster.admin.verify()).toMatchObject([{ checked: 1, problems: [] }])
+        expect(stagesOf(on('a').part).filter((stage) => stage !== 'cleared')).toEqual(['serving'])
+      },
+      algorithm,
+    ),
+)
+
+test('records, deletions and idempotency keys that change during the copy arrive', () =>
+  run(async (world) => {
+    const { part, cluster } = world.on('a')
+    const once = (key: string, id: string) =>
+      part.key(key, { idempotencyKey: id, ...PATIENT }).append('x')
+    await fill(part)
+    const before = await Promise.all(KEYS.map((key) => once(key, 'before')))
+    const resharding = reshard(world, 7)
+    while ((await cluster.status()).sets[0]!.reshard === undefined || stagesOf(part).length < 11)
+      await world.pass(50)
+    await world.pass(2_500)
+    const during = await Promise.all(KEYS.map((key) => once(key, 'during')))
+    await Promise.all(KEYS.slice(30).map((key) => part.key(key).remove()))
+    expect(stagesOf(part)).not.toContain('sealed')
+    await resharding
+    expect(await Promise.all(KEYS.map((key) => once(key, 'before')))).toEqual(before)
+    expect(await Promise.all(KEYS.map((key) => once(key, 'during')))).toEqual(during)
+    expect((await part.keys()).keys).toEqual(KEYS.slice(0, 30).toSorted())
+  }, SLOW))
+
+test('a record that exceeds a log entry moves with its surrogate pairs', () =>
+  run(
+    async (world) => {
+      const journal = world.on('a').part.key('large', PATIENT)
+      for (let count = 0; count < 30; count++) await journal.append(`${count}${'😀'.repeat(200)}`)
+      const { text } = await journal.read()
+      await reshard(world, 2)
+      expect((await journal.read()).text).toBe(text)
+    },
+    undefined,
+    { limits: { commandBytesMax: 2_048 } },
+  ))
+
+test('a running task keeps its lease, and is not started again', () => {
+  const attempts: boolean[] = []
+  let finish = (): void => {}
+  const jobs = withTasks(
+    defineStore({
+      name: 'journals',
+      shards: 1,
+      perKey: { results: 0 },
+      commands: {
+        begin() {
+          this.task('work', [], { done: 'done', timeoutMs: 100_000 })
+        },
+        done: (job) => ++job.results,
+      },
+      queries: { results: (job) => job.results },
+    }),
+    {
+      async work() {
+        await new Promise<void>((resolve) => (finish = resolve))
+        attempts.push(this.signal.aborted)
+      },
+    },
+  )
+  return simulated(
+    (cluster) => hostStore(cluster, jobs),
+    async (world) => {
+      const job = world.on('a').part.key('job', PATIENT)
+      await job.begin()
+      await world.pass(1_000)
+      const first = finish
+      await reshard(world, 3)
+      await world.pass(30_000)
+      expect(finish).toBe(first)
+      finish()
+      await world.eventually(async () => expect(await job.results()).toBe(1))
+      expect(attempts).toEqual([false])
+    },
+  )
+})
+
+test('a pause stops between steps, where calls, listings, timers and backups work', () =>
+  run(async (world) => {
+    const { part, cluster } = world.on('a')
+    const { timers, records } = gatewayOf(part)
+    await fill(part)
+    await Promise.all(KEYS.map((key) => part.key(key).remind(3_600_000)))
+    await cluster.admin.reshard!(8, STORE)
+    await untilStep(world, 1)
+    await cluster.admin.pause()
+    await world.pass(5_000)
+    const { reshard: progress, shards } = (await world.status('a'))!
+    await world.pass(5_000)
+    expect([progress, shards]).toEqual([{ from: 4, to: 8, steps: 4, stepsDone: 2 }, 6])
+    expect((await world.status('a'))!.reshard).toEqual(progress)
+    await expectFilled(part)
+    const { rows } = await timers.list({ limit: 100 }, 10_000)
+    expect(rows.map(({ key }) => key).toSorted()).toEqual(KEYS.toSorted())
+    expect(
+      await timers.cancel(
+        { kind: 'timer', shard: 0, id: 'reminder', key: rows.at(-1)!.key },
+        10_000,
+      ),
+    ).toBe(true)
+    expect((await records({ op: 'get', key: KEYS[0]! }, 10_000)).document).toMatchObject({
+      key: KEYS[0],
+    })
+    await expect(cluster.admin.reshard!(3, STORE)).rejects.toThrow('to 8 shards is still running')
+    const backup = await backupOf(cluster)
+    await expect(cluster.restore(backup, { overwrite: true })).rejects.toThrow('is being resharded')
+    await cluster.admin.resume()
+    await reshard(world, 8)
+    await Promise.all(KEYS.map((key) => part.key(key).remove()))
+    await cluster.restore(backup, { overwrite: true, ...PATIENT })
+    await expectFilled(part)
+  }, SLOW))
+
+test.each([2, 12, 3])('a backup that a reshard to %i shards overtakes is complete', (shards) =>
+  run(async (world) => {
+    const { part, cluster } = world.on('a')
+    await fill(part, 40_000)
+    const chunks: Uint8Array[] = []
+    for await (const chunk of cluster.backup({ compress: false, ...PATIENT })) {
+      const bytes = chunks.reduce((sum, { length }) => sum + length, 0)
+      chunks.push(chunk.slice())
+      if (bytes > 200_000 && part.shards === 4) await reshard(world, shards)
+    }
+    expect(part.shards).toBe(shards)
+    await Promise.all(KEYS.map((key) => part.key(key).remove()))
+    async function* backup(): AsyncGenerator<Uint8Array> {
+      yield* chunks
+    }
+    await cluster.restore(backup, { overwrite: true, ...PATIENT })
+    await expectFilled(part)
+  }),
+)
+
+test('an export of records that a reshard overtakes fails instead of missing records', () =>
+  run(async (world) => {
+    const { clock, random, dialer } = world.sim.client('export')
+    const connect = () => connectByName('journals', 'a', { clock, random, dialer })
+    const scan = { op: 'scan', shard: 1, prefix: '', forEdit: false } as const
+    await fill(world.on('a').part)
+    const { records } = await connect()
+    await reshard(world, 2)
+    await expect(records(scan, 10_000)).rejects.toThrow('being resharded')
+    const later = await connect()
+    const pages = await Promise.all(
+      [0, 1].map((shard) => later.records({ ...scan, shard }, 10_000)),
+    )
+    expect([later.description.shards, pages.flatMap(({ documents }) => documents).length]).toEqual([
+      2, 60,
+    ])
+  }))
+
+test('hosts and clients start with the old or the new number of shards, also after the old shards have retired', () => {
+  const counts: Record<string, number> = { a: 4, b: 4, c: 4, d: 6 }
+  return simulated(
+    (cluster) => hostJournals(cluster, counts[cluster.host.id]!),
+    async (world) => {
+      const { on, sim, start, pass } = world
+      const idle = await connectJournals(world, 'idle', 4)
+      await fill(idle)
+      await reshard(world, 6)
+      sim.crash('c')
+      await pass(1_000)
+      counts['c'] = 6
+      await start('c', 'd')
+      await on('a').cluster.admin.join('d')
+      for (const host of 'acd') await expectFilled(on(host).part)
+      await pass(610_000)
+      expect((await on('a').cluster.admin.placement()).sets).toMatchObject([
+        { shards: { length: 6 } },
+      ])
+      await Promise.all(KEYS.map((key) => idle.key(key).append(' ')))
+      for (const host of 'abcd') sim.crash(host, true)
+      await start('a', 'b', 'c', 'd')
+      for (const store of [on('b').part, on('c').part, await connectJournals(world, 'new', 6)])
+        await expectFilled(store)
+    },
+    'raft',
+    {},
+    () => ({ intervalMs: 2_000 }),
+    { runMs: 900_000 },
+  )
+})
+
+test('a new leader of the map completes a step that has sealed, although moves are paused', () =>
+  run(async (world) => {
+    const { on, sim, pass } = world
+    const load = new JournalLoad(world, createRandom(2))
+    const remote = await connectJournals(world, 'remote', 4)
+    await fill(remote)
+    load.write('remote', () => remote, 100)
+    const driver = sim.leaderOf(
+      on('a')
+        .cluster.host.replicas()
+        .find(({ group }) => group.endsWith('-map'))!.group,
+    )!
+    const other = on(driver === 'a' ? 'b' : 'a')
+    await other.cluster.admin.reshard!(8, STORE)
+    while (stagesOf(other.part).length < 12 || !gatewayOf(other.part).layouts?.serving[0])
+      await pass(10)
+    await other.cluster.admin.pause()
+    while (!stagesOf(other.part).includes('sealed')) await pass(0.1)
+    sim.crash(driver)
+    await pass(10_000)
+    expect(stagesOf(other.part)).not.toContain('sealed')
+    await load.check(remote)
+    expect(load.failures).toEqual([])
+  }, SLOW))
+
+test('a step that a forced recovery has undone is repeated and reported', () => {
+  const alarms: unknown[] = []
+  const logger: Logger = {
+    ...silentLogger,
+    child: () => logger,
+    error: (fields) => void alarms.push(Reflect.get(fields, 'alarm')),
+  }
+  return run(
+    async (world) => {
+      const { on, sim, start, eventually } = world
+      await fill(on('a').part)
+      await on('a').cluster.admin.pause()
+      await on('a').cluster.admin.reshard!(8, STORE)
+      // As if the map had survived with a step that the shards have missed.
+      const { id } = (await on('a').cluster.admin.placement()).reshards![0]!
+      const map = on('a')
+        .cluster.host.replicas()
+        .find(({ group }) => group.endsWith('-map'))!
+      await map.propose(
+        Buffer.from(JSON.stringify({ type: 'reshard-step', id, step: 0, floor: 0 })),
+      )
+      sim.crash('b')
+      await start('b')
+      await expectFilled(on('a').part)
+      await eventually(() => expect(stagesOf(on('a').part)).toContain('cleared'))
+      expect([...new Set(alarms)]).toEqual(['reshard-loss'])
+      expect(gatewayOf(on('a').part).layouts!.serving[0]).toBe(shardNumber(id, 0))
+    },
+    undefined,
+    { loggerOf: () => logger },
+  )
+})
+
+test('a reshard is refused if a step would exceed the quota of a host', () =>
+  simulated(
+    fourShards,
+    async (world) => {
+      await fill(world.on('a').part, 11_000)
+      await expect(reshard(world, 5)).rejects.toMatchObject({
+        code: 'NO_SPACE',
+        message: expect.stringContaining('host c') as string,
+      })
+      expect((await world.on('a').cluster.admin.placement()).reshards).toBeUndefined()
+      await reshard(world, 8)
+      await expectFilled(world.on('a').part)
+    },
+    'raft',
+    { c: 1_100_000 },
+  ))
+
+test('a reshard is refused while a host is down, a migration is running, or an old client is connected', () => {
+  const versions: Record<string, number> = { a: 1, b: 1, c: 1 }
+  return simulated(
+    (cluster) => hostJournals(cluster, 4, versions[cluster.host.id]),
+    async (world) => {
+      const { on, sim, start, pass } = world
+      const { admin } = on('a').cluster
+      await expect(admin.reshard!(8, STORE)).rejects.toThrow(/never been called|no custom store/)
+      await fill(on('a').part)
+      await admin.reshard!(4, STORE)
+      await expect(admin.reshard!(0, STORE)).rejects.toThrow('from 1 to 4096')
+      await expect(admin.reshard!(8, { stores: 'journals' } as never)).rejects.toThrow('stores')
+      await expect(admin.reshard!(8)).rejects.toThrow('no keys: name one of the stores journals')
+      sim.crash('c')
+      await pass(1_500)
+      await expect(admin.reshard!(8, STORE)).rejects.toThrow('host c does not respond')
+      versions['c'] = 2
+      await start('c')
+      await pass(3_000)
+      await expect(admin.reshard!(8, STORE)).rejects.toThrow('a migration is running')
+      sim.crash('c')
+      versions['c'] = 1
+      await start('c')
+      await pass(3_000)
+      const [gateway, connection] = [gatewayOf(on('b').part), {}]
+      gateway.oldClients.add(connection)
+      await expect(admin.reshard!(8, STORE)).rejects.toThrow('connected to host b')
+      expect((await admin.placement()).reshards).toBeUndefined()
+      await admin.reshard!(8, { ...STORE, force: true })
+      await on('b').cluster.refresh()
+      expect(() => gateway.checkClient(connection)).toThrow('upgrade this client')
+    },
+  )
+})
+
+const ring = hashRing({ members: [], shards: 2 })
+
+test.each([
+  ['initial', { initial: {} }, 'only a store with perKey'],
+  [
+    'a custom partitioner',
+    {
+      perKey: {},
+      partitioner: { shards: 2, shardOf: (key: string) => (key === 'own' ? 0 : ring.shardOf(key)) },
+    },
+    'custom partitioner',
+  ],
+  [
+    'no hash tags',
+    { perKey: {}, partitioner: hashRing({ members: [], shards: 2, hashTags: false }) },
+    'no hash tags',
+  ],
+])('a store with %s is refused', (_, options, reason) =>
+  simulated(
+    (cluster) =>
+      hostStore(
+        cluster,
+        defineStore({ name: 'journals', commands: { touch() {} }, ...options } as never),
+      ),
+    async (world) => {
+      await (world.on('a').part.key('key') as unknown as { touch(): Promise<void> }).touch()
+      await expect(reshard(world, 4)).rejects.toMatchObject({
+        code: 'NOT_SUPPORTED',
+        message: expect.stringContaining(reason) as string,
+      })
+    },
+  ),
+)
+
+test("a store with Redis's hash keeps it", () => {
+  const partitioner = hashRing({ members: [], shards: 2, hash: redisSlotHash })
+  const counters = defineStore({
+    name: 'journals',
+    partitioner,
+    perKey: { count: 0 },
+    commands: {
+      add(counter) {
+        return [++counter.count, this.shard]
+      },
+    },
+  })
+  return simulated(
+    (cluster) => hostStore(cluster, counters),
+    async (world) => {
+      const addAll = () => Promise.all(KEYS.map((key) => world.on('b').part.key(key).add()))
+      await addAll()
+      await reshard(world, 6)
+      const six = hashRing({ members: [], shards: 6, hash: redisSlotHash })
+      expect(await addAll()).toEqual(KEYS.map((key) => [2, six.shardOf(key)]))
+    },
+  )
+})
+
+test('the checker finds a lost command', () =>
+  run(async ({ on }) => {
+    const lost = new Map([['key', new Set(['writer/1'])]])
+    await expect(checkJournals(on('a').part, lost)).rejects.toThrow('lost from key')
+  }))
