@@ -8,25 +8,30 @@ import { untilAllCaughtUp, usesMemory } from './deployment.ts'
 import { fail } from './options.ts'
 import { addresses, call, callAny, kill, stop } from './processes.ts'
 import type { Choice, StorageName } from './setup.ts'
-import { survey, type Survey } from './survey.ts'
+import { survey, type GroupState, type Survey } from './survey.ts'
 
 const HOSTS_MAX = 8
 const WAIT_MS = 90_000
 
-const refusal = (message: string): Error => new QuorateError('CONFLICT', message)
-const placement = (): Promise<ShardMap> => callAny('placement', { timeoutMs: 20_000 })
-const hasQuorums = ({ shards, map }: Survey): boolean => [...shards, map].every((g) => g.hasQuorum)
+export const refusal = (message: string): Error => new QuorateError('CONFLICT', message)
+export const placement = (): Promise<ShardMap> => callAny('placement', { timeoutMs: 20_000 })
+const groupsOf = ({ shards, idle, map }: Survey): GroupState[] => [...shards, ...idle, map]
+const hasQuorums = (state: Survey): boolean => groupsOf(state).every((group) => group.hasQuorum)
 
-async function until(goal: string, isReached: () => Promise<boolean>): Promise<void> {
+export async function until(goal: string, isReached: () => Promise<boolean>): Promise<void> {
   for (const deadline = Date.now() + WAIT_MS; !(await isReached()); await sleep(200))
     if (Date.now() > deadline) throw new QuorateError('TIMEOUT', `still waiting for ${goal}`)
+}
+
+export function requireAllUp(): void {
+  const down = hostIds().find((id) => !addresses.has(id))
+  if (down) throw refusal(`host ${down} must be up, but is down; restart or remove it`)
 }
 
 /** Also completes a swap that was interrupted. */
 export async function swap(change: Partial<Choice>): Promise<void> {
   const { consensus, storage } = { ...record.choice, ...change }
-  const down = hostIds().find((id) => !addresses.has(id))
-  if (down) throw refusal(`host ${down} must be up, but is down; restart or remove it`)
+  requireAllUp()
   const moving = hostIds().filter((id) => record.hosts[id] !== storage)
   if (moving.length > 0 && (await placement()).replicas! < 3)
     throw refusal('a live swap needs three replicas; restart with --storage')
@@ -69,8 +74,7 @@ async function deleteData(id: string): Promise<void> {
 
 /** Whether every group keeps a quorum without the host, before and after its current move. */
 async function canLose(id: string): Promise<boolean> {
-  const { shards, map } = await survey(await placement(), id)
-  return [...shards, map].every(({ hasQuorum, roles }) => {
+  return groupsOf(await survey(await placement(), id)).every(({ hasQuorum, roles }) => {
     const all = Object.values(roles)
     const voting = all.filter((role) => role === 'leader' || role === 'follower')
     return hasQuorum && voting.length > all.length / 2
@@ -87,8 +91,8 @@ export async function killHost(id: string): Promise<void> {
 }
 
 async function hasNoCopies(): Promise<boolean> {
-  const { shards, map } = await survey(await placement())
-  return [...shards, map].every(({ roles }) => !Object.values(roles).includes('copying'))
+  const groups = groupsOf(await survey(await placement()))
+  return groups.every(({ roles }) => !Object.values(roles).includes('copying'))
 }
 
 export async function restartHost(id: string): Promise<void> {

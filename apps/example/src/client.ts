@@ -1,13 +1,11 @@
 // The calls of the web server to the link store.
 import type { StoreCallOptions } from '@quorate/cluster'
-import { partitioner } from './compose.ts'
-import { shardCount, type Link } from './links.ts'
+import type { Link } from './links.ts'
 import { callAny } from './processes.ts'
 
 /** Long enough for a failover on a busy machine. */
 const TIMEOUT_MS = 30_000
-
-export const shards: number[] = Array.from({ length: shardCount(partitioner) }, (_, at) => at)
+const PAGE_KEYS = 500
 
 /** With an idempotency key, a command that is retried on another host still takes effect once. */
 function exactlyOnce(): StoreCallOptions {
@@ -20,12 +18,26 @@ export const click = (name: string): Promise<string | undefined> =>
   callAny('click', name, exactlyOnce())
 
 /** Nothing reads this counter, so the write needs no idempotency key. */
-export const count = (shard: number): Promise<number> =>
-  callAny('count', shard, { timeoutMs: TIMEOUT_MS })
+export const count = (key: string): Promise<number> =>
+  callAny('count', key, { timeoutMs: TIMEOUT_MS })
 
-export const listShard = (shard: number, timeoutMs = TIMEOUT_MS): Promise<Link[]> =>
-  callAny('list', shard, { timeoutMs })
-
-export async function list(): Promise<Link[]> {
-  return (await Promise.all(shards.map((shard) => listShard(shard)))).flat()
+/** The keys of all records. It needs a quorum of every shard. */
+export async function keys(timeoutMs = TIMEOUT_MS): Promise<string[]> {
+  const all: string[] = []
+  for (let after: string | undefined; ;) {
+    const page = await callAny('keys', { after, limit: PAGE_KEYS, timeoutMs })
+    all.push(...page.keys)
+    after = page.next
+    if (after === undefined) return all
+  }
 }
+
+/** The links that have one of these names. */
+export async function read(names: string[], timeoutMs = TIMEOUT_MS): Promise<Link[]> {
+  const links: Link[] = []
+  for (let at = 0; at < names.length; at += PAGE_KEYS)
+    links.push(...(await callAny('read', names.slice(at, at + PAGE_KEYS), { timeoutMs })))
+  return links
+}
+
+export const list = async (): Promise<Link[]> => read(await keys())

@@ -1,7 +1,7 @@
 // Starts the hosts that the data directory records, or a new cluster, and keeps that record current.
 import { promises as fs } from 'node:fs'
 import { noMetrics, silentLogger, systemClock } from '@quorate/core'
-import { add, list } from './client.ts'
+import { add, count, list } from './client.ts'
 import { partitioner, storages } from './compose.ts'
 import { readEarlierRelease } from './earlier-releases.ts'
 import { samples, type Link } from './links.ts'
@@ -80,12 +80,14 @@ async function createFrom(links: Link[]): Promise<void> {
   record.members = hostIds()
   record.ranges = ranges
   for (const id of hostIds()) record.hosts[id] = record.choice.storage
+  if (ranges || record.resharded?.from !== partitioner.shards) record.resharded = undefined
   await writeRecord({ ...record, links })
   await Promise.all(hostIds().map(kill))
   await fs.rm(`${data}/hosts`, { recursive: true, force: true })
   await Promise.all(hostIds().map(startHost))
   await untilAllCaughtUp()
-  await list() // the first call creates the shards
+  await count('!') // the first command creates the shards
+  if (record.resharded) await callAny('reshard', record.resharded.to)
   for (let at = 0; at < links.length; at += 100)
     await Promise.all(links.slice(at, at + 100).map(add))
   await untilAllCaughtUp()

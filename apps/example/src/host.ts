@@ -4,6 +4,7 @@ import {
   untilCaughtUp,
   type JoinOptions,
   type StoreCallOptions,
+  type StoreKeysOptions,
 } from '@quorate/cluster'
 import type { CallOptions } from '@quorate/core'
 import { compose } from './compose.ts'
@@ -16,14 +17,20 @@ let self: Awaited<ReturnType<typeof compose>>
 const api = {
   // The links
   add: (link: Link, options: StoreCallOptions) => self.links.key(link.name, options).add(link),
-  click: (name: string, options: StoreCallOptions) => self.links.key(name, options).click(name),
-  count: (shard: number, options: StoreCallOptions) => self.links.shard(shard, options).count(),
-  list: (shard: number, options: CallOptions) => self.links.shard(shard, options).list(),
+  click: (name: string, options: StoreCallOptions) => self.links.key(name, options).click(),
+  count: (key: string, options: CallOptions) => self.links.key(key, options).count(),
+  keys: (options: StoreKeysOptions) => self.links.keys(options),
+  async read(names: string[], options: CallOptions): Promise<Link[]> {
+    const links = await Promise.all(names.map((name) => self.links.key(name, options).get()))
+    return links.filter((link) => link !== undefined)
+  },
 
   // The cluster
   join: (id: string, options: JoinOptions) => self.cluster.admin.join(id, options),
   remove: (id: string) => removeHost(self.cluster, id, PATIENT),
   setConsensus: async (name: string) => self.cluster.admin.setConsensus?.(name, PATIENT),
+  reshard: async (shards: number) =>
+    self.cluster.admin.reshard?.(shards, { ...PATIENT, store: 'links' }),
   consensus: async () => (await self.cluster.status()).consensus,
   placement: (options: CallOptions) => self.cluster.admin.placement(options),
 

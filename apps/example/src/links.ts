@@ -1,47 +1,42 @@
-// The application: the state of one shard, and the commands and queries on it.
-// Nothing here depends on the consensus algorithm, the storage or the hosts.
+// The application: the record of one link, and the commands and queries on it.
+// Nothing here depends on the consensus algorithm, the storage, the hosts or the number of shards.
 import { defineStore } from '@quorate/cluster'
 import { QuorateError, type Key, type Partitioner } from '@quorate/core'
 
 export type Link = { name: string; url: string; clicks: number }
-type Shard = { links: Record<string, Link>; writes: number }
 
-const initial: Shard = { links: {}, writes: 0 }
-
-export function linkStore(partitioner: Partitioner) {
+export function linkStore(partitioner: Partitioner & { ranges?: readonly unknown[] }) {
+  const { ranges } = partitioner
   return defineStore({
     name: 'links',
-    // The cluster refuses another hash ring, but can miss other splits of a `rangeTable`. Never edit those on existing data.
-    partitioner: {
-      shards: shardCount(partitioner),
-      shardOf: (key: Key) => partitioner.shardOf(key),
-    },
-    initial,
+    // The shards of a custom store never split, so a `rangeTable` has one shard per initial range.
+    // The cluster refuses another hash ring, but can miss other splits. Never edit those on existing data.
+    partitioner: ranges
+      ? { shards: ranges.length, shardOf: (key: Key) => partitioner.shardOf(key) }
+      : partitioner,
+    // One record per name, so that a reshard can move each link to its new shard.
+    perKey: { url: '', clicks: 0 },
     commands: {
       /** Returns `false` if the name is taken. */
-      add({ links }, link: Link): boolean {
-        if (links[link.name]) return false
-        links[link.name] = link
+      add(record, { url, clicks }: Link): boolean {
+        if (record.url) return false
+        Object.assign(record, { url, clicks })
         return true
       },
       /** Counts a click and returns the target, if the link exists. */
-      click({ links }, name: string): string | undefined {
-        const link = links[name]
-        if (link) link.clicks++
-        return link?.url
+      click(record): string | undefined {
+        if (record.url) record.clicks++
+        return record.url || undefined
       },
-      /** The write of the page's writer, which works on a shard without links too. */
-      count: (shard): number => ++shard.writes,
+      /** The write of the page's writer, on a key that no link can have. */
+      count: (record): number => ++record.clicks,
     },
     queries: {
-      list: ({ links }): Link[] => Object.values(links),
+      get({ url, clicks }): Link | undefined {
+        return url ? { name: this.key, url, clicks } : undefined
+      },
     },
   })
-}
-
-/** The shards of a custom store never split, so a `rangeTable` has one shard per initial range. */
-export function shardCount(partitioner: Partitioner & { ranges?: readonly unknown[] }): number {
-  return partitioner.ranges?.length ?? partitioner.shards
 }
 
 /** Validates user input, and makes a link of it. */

@@ -8,7 +8,8 @@ import { add, click, list } from './client.ts'
 import { hostIds, open, record, save, usesMemory } from './deployment.ts'
 import { newLink } from './links.ts'
 import { choiceOf, fail, oneOf, port } from './options.ts'
-import { beginAction, openPicture, picture } from './picture.ts'
+import { noteLink, openPicture, picture, runAction } from './picture.ts'
+import { reshard, shardCountOf } from './reshard.ts'
 
 type Reply = [status: number, body?: string, headers?: Record<string, string>]
 
@@ -33,10 +34,7 @@ function inTurn<T>(work: () => Promise<T>): Promise<T> {
 }
 
 function change<T>(label: string, work: () => Promise<T>): Promise<T> {
-  return inTurn(() => {
-    beginAction(label)
-    return work()
-  })
+  return inTurn(() => runAction(label, work))
 }
 
 async function changeHost(
@@ -44,10 +42,7 @@ async function changeHost(
   id: string,
   work: (id: string) => Promise<void>,
 ): Promise<Reply> {
-  await inTurn(() => {
-    beginAction(`${verb} ${oneOf('the host', id, hostIds())}`)
-    return work(id)
-  })
+  await inTurn(() => runAction(`${verb} ${oneOf('the host', id, hostIds())}`, () => work(id)))
   return [204]
 }
 
@@ -67,14 +62,20 @@ async function route(request: IncomingMessage): Promise<Reply> {
     }
     case 'POST /links': {
       const link = newLink(query.name || crypto.randomUUID().slice(0, 8), query.url ?? '')
-      if (await add(link)) return [201, `${origin}/go/${link.name}`]
-      return [409, `the name ${link.name} is taken`]
+      if (!(await add(link))) return [409, `the name ${link.name} is taken`]
+      noteLink(link)
+      return [201, `${origin}/go/${link.name}`]
     }
     case 'GET /links':
       return json(await list())
     case 'POST /swap': {
       const choice = choiceOf(query)
       await change(Object.values(choice).join(' and '), () => swap(choice))
+      return [204]
+    }
+    case 'POST /reshard': {
+      const shards = shardCountOf(query.shards)
+      await change(`${shards} shards`, () => reshard(shards))
       return [204]
     }
     case 'POST /kill':

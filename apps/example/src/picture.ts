@@ -1,12 +1,14 @@
 // Collects what the page shows. A shard without a quorum delays nothing: its last known links stay.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ShardMap } from '@quorate/cluster'
-import { listShard, shards } from './client.ts'
+import type { ReshardProgress, ShardMap } from '@quorate/cluster'
+import { keys, read } from './client.ts'
 import { storages } from './compose.ts'
 import { record } from './deployment.ts'
+import { layoutOf } from './layout.ts'
 import type { Link } from './links.ts'
 import { obstacleTo } from './options.ts'
 import { callAny } from './processes.ts'
+import { reshardObstacle } from './reshard.ts'
 import type { Choice, StorageName } from './setup.ts'
 import { survey, type Survey } from './survey.ts'
 import { markAction, watchWriter, type WriterReport } from './writer.ts'
@@ -21,61 +23,96 @@ export interface Picture extends Survey {
   /** The voters of each shard before the user's last action. */
   votersBefore: (readonly string[])[]
   writer: WriterReport
+  /** The action that is running. */
+  action: string | undefined
+  /** Present while a reshard runs. */
+  reshard: ReshardProgress | undefined
+  /** Why the partitioner cannot be resharded. */
+  reshardObstacle: string | undefined
 }
 
 const READ_MS = 10_000
 /** A read that takes longer appears in a later picture. */
 const PATIENCE_MS = 200
-const links: PlacedLink[][] = []
+/** The keys of all known records. No record is ever deleted. */
+const names = new Set<string>()
+const links = new Map<string, Link>()
 const reading = new Set<string>()
 let placement: ShardMap
-let votersBefore: Picture['votersBefore']
+let action: string | undefined
+/** By group. A shard that was created since the last action has no entry. */
+let votersBefore = new Map<string, readonly string[]>()
 
-const voters = (): Picture['votersBefore'] => placement.sets![0]!.shards.map((s) => s.voters)
+function noteVoters(): void {
+  votersBefore = new Map(layoutOf(placement).shards.map(({ group, voters }) => [group, voters]))
+}
 
 /** Reads the shard map and the links for the first picture. */
 export async function openPicture(): Promise<void> {
   placement = await callAny('placement', { timeoutMs: 30_000 })
-  votersBefore = voters()
+  noteVoters()
+  await readNames().catch(() => {})
   await refresh()
 }
 
-/** Marks the moment in the chart, and counts moved replicas from now on. */
-export function beginAction(text: string): void {
+/** Shows the action while it runs, marks the moment in the chart, and counts moved replicas from now on. */
+export async function runAction<T>(text: string, work: () => Promise<T>): Promise<T> {
   markAction(text)
-  votersBefore = voters()
+  noteVoters()
+  action = text
+  return work().finally(() => (action = undefined))
+}
+
+/** Shows a new link even while the keys cannot be listed, because another shard has no quorum. */
+export function noteLink(link: Link): void {
+  names.add(link.name)
+  links.set(link.name, link)
 }
 
 export async function picture(): Promise<Picture> {
   await Promise.race([refresh(), sleep(PATIENCE_MS)])
+  const layout = layoutOf(placement)
   const state = await survey(placement)
-  const names = Object.keys(storages) as StorageName[]
+  const storageNames = Object.keys(storages) as StorageName[]
   return {
     ...state,
     choice: record.choice,
-    storages: names.map((name) => ({ name, obstacle: obstacleTo(name) })),
-    links: links.flat().sort((a, b) => a.name.localeCompare(b.name)),
-    votersBefore,
-    writer: watchWriter(shards.filter((shard) => !state.shards[shard]!.hasQuorum)),
+    storages: storageNames.map((name) => ({ name, obstacle: obstacleTo(name) })),
+    links: [...links.values()]
+      .map((link) => ({ ...link, shard: layout.shardOf(link.name) }))
+      .sort((a, b) => a.name.localeCompare(b.name)),
+    votersBefore: state.shards.map(({ group, voters }) => votersBefore.get(group) ?? voters),
+    writer: watchWriter(layout, state.shards),
+    action,
+    reshard: layout.reshard,
+    reshardObstacle,
   }
 }
 
+async function readNames(): Promise<void> {
+  for (const name of await keys(READ_MS)) names.add(name)
+}
+
 async function refresh(): Promise<void> {
+  const { shards, shardOf } = layoutOf(placement)
+  const namesOf = shards.map((): string[] => [])
+  for (const name of names) namesOf[shardOf(name)]!.push(name)
   await Promise.all([
     unlessReading('map', async () => {
       placement = await callAny('placement', { timeoutMs: READ_MS })
     }),
-    ...shards.map((shard) =>
-      unlessReading(`shard ${shard}`, async () => {
-        links[shard] = (await listShard(shard, READ_MS)).map((link) => ({ ...link, shard }))
+    unlessReading('names', readNames),
+    ...shards.map(({ group }, shard) =>
+      unlessReading(group, async () => {
+        for (const link of await read(namesOf[shard]!, READ_MS)) links.set(link.name, link)
       }),
     ),
   ])
 }
 
-async function unlessReading(subject: string, read: () => Promise<void>): Promise<void> {
+async function unlessReading(subject: string, work: () => Promise<void>): Promise<void> {
   if (reading.has(subject)) return
   reading.add(subject)
-  await read().catch(() => {})
+  await work().catch(() => {})
   reading.delete(subject)
 }

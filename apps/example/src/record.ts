@@ -17,6 +17,8 @@ export interface ClusterRecord {
   hostsNamed: number
   /** The fingerprint of a `rangeTable`, whose split keys the cluster does not compare. */
   ranges?: string | undefined
+  /** The number of shards in `compose.ts`, and after the last reshard. It applies only when the cluster is created again. */
+  resharded?: { from: number; to: number } | undefined
   /** All links, while the hosts do not have them on disk. A start adds them to a new cluster. */
   links?: Link[] | undefined
 }

@@ -1,5 +1,7 @@
 // What a host process is started with, and the parts that the user can choose.
 export const ALGORITHMS = ['raft', 'paxos'] as const
+/** The bounds of a reshard. One machine runs three replicas of each shard. */
+export const SHARDS = { min: 2, max: 32 }
 export type StorageName = 'fs' | 'memory' | 'sqlite'
 
 export interface Choice {

@@ -1,6 +1,7 @@
 // Asks the hosts what they run, and compares that with the shard map.
 import type { ShardMap } from '@quorate/cluster'
 import { hostIds, record } from './deployment.ts'
+import { layoutOf, type Shard } from './layout.ts'
 import { addresses, call, type Result } from './processes.ts'
 import type { StorageName } from './setup.ts'
 
@@ -22,9 +23,14 @@ export interface GroupState {
   hasQuorum: boolean
 }
 
+export type ShardState = GroupState & Pick<Shard, 'group' | 'arc' | 'isNew'>
+
 export interface Survey {
   hosts: HostState[]
-  shards: GroupState[]
+  /** The shards that serve. */
+  shards: ShardState[]
+  /** The shards that a reshard has yet to fill, or has replaced. */
+  idle: ShardState[]
   map: GroupState
 }
 
@@ -44,13 +50,18 @@ export async function survey(placement: ShardMap, without?: string): Promise<Sur
     if (placement.hosts[id] === 'draining') return 'draining'
     return report.isJoining || !placement.hosts[id] ? 'joining' : 'up'
   }
-  const { shards, group } = placement.sets![0]!
+  const shardState = ({ group, arc, isNew, voters, move }: Shard): ShardState => ({
+    group,
+    arc,
+    isNew,
+    ...groupState(reports, group, voters, move?.to),
+  })
+  const { shards, idle } = layoutOf(placement)
   const map = placement.map!
   return {
     hosts: Object.entries(storages).map(([id, storage]) => ({ id, storage, state: stateOf(id) })),
-    shards: shards.map(({ voters, move }, shard) =>
-      groupState(reports, group.replace('{shard}', String(shard)), voters, move?.to),
-    ),
+    shards: shards.map(shardState),
+    idle: idle.map(shardState),
     map: groupState(reports, 'cluster-map', map.hosts, map.move?.to),
   }
 }

@@ -6,6 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
 import { chromium } from 'playwright-core'
+import { hashRing } from '@quorate/ring'
 import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { CHROMIUM_TEST_FLAGS } from '../../../scripts/system/chromium-flags.mjs'
@@ -103,6 +104,8 @@ it('refuses other origins, other host names, invalid input and a second copy', a
   expect((await fetch(`${app.origin}/kill/a`)).status).toBe(404)
   expect(await post('/restart/e')).toBe('400 the host must be a|b|c|d, got "e"')
   expect(await post('/swap?storage=constructor')).toMatch(/^400 storage must be fs/)
+  for (const shards of ['1', '33', '2.5', ''])
+    expect(await post(`/reshard?shards=${shards}`)).toMatch(/^400 shards must be 2 to 32/)
   expect(await post('/links?url=javascript:1')).toMatch(/^400 the URL/)
   expect(await post(`/links?url=${TARGET}${'x'.repeat(2_000)}`)).toMatch(/^400 the URL/)
   expect(await post(`/links?url=${TARGET}&name=<b>`)).toMatch(/^400 the name/)
@@ -122,6 +125,7 @@ it('a click counts once if its host is killed before it responds, and an emptied
   )
   const before = recorded()
   expect(await post('/swap?consensus=paxos')).toMatch(/^409 host a must be up, but is down/)
+  expect(await post('/reshard?shards=16')).toMatch(/^409 host a must be up, but is down/)
   expect(await post('/remove/b')).toMatch(/^409 3 other hosts must be up/)
   expect(recorded()).toBe(before)
   rmSync(join(app.data, 'hosts/a'), { recursive: true })
@@ -130,7 +134,7 @@ it('a click counts once if its host is killed before it responds, and an emptied
 })
 
 // Skipped without Chromium, except where tools are required.
-it.skipIf(lacksBrowser)('the page does all four things, and no write fails', async () => {
+it.skipIf(lacksBrowser)('the page does all five things, and no write fails', async () => {
   const browser = await chromium.launch({ executablePath, args: CHROMIUM_TEST_FLAGS })
   onTestFinished(() => browser.close())
   const page = await browser.newPage({ reducedMotion: 'reduce' })
@@ -173,6 +177,7 @@ it.skipIf(lacksBrowser)('the page does all four things, and no write fails', asy
     () => press('memory'),
     async () => {
       await page.locator('.grid', { hasText: /aupmemory.*bdown.*cupfs/ }).waitFor()
+      expect(await page.getByRole('button', { name: 'Double the shards' }).isDisabled()).toBe(true)
       await Promise.all(Array.from({ length: 30 }, () => write()))
     },
   )
@@ -196,6 +201,20 @@ it.skipIf(lacksBrowser)('the page does all four things, and no write fails', asy
   await row('b').waitFor({ state: 'detached' })
   await press('Add a host')
   await expectSpread()
+
+  for (const [verb, shards] of [
+    ['Double', 16],
+    ['Halve', 8],
+  ] as const) {
+    await press(`${verb} the shards`)
+    await page.locator('.ring').getByText(`${shards} shards`, { exact: true }).waitFor()
+    expect(await page.locator('.ring .shard').count()).toBe(shards)
+    const ring = hashRing({ members: [], shards })
+    expect(
+      (await picture()).links.filter((link) => link.shard !== ring.shardOf(link.name)),
+    ).toEqual([])
+    await expectNoLoss()
+  }
   expect(await page.locator('#writer').textContent()).toMatch(/^[1-9]\d+ succeeded, 0 failed$/)
 
   writeFileSync(noDriver, '')
@@ -285,6 +304,7 @@ it('another partitioner is refused on old data, and the remedy keeps the links',
   const { shards, links } = await picture()
   expect(shards).toHaveLength(3)
   expect(links.find(({ name }) => name === 'ring')?.shard).toBe(2)
+  expect(await post('/reshard?shards=6')).toBe('409 Only a hash ring can be resharded.')
 })
 
 it('imports the links of an earlier release, also if the first attempt is interrupted', async () => {
@@ -299,6 +319,13 @@ it('imports the links of an earlier release, also if the first attempt is interr
   expect(await halfway('"two"', firstStart, () => stop('SIGKILL'))).toBe('crashed')
   await start(BUILT)
   await expectParts('paxos', 'fs')
+})
+
+it('the number of shards survives a restart that copies the links to another storage', async () => {
+  expect(await post('/reshard?shards=2')).toBe('204')
+  await stop('SIGKILL')
+  await start(BUILT, '--storage=memory')
+  await expect.poll(async () => (await picture()).shards.length, PATIENT).toBe(2)
 })
 
 it('refuses a ninth host', async () => {

@@ -11,6 +11,8 @@ import { ThingsToTry } from './things-to-try.tsx'
 import type { Act } from './view.ts'
 
 const POLL_MS = 400
+/** The steps of a reshard are brief. */
+const RESHARD_POLL_MS = 150
 const OFFLINE = 'The app is not running. Start it with npm run example.'
 const MANUAL = 'http://127.0.0.1:7200/'
 
@@ -19,13 +21,15 @@ function usePicture(): { picture: Picture | undefined; isOffline: boolean } {
   const [isOffline, setOffline] = useState(false)
   useEffect(() => {
     async function poll(): Promise<void> {
+      let next: Picture | undefined
       try {
-        setPicture(await (await fetch('/picture')).json())
+        next = await (await fetch('/picture')).json()
+        setPicture(next)
         setOffline(false)
       } catch {
         setOffline(true)
       }
-      setTimeout(() => void poll(), POLL_MS)
+      setTimeout(() => void poll(), next?.reshard ? RESHARD_POLL_MS : POLL_MS)
     }
     poll().catch(reportError)
   }, [])

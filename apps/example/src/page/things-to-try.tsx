@@ -1,7 +1,7 @@
-// The four things to try, each with its controls and what to watch.
+// The five things to try, each with its controls and what to watch.
 import type { ComponentChildren, JSX } from 'preact'
 import type { Picture } from '../picture.ts'
-import { ALGORITHMS } from '../setup.ts'
+import { ALGORITHMS, SHARDS } from '../setup.ts'
 import type { Act } from './view.ts'
 
 export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): JSX.Element {
@@ -66,13 +66,57 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
           Remove {last}
         </button>
       </Thing>
+      <Resharding picture={picture} act={act} hostObstacle={swapObstacle} />
     </ol>
+  )
+}
+
+function Resharding(props: {
+  picture: Picture
+  act: Act
+  hostObstacle: string | undefined
+}): JSX.Element {
+  const { picture, act, hostObstacle } = props
+  const { action, reshard, reshardObstacle } = picture
+  const { length } = picture.shards
+  const isBusy = action !== undefined || reshard !== undefined
+  const obstacle =
+    reshardObstacle ??
+    hostObstacle ??
+    (isBusy ? 'Wait until the running change is complete.' : undefined)
+  const tooMany = length * 2 > SHARDS.max ? `The app runs at most ${SHARDS.max} shards.` : undefined
+  const tooFew = length / 2 < SHARDS.min ? `The app runs at least ${SHARDS.min} shards.` : undefined
+  // The note or the progress replaces the hint, so that the page does not jump.
+  const note = reshard ? undefined : (obstacle ?? tooMany ?? tooFew)
+
+  const button = (verb: string, shards: number, bound: string | undefined): JSX.Element => (
+    <button
+      disabled={Boolean(obstacle ?? bound)}
+      title={obstacle ?? bound}
+      onClick={() => void act(`/reshard?shards=${shards}`, `Resharding to ${shards} shards`)}
+    >
+      {verb} the shards
+    </button>
+  )
+
+  return (
+    <Thing
+      title="Reshard"
+      watch={
+        note || reshard ? undefined : 'Links move to new shards, one part of the ring at a time.'
+      }
+      obstacle={note}
+    >
+      {button('Double', length * 2, tooMany)}
+      {button('Halve', Math.ceil(length / 2), tooFew)}
+      {reshard && <progress aria-label="Reshard" value={reshard.stepsDone} max={reshard.steps} />}
+    </Thing>
   )
 }
 
 interface ThingProps {
   title: string
-  watch: string
+  watch: string | undefined
   obstacle?: string | undefined
   children: ComponentChildren
 }
@@ -84,7 +128,7 @@ function Thing({ title, watch, obstacle, children }: ThingProps): JSX.Element {
       <div class="buttons" role="group" aria-label={title}>
         {children}
       </div>
-      <p class="soft">{watch}</p>
+      {watch && <p class="soft">{watch}</p>}
       {obstacle && <p class="obstacle">{obstacle}</p>}
     </li>
   )
