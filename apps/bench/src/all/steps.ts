@@ -28,6 +28,7 @@ export const STEPS: Steps = {
   'redis-clients': 'redis-clients --requests 3000 --rounds 1',
   'growth-memory-random': `${GROWTH} --seconds 0`,
   'live-swap': 'live-swap',
+  reshard: 'reshard',
   'custom-store': 'custom-store --megabytes 50',
   'per-key': 'per-key --records 30000 --rounds 3',
   restart: 'restart --rounds 2',

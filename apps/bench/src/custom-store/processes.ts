@@ -25,6 +25,8 @@ export interface HostSettings {
 export interface Hosts<Orders> {
   readonly start: (id: string, version: number) => Promise<unknown>
   readonly kill: (id: string) => Promise<unknown>
+  /** Stops a host with SIGSTOP until it is killed. */
+  readonly freeze: (id: string) => unknown
   /** Calls a method of a host's orders. A host takes one order at a time. */
   readonly order: (id: string, name: keyof Orders | 'close', ...args: number[]) => Promise<unknown>
 }
@@ -57,6 +59,7 @@ export async function withHosts<Orders>(
       children.get(id)!.kill('SIGKILL')
       return once(children.get(id)!, 'exit')
     },
+    freeze: (id) => children.get(id)!.kill('SIGSTOP'),
     order(id, name, ...args) {
       children.get(id)!.send([name, args])
       return reply(id)
