@@ -54,6 +54,7 @@ describe('chaos', () => {
     ['--seconds 3600 --rate 1000', 2, 'lower --seconds or --rate'],
     ['--storage memory', 2, 'fs, sqlite'],
     ['--replicas 5', 2, 'raise --nodes'],
+    ['--faults reshard --shards auto', 2, 'needs hash shards'],
     ['--seed 1', 8, 'is not empty'],
   ])('refuses %s in a used directory, and changes nothing', async (flags, code, remedy) => {
     await writeFile(join(out, 'data'), 'of the user')

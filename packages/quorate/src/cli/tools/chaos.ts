@@ -28,8 +28,8 @@ import { integer, integerOr, withOutput } from '../options/options.ts'
 const CALLS_MAX = 1_000_000
 /** Windows cannot pause a process by a signal. */
 const POSSIBLE = faultKinds.filter((kind) => kind !== 'pause' || process.platform !== 'win32')
-/** With a swap, a run would no longer test only the algorithm of `--consensus`. */
-const DEFAULT_FAULTS = POSSIBLE.filter((kind) => kind !== 'swap')
+/** With a swap or a reshard, a run would no longer test only the choices of `--consensus` and `--shards`. */
+const DEFAULT_FAULTS = POSSIBLE.filter((kind) => kind !== 'swap' && kind !== 'reshard')
 const REPEATED = [
   'seed',
   'consensus',
@@ -75,7 +75,7 @@ export function addChaos(program: Command): void {
     .addOption(
       new Option(
         '--faults <list>',
-        'the kinds of faults, separated by commas; add swap to change the algorithm',
+        'the kinds of faults, separated by commas; add swap to change the algorithm, or reshard to change the number of shards',
       )
         .argParser(parseFaults)
         .default(DEFAULT_FAULTS, DEFAULT_FAULTS.join(',')),
@@ -126,6 +126,9 @@ async function chaos(options: ChaosOptions): Promise<void> {
   }
   if (options.replicas > options.nodes) {
     throw new CommandEnd('usage', 'each replica needs a host: lower --replicas or raise --nodes')
+  }
+  if (options.shards === 'auto' && options.faults.includes('reshard')) {
+    throw new CommandEnd('usage', 'the fault reshard needs hash shards: give --shards a number')
   }
   // Reports a missing driver here, and not in the log of each host.
   if (options.storage === 'sqlite') sqliteDriver()

@@ -8,6 +8,7 @@ import { replicasLeft } from '../../membership/overview.ts'
 import type { ChaosHosts } from './hosts.ts'
 import type { LinkDelay, LinkProxy } from './proxy.ts'
 import { NO_DELAY } from './proxy.ts'
+import { nextShardCount, reshard } from './reshard.ts'
 import type { FaultKind, PlannedFault, Track } from './schedule.ts'
 import { schedule, shuffled } from './schedule.ts'
 import { retry, wait } from './wait.ts'
@@ -28,6 +29,8 @@ export interface NemesisContext {
   readonly admin: KvClient['admin']
   readonly observer: Pick<KvClient, 'status'>
   readonly faults: readonly FaultKind[]
+  /** The number of hash shards once the last planned reshard is complete; 0 for ranged shards. */
+  shards: number
   readonly random: Random
   /** Aborted when the faults have to heal. */
   readonly stop: AbortSignal
@@ -118,6 +121,12 @@ function injectionOf(
     }
     case 'swap':
       return { description: 'swap the consensus algorithm', run: () => swap(context) }
+    case 'reshard': {
+      const shards = nextShardCount(context.shards, random)
+      const description = `reshard the keys from ${context.shards} to ${shards} shards`
+      context.shards = shards
+      return { description, run: () => reshard(context.admin, shards, giveUp) }
+    }
     case 'replace': {
       const joining = hosts.add()
       return {

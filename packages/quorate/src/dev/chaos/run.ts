@@ -110,6 +110,7 @@ async function exercise(
     observer,
     dial: (index: number) => dial(cluster.hosts, index),
     faults: options.faults,
+    shards: options.shards === 'auto' ? 0 : options.shards,
     random,
     stop,
     giveUp,

@@ -1,5 +1,5 @@
-// Which faults a seed draws, and for how long. Faults of processes, links, membership and consensus run on four tracks
-// at the same time, so they overlap.
+// Which faults a seed draws, and for how long. Faults of processes, links, membership, consensus and shards run on
+// five tracks at the same time, so they overlap.
 import type { Random } from '@quorate/core'
 
 const TRACKS = {
@@ -7,6 +7,7 @@ const TRACKS = {
   network: ['isolate', 'cut', 'one-way', 'slow'],
   membership: ['replace'],
   consensus: ['swap'],
+  shards: ['reshard'],
 } as const
 
 /** A sequence of faults, one at a time. */
@@ -42,7 +43,10 @@ export function* schedule(
   for (let round = 0; ; round++) {
     for (const kind of shuffled(kinds, random)) {
       // A swap is brief. Only if swaps follow each other closely do other faults begin in the middle of one.
-      const afterMs = kind === 'swap' ? random.below(1_000) : 1_000 + random.below(10_000)
+      const afterMs =
+        kind === 'swap'
+          ? random.below(1_000)
+          : 1_000 + random.below(kind === 'reshard' ? 3_000 : 10_000)
       const durationMs = DURATION_MS_MIN + random.below(4_000)
       yield { kind, afterMs, durationMs, random: random.fork(`${kind} ${round}`) }
     }
