@@ -6,6 +6,7 @@ import { useParameter } from '../data/use-route.ts'
 import { figure, size } from '../ui/format.ts'
 import type { Tone } from '../ui/parts.tsx'
 import { Alert, Badge, Card, Empty, Pager, Table } from '../ui/parts.tsx'
+import { Moves } from './moves.tsx'
 import type { PageProps } from './page.ts'
 import { Records } from './records.tsx'
 import { Timers } from './timers.tsx'
@@ -30,6 +31,7 @@ export function Stores({ cluster: { view }, demo, revision, onChange }: PageProp
     )
   return (
     <>
+      <Moves view={view} />
       {view.stores.map((store) => (
         <Store key={store.name} store={store} />
       ))}
@@ -55,7 +57,7 @@ function conditionOf({
 }
 
 function Store({ store }: { store: StoreView }): JSX.Element {
-  const [page, setPage] = useState(0)
+  const [wantedPage, setPage] = useState(0)
   const { name, bytes, stateVersion, hosts, shards, unavailable, problems, rates } = store
   const [word, tone] = conditionOf(store)
   const codeVersions = [...new Set(hosts.map(({ version }) => version))].map((version) => {
@@ -77,6 +79,8 @@ function Store({ store }: { store: StoreView }): JSX.Element {
     }),
     Timers: <a href={`#/stores?timers=${name}`}>List timers and tasks</a>,
   }
+  // A reshard can remove the shards of the open page.
+  const page = wantedPage * PAGE_SHARDS < shards.length ? wantedPage : 0
   const first = page * PAGE_SHARDS
   return (
     <Card title={name} aside={<Badge tone={tone}>{word}</Badge>}>
