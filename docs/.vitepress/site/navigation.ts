@@ -95,6 +95,7 @@ const manual: DefaultTheme.SidebarItem[] = [
       'import-and-export',
       'upgrades',
       'change-consensus',
+      'reshard',
       'on-disk-state',
     ]),
     collapsed: false,

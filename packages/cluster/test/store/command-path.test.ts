@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connectStore, defineStore, hostStore, serveStores } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'
+import type { CustomStore } from '../../src/store/hosted-store.ts'
 import { listenerOf, shardOf, simulated } from '../support/world.ts'
 
 const HOSTS = ['a', 'b', 'c']
@@ -47,3 +48,38 @@ test.for([
       await remote.close()
     }),
 )
+
+test('a long queue of commands keeps only their text', () =>
+  simulated(open, async ({ on, sim, pass }) => {
+    await on('a').part.shard(0).add('')
+    await pass(5_000)
+    const leader = HOSTS.find((id) => shardOf(on(id).part).program.isLeader)!
+    const { clock, random, dialer } = sim.client('client')
+    const remote = await connectStore(counter, leader, { clock, random, dialer })
+    const parse = vi.spyOn(JSON, 'parse')
+    onTestFinished(() => parse.mockRestore())
+    await remote.shard(0).add('long note'.padEnd(300_000))
+    expect(parse.mock.calls.filter(([text]) => text.includes('long note'))).toHaveLength(2)
+    await remote.close()
+  }))
+
+test('a leader whose cluster is closing runs no further command', () =>
+  simulated(open, async ({ on, pass }) => {
+    await on('a').part.shard(0).add('')
+    await pass(5_000)
+    const { cluster, part } = on(HOSTS.find((id) => shardOf(on(id).part).program.isLeader)!)
+    await part.shard(0).add('')
+    const closing = cluster.close()
+    await expect(part.shard(0).add('')).rejects.toMatchObject({ code: 'CLOSED' })
+    await closing
+  }))
+
+test('a request of a kind keeps its bytes when the caller reuses its buffer', () =>
+  simulated(open, async ({ on }) => {
+    await on('a').part.shard(0).add('')
+    const { handle } = on('b').part as unknown as CustomStore
+    const request = Buffer.from('\x02{"name":"get","args":{"length":0}}')
+    const response = handle.call(handle.sets()[0]!.id, 0, request)
+    request.fill(0)
+    expect(Buffer.from(await response).toString()).toBe('{"value":1}')
+  }))

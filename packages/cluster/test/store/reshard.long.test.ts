@@ -316,8 +316,8 @@ test('a step that a forced recovery has undone is repeated and reported', () => 
       await map.propose(
         Buffer.from(JSON.stringify({ type: 'reshard-step', id, step: 0, floor: 0 })),
       )
-      sim.crash('b')
-      await start('b')
+      for (const host of 'abc') sim.crash(host)
+      await start('a', 'b', 'c')
       await expectFilled(on('a').part)
       await eventually(() => expect(stagesOf(on('a').part)).toContain('cleared'))
       expect([...new Set(alarms)]).toEqual(['reshard-loss'])

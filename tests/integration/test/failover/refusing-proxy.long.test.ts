@@ -118,4 +118,21 @@ describe.each([
     expect(await Promise.race(elected)).toBe(true)
     expect(await Promise.race(reported)).toMatch(/follower|candidate/)
   })
+
+  test('a provisional successor transfers its leadership only once it is established', async () => {
+    const { followers, refuse } = await proxiedGroup(algorithm({ electionTimeoutMs: 2_000 }))
+    const elected = followers.map(
+      ({ replica }) =>
+        new Promise<typeof replica>((resolve) => {
+          replica.on('leadership', ({ role }) => role === 'leader' && resolve(replica))
+        }),
+    )
+    refuse()
+    const successor = await Promise.race(elected)
+    const target = followers.find(({ replica }) => replica !== successor)!.replica
+    expect(successor.consensus().isProvisional).toBe(true)
+    await successor.transferLeadership(target.id, { timeoutMs: 60_000 })
+    expect(target.consensus().role).toBe('leader')
+    expect(target.consensus().isProvisional).toBeUndefined()
+  })
 })

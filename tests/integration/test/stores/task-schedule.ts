@@ -1,4 +1,4 @@
-// A seeded schedule that starts tasks during kills, a move, a rolling migration and a restore, and checks their outcomes.
+// A seeded schedule that starts tasks during kills, a move, a rolling migration, reshards and a restore, and checks their outcomes.
 import type { SetStatus } from '@quorate/cluster'
 import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
@@ -67,7 +67,7 @@ export class TaskSchedule {
   }
 
   /** The outcomes are checked before the restore too, which would otherwise erase a wrong one. */
-  async run(): Promise<void> {
+  async run(mayReshard: boolean = false): Promise<void> {
     await Promise.all(TASK_HOSTS.map((id) => this.#driver.start(id, 1)))
     await this.#begin('a', this.#pick(this.#keys), 500)
     const drained = this.#pick(Object.keys(this.#pick(await this.#sets()).hosts))
@@ -77,11 +77,23 @@ export class TaskSchedule {
       const acknowledged = [...this.#acknowledged]
       backup = [await this.#ask('backup'), acknowledged]
     }
+    // The store with `initial` cannot be resharded.
+    const reshards = mayReshard && !this.#keys.includes(0)
+    if (reshards) await this.#underLoad([() => this.#reshard(3)])
     await this.#underLoad([
       ...TASK_HOSTS.map((id) => () => this.#restart(id, 2)),
       () => this.#ask('drain', drained),
       takeBackup,
     ])
+    if (reshards) {
+      await this.#untilSettled(drained)
+      const restart = (): Promise<void> => this.#restart(this.#pick(TASK_HOSTS.slice(1)), 2)
+      await this.#underLoad([
+        () => this.#reshard(2).then(restart),
+        () => this.#untilSettled(drained),
+      ])
+      await this.#untilSettled(drained)
+    }
     const before = await this.#check()
     await this.#underLoad([
       () => this.#restart(this.#pick(TASK_HOSTS), 2),
@@ -92,11 +104,7 @@ export class TaskSchedule {
     ])
     assert.isTrue(Object.values(before).some(({ steps }) => steps.length === STEPS))
     checkKeys(before, await this.#check())
-    const isSettled = ({ hosts, store }: SetStatus): boolean =>
-      !hosts[drained] && store!.shards.every(({ version = 2 }) => version === 2)
-    await this.#until('the move and the migration', async () =>
-      (await this.#sets()).every(isSettled),
-    )
+    await this.#untilSettled(drained)
     assert.deepEqual(
       (await this.#driver.verify('a')).flatMap(({ problems }) => problems),
       [],
@@ -116,6 +124,24 @@ export class TaskSchedule {
       await faults.splice(random.below(faults.length), 1)[0]!()
     }
     await Promise.all(load)
+  }
+
+  #untilSettled(drained: string): Promise<void> {
+    const isSettled = ({ hosts, store, reshard }: SetStatus): boolean =>
+      !hosts[drained] && !reshard && store!.shards.every(({ version = 2 }) => version === 2)
+    return this.#until('the move, the reshard and the migration', async () =>
+      (await this.#sets()).every(isSettled),
+    )
+  }
+
+  /** A reshard is refused while the last records are migrated, or a restarted host is not connected. */
+  #reshard(shards: number): Promise<void> {
+    return this.#until('the refusals of the reshard', () =>
+      this.#ask('reshard', shards).then(
+        () => true,
+        () => false,
+      ),
+    )
   }
 
   async #restart(id: string, version: number): Promise<void> {

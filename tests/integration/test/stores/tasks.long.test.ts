@@ -39,7 +39,13 @@ describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
           return { cluster, answer: taskAnswers(cluster, cluster, stores) }
         },
       })
-      expect(await finish(new TaskSchedule(driver, seed).run())).toBe(true)
+      expect(
+        await finish(
+          new TaskSchedule(driver, seed).run(
+            seed !== MOVED_MIGRATOR[consensus.name] && seed % 4 !== 0,
+          ),
+        ),
+      ).toBe(true)
     },
   )
 
