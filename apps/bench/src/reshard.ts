@@ -89,6 +89,9 @@ if (values.host === undefined) {
   const { only } = values
   const kinds = KINDS.filter((kind) => kind === (only ?? kind))
   if (kinds.length === 0) throw new Error(`--only must be ${KINDS.join(' or ')}, got "${only}"`)
+  // The compiler settings of `quorate serve`. Without them, Node 20 keeps compiling for minutes.
+  if (process.versions.v8.startsWith('11.3.'))
+    process.execArgv.push('--interrupt-budget=8000', '--max-inlined-bytecode-size-cumulative=200')
   const results: Record<string, unknown> = { shards: SHARDS, rate, megabytes, rounds }
   for (const kind of kinds) {
     results[kind] = await measure(KINDS.indexOf(kind))

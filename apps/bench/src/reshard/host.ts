@@ -12,7 +12,7 @@ export const SHARDS = { from: 16, to: 64 }
 const VALUE = 'x'.repeat(100)
 const FILL_BYTES = 10_000
 /** The status asks every host, so a shorter interval would disturb the calls. */
-const LOOK_MS = 200
+const LOOK_MS = 400
 
 const rows = defineStore({
   name: 'rows',
