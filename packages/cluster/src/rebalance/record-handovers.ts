@@ -122,10 +122,10 @@ class RecordCopy implements ShardCopy {
       position: await this.#shards.ask<FeedPosition>(shard, follow),
       rest: '',
     }))
-    await this.#copyUntil(({ isScanning }) => !isScanning, 'scan')
-    // Changes are exempt from the move rate, as in a move, or the copy might never catch up.
+    // Every source is read in each round, because a feed that is not read expires.
+    while (this.#sources.some(isScanning)) await this.#copyRound(this.#sources)
     for (let round = 0, before = Infinity; ; round++) {
-      await this.#copyRound(this.#sources, 'changes')
+      await this.#copyRound(this.#sources)
       const backlog = this.#sources.reduce((sum, { page }) => sum + (page?.backlog ?? 0), 0)
       const isCheck = round % CATCH_UP_ROUNDS === 0
       if (backlog === 0 || (isCheck && backlog >= before)) return
@@ -138,8 +138,11 @@ class RecordCopy implements ShardCopy {
     return 0
   }
 
-  copyRest(): Promise<void> {
-    return this.#copyUntil(({ last }) => last !== undefined, 'rest')
+  async copyRest(): Promise<void> {
+    for (let left = this.#sources; left.length > 0;) {
+      await this.#copyRound(left, true)
+      left = left.filter(({ page }) => page?.last === undefined)
+    }
   }
 
   async open(): Promise<void> {
@@ -151,22 +154,11 @@ class RecordCopy implements ShardCopy {
     )
   }
 
-  async #copyUntil(
-    isDone: (page: Omit<RecordPage, 'data'>) => boolean,
-    phase: Phase,
-  ): Promise<void> {
-    for (;;) {
-      const left = this.#sources.filter(({ page }) => page === undefined || !isDone(page))
-      if (left.length === 0) return
-      await this.#copyRound(left, phase)
-    }
-  }
-
   /** Copies one page of each source. */
-  async #copyRound(sources: readonly Source[], phase: Phase): Promise<void> {
+  async #copyRound(sources: readonly Source[], isAfterSeal: boolean = false): Promise<void> {
     for (let at = 0; at < sources.length; at += PARALLEL_SOURCES) {
       const some = sources.slice(at, at + PARALLEL_SOURCES)
-      const lines = (await forEvery(some, (source) => this.#read(source, phase))).flat()
+      const lines = (await forEvery(some, (source) => this.#read(source, isAfterSeal))).flat()
       const texts = new Map<ShardId, string>()
       for (const line of lines) {
         const space = line.indexOf(' ')
@@ -180,11 +172,12 @@ class RecordCopy implements ShardCopy {
   }
 
   /** Resolves with the lines that end in the next page. */
-  async #read(source: Source, phase: Phase): Promise<string[]> {
+  async #read(source: Source, isAfterSeal: boolean): Promise<string[]> {
     const { shard, position } = source
-    const request = { op: 'read', isAfterSeal: phase === 'rest', ...position } as const
+    const request = { op: 'read', isAfterSeal, ...position } as const
     const { data, ...page } = await this.#shards.ask<RecordPage>(shard, request)
-    await this.#step.limitRate(data.length, phase !== 'scan')
+    // Changes are exempt from the move rate, as in a move, or the copy might never catch up.
+    await this.#step.limitRate(data.length, !isScanning(source))
     const [first = '', ...others] = decodeUtf8(data).split('\n')
     const lines = [source.rest + first, ...others]
     Object.assign(source, {
@@ -206,7 +199,9 @@ class RecordCopy implements ShardCopy {
   }
 }
 
-type Phase = 'scan' | 'changes' | 'rest'
+function isScanning({ page }: Source): boolean {
+  return page?.isScanning !== false
+}
 
 function lostFeed(host: NodeId): QuorateError {
   return new QuorateError('CONFLICT', `host ${host} has failed while its records were being copied`)

@@ -7,7 +7,7 @@ import { defined } from '@quorate/core'
 import type { Counter, Epoch, NodeId, ShardId } from '@quorate/core'
 import { placementOf } from '../map/shards.ts'
 import type { ShardStage } from '../protocol/record-handover.ts'
-import { reshardsOf, shardsIn, subjectOf } from '../protocol/reshard.ts'
+import { isRunning, reshardsOf, shardsIn, subjectOf } from '../protocol/reshard.ts'
 import type { Reshard } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { RebalancerContext } from './context.ts'
@@ -108,8 +108,11 @@ export class Resharder {
     const reshards = reshardsOf(this.#map, store).filter(({ isRetired }) => isRetired !== true)
     const last = reshards.at(-1) as Reshard
     // No shard serves the keys of a step that has begun to seal, so it waits neither for `resume` nor for earlier steps.
-    if (last.floors.length < last.steps && (await this.#hasSealed(last)))
-      await this.#step(last, last.floors.length, epoch)
+    // If it fails, a forced recovery may have left an earlier step to complete first.
+    await this.#context.groups.attempt(async () => {
+      if (isRunning(last) && (await this.#hasSealed(last)))
+        await this.#step(last, last.floors.length, epoch)
+    })
     for (const reshard of reshards) if (!(await this.#complete(reshard, epoch))) break
     this.#failures.delete(store)
   }

@@ -24,6 +24,7 @@ import type { World } from '../support/world.ts'
 
 const STORE = { store: 'journals' }
 const KEYS = Array.from({ length: 60 }, (_, at) => `idle-${at}`)
+const ring = hashRing({ members: [], shards: 2 })
 const SLOW = () => ({ moveBytesPerSecond: 20_000 })
 
 const fourShards = (cluster: Cluster) => hostJournals(cluster, 4)
@@ -238,6 +239,42 @@ test('an export of records that a reshard overtakes fails instead of missing rec
     ])
   }))
 
+test('a listing of timers pages after a reshard, and refuses a cursor from before it', () =>
+  run(async (world) => {
+    const { part } = world.on('a')
+    const list = (after?: string) => gatewayOf(part).timers.list({ limit: 35, after }, 10_000)
+    await Promise.all(KEYS.map((key) => part.key(key, PATIENT).remind(3_600_000)))
+    const { next } = await list()
+    await reshard(world, 2)
+    await expect(list(next)).rejects.toThrow('start again without a cursor')
+    expect((await list((await list()).next)).rows).toHaveLength(25)
+  }))
+
+test('a merge keeps reading a shard whose records are copied, so that its feed does not expire', () =>
+  simulated(
+    (cluster) => hostJournals(cluster, 2),
+    async (world) => {
+      const { part } = world.on('a')
+      const other = KEYS.find((key) => ring.shardOf(key) !== ring.shardOf('{one}'))!
+      await Promise.all(KEYS.map((key) => part.key(`{one}${key}`, PATIENT).append(key.padEnd(300))))
+      await part.key(other).append('early')
+      const resharding = reshard(world, 1)
+      await world.pass(4_000)
+      await part.key(other).append(' late')
+      await world.pass(2_000)
+      const target = (part as unknown as CustomStore).handle
+        .locals()
+        .find(({ program }) => program.machine.handover)!
+      expect(target.program.machine.records.get(other)?.state).toMatchObject({ text: 'early late' })
+      expect(part.shards).toBe(2)
+      await resharding
+    },
+    'raft',
+    {},
+    () => ({ moveBytesPerSecond: 2_000 }),
+    { limits: { commandBytesMax: 2_048 } },
+  ))
+
 test('hosts and clients start with the old or the new number of shards, also after the old shards have retired', () => {
   const counts: Record<string, number> = { a: 4, b: 4, c: 4, d: 6 }
   return simulated(
@@ -379,8 +416,6 @@ test('a reshard is refused while a host is down, a migration is running, or an o
     },
   )
 })
-
-const ring = hashRing({ members: [], shards: 2 })
 
 test.each([
   ['initial', { initial: {} }, 'only a store with perKey'],

@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'objects-polyfill-removed',
     file: 'packages/runtime/src/json/built-ins.ts',
-    find: 'if (!this.#isUnchanged()) this.#save()',
+    find: 'if (!this.isUnchanged()) this.#save()',
     replace: 'if (this.#enumerableCount < 0) this.#save()',
     breaks: 'The application can install polyfills.',
     killedBy: [{ file: `${TESTS}/built-ins.test.ts`, name: 'a polyfill' }],

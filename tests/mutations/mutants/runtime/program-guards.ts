@@ -273,7 +273,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'program-guards-split-pair',
-    file: `${source}/batches/proposer.ts`,
+    file: `${source}/state/entries.ts`,
     find: '(splitsPair ? 1 : 0)',
     replace: '0',
     breaks: 'Pages keep characters whole.',

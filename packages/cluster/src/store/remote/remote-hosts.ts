@@ -170,8 +170,12 @@ export class RemoteHosts implements KeyRoutes {
   }
 
   /** Whether a partitioner routes keys as a host does. After a reshard, only its hash function counts. */
-  fits({ shards, hashing }: Partitioning, { reshards, hashing: ofHost }: StoreWelcome): boolean {
-    const hash = reshards?.[0]?.hash ?? this.#layouts?.hash
+  fits(
+    { shards, hashing }: Partitioning,
+    { reshards, hashing: ofHost }: StoreWelcome,
+    isReplaced: boolean = false,
+  ): boolean {
+    const hash = reshards?.[0]?.hash ?? (isReplaced ? undefined : this.#layouts?.hash)
     return (
       hashing === ofHost || (hash !== undefined && hashing === fingerprint(tableOf(hash, shards)))
     )
@@ -281,7 +285,7 @@ export class RemoteHosts implements KeyRoutes {
           stores.map(({ name }) => name),
         ),
       )
-    if (expected === undefined || this.fits(expected, welcome)) return
+    if (expected === undefined || this.fits(expected, welcome, isReplaced)) return
     const difference =
       expected.shards === found.shards
         ? 'another partitioner than'

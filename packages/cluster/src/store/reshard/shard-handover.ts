@@ -9,7 +9,7 @@ import type { FeedPosition, HandoverRequest, RecordPage } from '../../protocol/r
 import { tableOf } from '../../routing/layouts.ts'
 
 /** A feed that is not read for this long belongs to an attempt that has failed. */
-const IDLE_MS = 600_000
+const IDLE_MS = 3_600_000
 const PAGE_LENGTH_MAX = 262_144
 
 /** Passes the response of a read on, unless the shard is sealed or not filled yet. */

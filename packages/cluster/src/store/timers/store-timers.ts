@@ -1,5 +1,5 @@
 // Lists, cancels and retries the timers of a whole store, from any host. It validates requests, and leaves permissions to its callers.
-import { encodeUtf8 } from '@quorate/core'
+import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import {
   EXPIRED,
@@ -45,7 +45,7 @@ export class StoreTimers implements TimerAdmin {
   }
 
   list(filter: TimerFilter, timeoutMs: number): Promise<TimerPage> {
-    return this.#following(timeoutMs, (serving, leftMs) => this.#list(serving, filter, leftMs))
+    return this.#paging(filter, timeoutMs, (...given) => this.#list(...given))
   }
 
   cancel(timer: TimerRef, timeoutMs: number): Promise<boolean> {
@@ -53,9 +53,30 @@ export class StoreTimers implements TimerAdmin {
   }
 
   resolve(action: FailureAction, filter: TimerFilter, timeoutMs: number): Promise<ResolvedPage> {
-    return this.#following(timeoutMs, (serving, leftMs) =>
-      this.#resolve(serving, action, filter, leftMs),
+    return this.#paging(filter, timeoutMs, (serving, own, leftMs) =>
+      this.#resolve(serving, action, own, leftMs),
     )
+  }
+
+  /** A cursor names a shard by its position, which each step of a reshard changes. It therefore ends with the version of the routes. */
+  #paging<Page extends Pick<TimerPage, 'next'>>(
+    filter: TimerFilter,
+    timeoutMs: number,
+    read: (serving: ServingShards, filter: TimerFilter, leftMs: number) => Promise<Page>,
+  ): Promise<Page> {
+    return this.#following(timeoutMs, async (serving, leftMs) => {
+      const { version } = this.#context.routes.layouts() ?? {}
+      const [after, given] = typeof filter.after === 'string' ? filter.after.split('~') : []
+      if (after !== undefined && given !== version?.toString())
+        throw new QuorateError(
+          'CONFLICT',
+          'a reshard has moved the timers since the previous page: start again without a cursor',
+        )
+      const page = await read(serving, after === undefined ? filter : { ...filter, after }, leftMs)
+      return page.next === undefined || version === undefined
+        ? page
+        : { ...page, next: `${page.next}~${version}` }
+    })
   }
 
   #following<T>(
