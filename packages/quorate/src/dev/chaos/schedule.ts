@@ -43,10 +43,7 @@ export function* schedule(
   for (let round = 0; ; round++) {
     for (const kind of shuffled(kinds, random)) {
       // A swap is brief. Only if swaps follow each other closely do other faults begin in the middle of one.
-      const afterMs =
-        kind === 'swap'
-          ? random.below(1_000)
-          : 1_000 + random.below(kind === 'reshard' ? 3_000 : 10_000)
+      const afterMs = kind === 'swap' ? random.below(1_000) : 1_000 + random.below(10_000)
       const durationMs = DURATION_MS_MIN + random.below(4_000)
       yield { kind, afterMs, durationMs, random: random.fork(`${kind} ${round}`) }
     }
