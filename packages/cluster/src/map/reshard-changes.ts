@@ -60,7 +60,10 @@ export function reshardChanged(
 
 /** Makes the next leader check every step again, because a recovered replica may have missed a seal or an opening. */
 export function withRecoveredReshards(map: ShardMap): ShardMap {
-  const reshards = map.reshards?.map(({ isRetired: _, ...reshard }) => reshard)
+  const reshards = map.reshards?.map((reshard): Reshard => {
+    const { isRetired: _, ...unretired } = reshard
+    return unretired
+  })
   return reshards === undefined ? map : { ...map, reshards }
 }
 

@@ -93,6 +93,7 @@ export async function inGroups<T>(
       end.status === 'rejected' ? [end.reason as Error] : [],
     )
     // The caller may repeat what a sealed shard has refused, but must learn of any other failure.
-    if (failures.length > 0) throw failures.find((error) => !isMovedError(error)) ?? failures[0]
+    const failure = failures.find((error) => !isMovedError(error)) ?? failures[0]
+    if (failure !== undefined) throw failure
   }
 }

@@ -22,14 +22,14 @@ const afterSteps = (count: number): Layouts =>
   ])
 
 const keyIn = (shard: ShardId): string =>
-  [...'abcdefgh'].find((key) => tableOf('murmur3', 2).shardOf(key) === shard)!
+  'a b c d e f g h'.split(' ').find((key) => tableOf('murmur3', 2).shardOf(key) === shard)!
 
 function client() {
   const clock = new ManualClock()
   const routes = {
     current: undefined as Layouts | undefined,
     learned: () => {},
-    lost: (_: Error) => {},
+    lost: (_error: Error) => {},
   }
   const lanes = new CommandLanes({
     clock,

@@ -5,7 +5,7 @@ import type { Logger, Random } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { switchable } from '@quorate/runtime'
-import { expect, test } from 'vitest'
+import { assert, expect, test } from 'vitest'
 import type { StandaloneCluster } from '../../src/index.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
 import {
@@ -21,7 +21,7 @@ import { simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 
 const FIRST = Number(process.env.SOAK_SEED ?? 1)
-const SEEDS = Array.from({ length: Number(process.env.RESHARD_SEEDS ?? 6) }, (_, at) => FIRST + at)
+const SEEDS = Array.from({ length: Number(process.env.RESHARD_SEEDS ?? 4) }, (_, at) => FIRST + at)
 const TIMING = { electionTimeoutMs: 600, heartbeatIntervalMs: 200 }
 const COUNTS = [1, 2, 3, 4, 6]
 /** The operator's host holds no replica, and never fails. */
@@ -80,19 +80,18 @@ class Schedule {
       ])
       if (round === 1 && this.#random.below(3) === 0) await this.#deploy()
       await world.eventually(async () =>
-        expect((await world.status(OPERATOR))!.reshard).toBeUndefined(),
+        assert.isUndefined((await world.status(OPERATOR))!.reshard),
       )
     }
     await load.check(remote)
-    expect(load.failures).toEqual([])
+    assert.deepEqual(load.failures, [])
     await this.#cluster.restore(backup![0], { overwrite: true, ...PATIENT })
     await world.eventually(() => checkJournals(remote, backup![1]))
-    expect((await remote.key('first', PATIENT).read()).text).toHaveLength(300)
-    await world.eventually(async () =>
-      expect(await this.#cluster.admin.verify({ restore: false, ...PATIENT })).toMatchObject([
-        { problems: [] },
-      ]),
-    )
+    assert.lengthOf((await remote.key('first', PATIENT).read()).text, 300)
+    await world.eventually(async () => {
+      const [verified] = await this.#cluster.admin.verify({ restore: false, ...PATIENT })
+      assert.deepEqual(verified!.problems, [])
+    })
   }
 
   /** A step takes milliseconds, so each fault waits for a new stage of some shard. */

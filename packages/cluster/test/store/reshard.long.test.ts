@@ -3,12 +3,14 @@ import { createRandom, silentLogger } from '@quorate/core'
 import type { Logger } from '@quorate/core'
 import { hashRing, redisSlotHash } from '@quorate/ring'
 import { expect, test } from 'vitest'
+import { backupSections } from '../../src/backup/section.ts'
 import { defineStore, hostStore, withTasks } from '../../src/index.ts'
 import type { Cluster, ClusterOptions } from '../../src/index.ts'
 import { shardNumber } from '../../src/map/shards.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
 import { connectByName } from '../../src/store/remote/connect-store.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
+import { RECORDS } from '../../src/store/section-import.ts'
 import {
   JournalLoad,
   PATIENT,
@@ -181,7 +183,7 @@ test('a pause stops between steps, where calls, listings, timers and backups wor
     expect((await world.status('a'))!.reshard).toEqual(progress)
     await expectFilled(part)
     const { rows } = await timers.list({ limit: 100 }, 10_000)
-    expect(rows.map(({ key }) => key).toSorted()).toEqual(KEYS.toSorted())
+    expect(rows.map(({ key }) => key!).toSorted()).toEqual(KEYS.toSorted())
     expect(
       await timers.cancel(
         { kind: 'timer', shard: 0, id: 'reminder', key: rows.at(-1)!.key },
@@ -201,24 +203,38 @@ test('a pause stops between steps, where calls, listings, timers and backups wor
     await expectFilled(part)
   }, SLOW))
 
-test.each([2, 12, 3])('a backup that a reshard to %i shards overtakes is complete', (shards) =>
-  run(async (world) => {
-    const { part, cluster } = world.on('a')
-    await fill(part, 40_000)
-    const chunks: Uint8Array[] = []
-    for await (const chunk of cluster.backup({ compress: false, ...PATIENT })) {
-      const bytes = chunks.reduce((sum, { length }) => sum + length, 0)
-      chunks.push(chunk.slice())
-      if (bytes > 200_000 && part.shards === 4) await reshard(world, shards)
-    }
-    expect(part.shards).toBe(shards)
-    await Promise.all(KEYS.map((key) => part.key(key).remove()))
-    async function* backup(): AsyncGenerator<Uint8Array> {
-      yield* chunks
-    }
-    await cluster.restore(backup, { overwrite: true, ...PATIENT })
-    await expectFilled(part)
-  }),
+test.each([
+  [2, 'begin'],
+  [12, 'end'],
+  [3, 'data'],
+] as const)(
+  'a backup that a reshard to %i shards overtakes after its first "%s" is complete',
+  (shards, record) =>
+    run(async (world) => {
+      const { part, cluster } = world.on('a')
+      const section = backupSections(cluster.host).find(({ name }) => name === 'store-journals')!
+      await fill(part)
+      const exporting = section.export(PATIENT)[Symbol.asyncIterator]()
+      const records: Uint8Array[] = []
+      let next = await exporting.next()
+      for (; next.done !== true; next = await exporting.next()) {
+        records.push(next.value.slice())
+        if (next.value[0] === RECORDS[record] && part.shards === 4) await reshard(world, shards)
+      }
+      expect([part.shards, next.value]).toMatchObject([
+        shards,
+        { counts: { shards: 4, records: 60 } },
+      ])
+      await Promise.all(KEYS.map((key) => part.key(key).remove()))
+      async function* backup(): AsyncGenerator<Uint8Array> {
+        yield* records
+      }
+      // With the shards of the backup, each snapshot is restored as it is.
+      if (shards !== 12) await reshard(world, 4)
+      await section.import(backup(), { overwrite: true, ...PATIENT })
+      await expectFilled(part)
+      expect((await world.status('a'))!.store!.records!.total).toBe(60)
+    }),
 )
 
 test('an export of records that a reshard overtakes fails instead of missing records', () =>

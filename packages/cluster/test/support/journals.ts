@@ -1,7 +1,7 @@
 // A store whose records list every command that they have applied, and a load that checks those lists.
 import { sleep } from '@quorate/core/internal'
 import type { Clock, Random } from '@quorate/core'
-import { expect } from 'vitest'
+import { assert, expect } from 'vitest'
 import { connectStore, defineStore, hostStore, serveStores, withTasks } from '../../src/index.ts'
 import type { Cluster, StandaloneCluster } from '../../src/index.ts'
 import { listenerOf } from './world.ts'
@@ -145,10 +145,7 @@ export class JournalLoad {
       const sent = Array.from({ length: 3 }, () => this.#add(calls, known, writer, ++number))
       const read = calls
         .count()
-        .then(
-          (count) => expect(count, `a read of ${key}`).toBeGreaterThanOrEqual(atLeast),
-          this.#note,
-        )
+        .then((count) => assert.isAtLeast(count, atLeast, `a read of ${key}`), this.#note)
       const all = Promise.all([...sent, read]).catch((error: unknown) =>
         this.#world.sim.fail(error),
       )
@@ -162,7 +159,7 @@ export class JournalLoad {
       for await (const count of client.watch
         .key(key, { ...PATIENT, signal: this.#stop.signal })
         .count()) {
-        expect(count, `the live query of ${key}`).toBeGreaterThanOrEqual(this.#shown.get(key)!)
+        assert.isAtLeast(count, this.#shown.get(key)!, `the live query of ${key}`)
         this.#shown.set(key, count)
       }
     }
@@ -179,7 +176,7 @@ export class JournalLoad {
     await this.#world.eventually(async () => {
       await checkJournals(client, this.acknowledged, this.#refused)
       for (const [key, shown] of this.#shown)
-        expect(shown).toBe(await client.key(key, PATIENT).count())
+        assert.equal(shown, await client.key(key, PATIENT).count())
     })
     this.#stop.abort()
   }

@@ -1,6 +1,5 @@
 // The entries with which a reshard fills, opens, seals and clears a shard of records.
-import { decodeUtf8 } from '@quorate/core'
-import { expect, test } from 'vitest'
+import { assert, expect, test } from 'vitest'
 import { sealedResponse } from '../../src/program/batches/batch.ts'
 import { EXPIRED, MOVED, POSTPONED } from '../../src/program/calls/messages.ts'
 import { programOf } from '../../src/program/program.ts'
@@ -41,9 +40,7 @@ class Shard {
     const snapshot = [...this.machine.snapshot()]
     this.machine = this.#newMachine()
     await this.machine.restore(snapshot)
-    expect([...this.machine.snapshot()].map((chunk) => decodeUtf8(chunk))).toEqual(
-      snapshot.map((chunk) => decodeUtf8(chunk)),
-    )
+    assert.deepEqual([...this.machine.snapshot()], snapshot)
   }
 
   #newMachine(): ProgramMachine {
