@@ -21,7 +21,7 @@ import { simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 
 const FIRST = Number(process.env.SOAK_SEED ?? 1)
-const SEEDS = Array.from({ length: Number(process.env.RESHARD_SEEDS ?? 4) }, (_, at) => FIRST + at)
+const SEEDS = Array.from({ length: Number(process.env.RESHARD_SEEDS ?? 40) }, (_, at) => FIRST + at)
 const TIMING = { electionTimeoutMs: 600, heartbeatIntervalMs: 200 }
 const COUNTS = [1, 2, 3, 4, 6]
 /** The operator's host holds no replica, and never fails. */
