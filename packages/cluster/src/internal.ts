@@ -99,6 +99,7 @@ export {
   registrationOf,
   setShards,
   shardName,
+  shardNumber,
 } from './map/shards.ts'
 export { decodeChangeResult } from './protocol/map-changes.ts'
 export type { PlacementChange, ShardMapResult } from './protocol/map-changes.ts'
@@ -142,6 +143,7 @@ export { isCutOff, watchRedundancy } from './hosts/redundancy.ts'
 export { isAvailable, reachesQuorum } from './hosts/availability.ts'
 export { hasJoined, isStrictlyReady, readinessRuleOf } from './sets/readiness.ts'
 export type { Obstacle, Readiness, ReadinessRule } from './sets/readiness.ts'
+export { confirmedReshards } from './sets/confirmed-reshards.ts'
 export { soleReplicas } from './sets/sole-replicas.ts'
 export { Suspicion } from './hosts/suspicion.ts'
 export { ClusterTime } from './time/cluster-time.ts'
@@ -174,6 +176,7 @@ export {
   recordedAlgorithms,
   recoveryState,
 } from './identity/offline.ts'
+export { withMissedReshards } from './map/missed-reshards.ts'
 export { withRecoveredSets } from './map/recovered-sets.ts'
 
 // Custom stores: what the server and the CLI need to host and call them.
