@@ -225,5 +225,11 @@ export {
   isRunning,
   reshardsOf,
   shardsIn,
+  stepCount,
   subjectOf,
 } from './protocol/reshard.ts'
+export type { ReshardCheck } from './protocol/admin.ts'
+export type { ShardStage } from './protocol/record-handover.ts'
+export { forEvery, handOver } from './rebalance/handover.ts'
+export type { ReshardStep, ShardCopy, ShardHandovers } from './rebalance/handover.ts'
+export { Layouts, reshardableHash, routingVersion, tableOf } from './routing/layouts.ts'

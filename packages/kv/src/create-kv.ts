@@ -42,7 +42,7 @@ import {
 import type { OptionNames } from '@quorate/core/internal'
 import type { Cluster, KvIdentity } from '@quorate/cluster'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
-import { earlierPlacement, layoutOf } from './embedded/layout.ts'
+import { earlierPlacement, initialShards, layoutOf } from './embedded/layout.ts'
 import { startManagedPlacement } from './embedded/managed-placement.ts'
 import { kvAdmin } from './placement/admin.ts'
 import { MANAGED, RANGES } from './placement/managed-options.ts'
@@ -409,6 +409,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     options: layout,
     consensus: options.consensus,
     earlierPlacement: () => earlierPlacement(store, layout),
+    initialShards: (count) => initialShards(store, layout, count),
     hosts: () => [...new Set([...store.hosts, ...(managed?.unlistedHosts() ?? mapHosts)])],
     rejoin: options.rejoin === true,
     mayBootstrap: options.bootstrap !== false,

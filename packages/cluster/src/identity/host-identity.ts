@@ -100,6 +100,8 @@ export interface IdentityContext extends Pick<
   readonly consensus: ConsensusFactory
   /** Computes the placement that the same program had up to release 0.3.0, if it differs. */
   readonly earlierPlacement?: (() => EarlierPlacement | undefined) | undefined
+  /** The layout of the options with the number of shards that the store had before its first reshard. */
+  readonly initialShards?: ((shards: number) => EarlierPlacement | undefined) | undefined
   /** The groups of sets, which the record protects too. */
   readonly sets: {
     owns(group: string): boolean
@@ -279,6 +281,14 @@ export class HostIdentity implements KvIdentity {
     this.#save()
   }
 
+  /** Records that a reshard of the keys has begun, so that the options of hosts may name other shards from now on. */
+  recordReshard(): void {
+    if (this.#isStopped || this.record.isResharded === true) return
+    this.#writer.latest = { ...this.record, isResharded: true }
+    this.excludeLegacyHosts()
+    this.#save()
+  }
+
   /** Records that a backup has just completed. */
   recordBackup(): Promise<void> {
     const count = (this.record.backup?.count ?? 0) + 1
@@ -418,6 +428,7 @@ export class HostIdentity implements KvIdentity {
       ? withUnknownDisks(migrated, [host.id, ...options.members])
       : (stored ?? empty)
     this.#initial = latest
+    if (latest.isResharded === true) this.#adoptShards(latest.layout)
     this.#adoptPlacement(latest.layout)
     measureBackup(store, latest.backup)
     this.#writer = new RecordWriter(
@@ -497,6 +508,21 @@ export class HostIdentity implements KvIdentity {
     return true
   }
 
+  /** Switches to the shards that a resharded store was created with, from which its map counts. Returns whether it has switched. */
+  #adoptShards(known: Layout | undefined): boolean {
+    const { options, initialShards } = this.#context
+    if (typeof known?.shards !== 'number' || known.shards === options.shards) return false
+    const initial = initialShards?.(known.shards)
+    if (initial === undefined) return false
+    if ((known.hashing ?? initial.layout.hashing) !== initial.layout.hashing) return false
+    this.#context = {
+      ...this.#context,
+      options: { ...initial.layout, consensus: this.consensus.name },
+    }
+    initial.adopt()
+    return true
+  }
+
   #lackedAlgorithm({ algorithms }: HostRecord): Refusal | undefined {
     const reason = algorithmConflict(this.consensus, algorithms)
     return reason === undefined
@@ -529,7 +555,15 @@ export class HostIdentity implements KvIdentity {
     )
     const refusal = changed && this.#adoptAlgorithms(changed.record)
     if (refusal !== undefined) return refusal
-    if (this.#adoptPlacement(known) || own.options.consensus !== this.consensus.name)
+    const isResharded = peers.some(
+      (peer) => peer.record.isResharded === true && relationOf(own, peer) !== 'unrelated',
+    )
+    const hasOtherShards = isResharded && this.#starting === undefined && this.#adoptShards(known)
+    if (
+      hasOtherShards ||
+      this.#adoptPlacement(known) ||
+      own.options.consensus !== this.consensus.name
+    )
       this.#exchange.broadcast()
     const decision = decideStart(this.#facts())
     // Only `rejoin` starts without a peer. An unmanaged store has no shard map that would correct the owners later.

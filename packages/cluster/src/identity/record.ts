@@ -56,6 +56,8 @@ export interface HostRecord {
   readonly excludesLegacy?: true | undefined
   /** Every consensus algorithm that the cluster has used, the initial one first; absent until its first change. */
   readonly algorithms?: readonly string[] | undefined
+  /** Whether the keys have been resharded. The options of hosts may then name any number of shards. */
+  readonly isResharded?: true | undefined
   readonly backup?: LastBackup | undefined
   /** In state `foreign`: the cause and the remedy. */
   readonly reason?: string | undefined
@@ -155,6 +157,7 @@ export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
     layout: own.layout ?? record.layout,
     recoveries: own.recoveries ?? record.recoveries,
     excludesLegacy: own.excludesLegacy ?? record.excludesLegacy,
+    isResharded: own.isResharded ?? record.isResharded,
   }
 }
 

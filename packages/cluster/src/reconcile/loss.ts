@@ -2,6 +2,7 @@
 import type { ShardId } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
+import { reshardsOf } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** What a host may have lost: all of its data, or some groups in a repair of the disk. */
@@ -41,10 +42,8 @@ export class Loss {
     const wasComplete = state === 'member' && heldShards !== undefined
     if (!wasComplete && !wanted.every((shard) => this.#stores(shard))) return false
     const { routes, partitioner } = this.#store
-    await this.#identity.complete(
-      routes.ranged || partitioner.shards === map.shards.length,
-      heldShards ?? 0,
-    )
+    const initial = reshardsOf(map, undefined)[0]?.from.shards ?? map.shards.length
+    await this.#identity.complete(routes.ranged || partitioner.shards === initial, heldShards ?? 0)
     return true
   }
 
@@ -55,7 +54,7 @@ export class Loss {
     )
   }
 
-  /** After a split, records the new number of shards, once this host stores every shard that the map places here. */
+  /** After a split or reshard, records the new number of shards, once this host stores every shard that the map places here. */
   async record(wanted: readonly ShardId[], map: ShardMap): Promise<void> {
     if (!this.hasGrown(map) || !wanted.every((shard) => this.#stores(shard))) return
     await this.#identity.complete(false, map.shards.length)

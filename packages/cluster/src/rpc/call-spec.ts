@@ -15,6 +15,8 @@ export interface GroupRoute {
   isSlow?: boolean | undefined
   /** The hosts that hold a replica. */
   members: readonly NodeId[]
+  /** Whether a reshard has given all keys of the shard to other shards. It has no members once it is retired. */
+  isReplaced?: boolean | undefined
 }
 
 /** Options of an administrative request. */
@@ -84,8 +86,10 @@ export interface RequestSpec<T, Request> {
   readonly renew?: Prepare | undefined
   /** Whether the last request was the oldest pending request of its session. */
   wasOldest?(): boolean
-  /** Whether the routes still assign all keys of the call to the shard. Absent if keys never move. */
+  /** Whether the routes still assign all keys of the call to the shard. Absent if the shard has one set of keys for life. */
   readonly stays?: (() => boolean) | undefined
+  /** Whether the call reads or writes keys. Other calls stay with a replaced shard until it is retired. */
+  readonly needsKeys?: boolean | undefined
 }
 
 /** Keys of a call are in another shard now. The call had no effect and can be retried. */

@@ -212,7 +212,7 @@ export class RoutedCall<T, Request> implements Expiring {
   #try(): void {
     if (this.#attempts.hasEnded) return
     // The routes may show meanwhile that the keys are elsewhere.
-    if (!this.#mayHaveRun && this.#spec.stays?.() === false) return this.#end(new KeysMovedError())
+    if (!this.#mayHaveRun && !this.#stays()) return this.#end(new KeysMovedError())
     const { clock, exchange, silence, deadlines } = this.#context
     const now = clock.now()
     const remaining = this.#until - now
@@ -245,6 +245,12 @@ export class RoutedCall<T, Request> implements Expiring {
       this.#onReply(target, reply)
     }
     exchange.send(target, this.#spec.request(timeoutMs), respond, this.#attempts)
+  }
+
+  #stays(): boolean {
+    const { route, needsKeys } = this.#spec
+    if (route.isReplaced === true) return needsKeys !== true && route.members.length > 0
+    return this.#spec.stays?.() ?? true
   }
 
   #noteReplay({ message }: ReplyError): void {
@@ -401,7 +407,7 @@ export class RoutedCall<T, Request> implements Expiring {
     const { epoch } = route
     this.#context.relearn(target, () => {
       if (this.#attempts.hasEnded) return
-      const stays = this.#spec.stays?.() ?? true
+      const stays = this.#stays()
       // An earlier attempt may have run there, and only that shard can tell.
       if (!stays && (refused || !this.#mayHaveRun)) return this.#end(new KeysMovedError())
       if (refused || route.epoch <= epoch) this.#retryLater(error)

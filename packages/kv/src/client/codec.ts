@@ -13,6 +13,7 @@ export function kvCodec(store: string): Codec<KvRequest, Welcome> {
     hello() {
       const frame = new FrameWriter()
       frame.hello(store)
+      frame.followsReshards()
       return frame.take()
     },
     readWelcome,

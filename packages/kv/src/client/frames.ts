@@ -1,7 +1,8 @@
 // The handshake and the request records of key clients.
-import { FrameBuilder } from '@quorate/cluster/internal'
+import { FrameBuilder, PING_TIMEOUT_MS } from '@quorate/cluster/internal'
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { ClusterId, NodeId } from '@quorate/core'
+import { encodeAdmin } from '../protocol/admin.ts'
 import { readRequest, writeRequest } from '../protocol/wire.ts'
 import type { KvRequest } from '../protocol/wire.ts'
 import { decodeMap, encodeMap } from '../routing/routes.ts'
@@ -12,6 +13,12 @@ export { CLUSTER_RECORD, eachRecord, readReplyRecord } from '@quorate/cluster/in
 const MAGIC = 0x43564b51 // "QKVC"
 /** The version of the protocol between client and host. */
 const PROTOCOL_VERSION = 1
+
+/**
+ * The id of a request that follows the hello in its frame, and says that the client can follow a reshard. Hosts up to
+ * 0.5.0 would refuse any change of the hello itself. They respond to this request, and the client ignores the response.
+ */
+export const FOLLOWS_RESHARDS: number = Number.MAX_SAFE_INTEGER - 2
 
 /** The first response of a host to a client. */
 export interface Welcome {
@@ -44,6 +51,12 @@ export class FrameWriter extends FrameBuilder {
       writer.uint8(PROTOCOL_VERSION)
       writer.text(store)
     })
+  }
+
+  /** See {@link FOLLOWS_RESHARDS}. */
+  followsReshards(): void {
+    const payload = encodeAdmin({ op: 'where' })
+    this.request(FOLLOWS_RESHARDS, '', { kind: 'admin', timeoutMs: PING_TIMEOUT_MS, payload })
   }
 
   /** The host's first record. */

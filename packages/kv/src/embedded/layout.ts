@@ -1,8 +1,10 @@
 // Describes the options of a store as the layout that its host record stores and compares.
-import { fingerprint, isRanged } from '@quorate/cluster/internal'
+import { fingerprint, isRanged, reshardableHash } from '@quorate/cluster/internal'
 import type { Layout } from '@quorate/cluster/internal'
 import { compareIds, crc32c, encodeUtf8 } from '@quorate/core'
 import type { NodeId, Partitioner } from '@quorate/core'
+import { hashRing, redisSlotHash } from '@quorate/ring'
+import type { ShardTable } from '@quorate/ring'
 import { earlierTable } from '../compat/earlier-table.ts'
 import type { Store } from '../replica/store.ts'
 import { hostsOf, shardsOf } from '../replica/initial-placement.ts'
@@ -39,4 +41,19 @@ export function earlierPlacement(
   const layout = layoutOf(given.consensus, table, given.mapHosts)
   if (layout.placement === given.placement) return undefined
   return { layout, adopt: () => store.useOwnersOf(table) }
+}
+
+/** The layout of the store's program with another number of shards, and a function that switches to it; `undefined` if it cannot be resharded. */
+export function initialShards(
+  store: Store,
+  given: Layout,
+  shards: number,
+): { readonly layout: Layout; adopt(): void } | undefined {
+  const name = reshardableHash(store.partitioner)
+  if (name === undefined) return undefined
+  const { members, replicas, zones, version } = store.partitioner as ShardTable
+  const hash = name === 'redis-slot' ? redisSlotHash : undefined
+  const table = hashRing({ members, replicas, zones, version, shards, hash })
+  const layout = layoutOf(given.consensus, table, given.mapHosts)
+  return { layout, adopt: () => store.useShardsOf(table) }
 }

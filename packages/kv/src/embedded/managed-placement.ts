@@ -20,7 +20,8 @@ export async function startManagedPlacement(
   parts: Omit<PlacementParts, Own>,
 ): Promise<ManagedPlacement> {
   const { partitioner } = store
-  const usersMark = new HostMark(store, parts.identity.consensus, 'users')
+  const { identity } = parts
+  const usersMark = new HostMark(store, identity.consensus, 'users')
   await keepUsersOnDisk(store, usersMark.exists)
   return managedPlacement({
     ...parts,
@@ -30,7 +31,7 @@ export async function startManagedPlacement(
     initial: initialShardMap(partitioner, initialMapHosts(options, hostsOf(partitioner))),
     mapMachine: shardMapMachine,
     reconcilerHooks: (tools) =>
-      reconcilerHooks({ store, usersMark, reopenReplica: shards.reopenReplica }, tools),
+      reconcilerHooks({ store, usersMark, identity, reopenReplica: shards.reopenReplica }, tools),
     rebalancerHooks: (tools) => rebalancerHooks(store, options, tools),
   })
 }

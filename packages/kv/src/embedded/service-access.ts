@@ -122,7 +122,7 @@ function chargingRouter(router: ClusterRouter, share: PoolShare, queue: FairQueu
 
 function withSmallPages<Query extends KvQuery>({ ranged, routes }: Router, query: Query): Query {
   if (ranged || !('bytesMax' in query) || query.countOnly === true) return query
-  const shards = routes.all.length
+  const shards = routes.serving.length
   return {
     ...query,
     limit: Math.min(query.limit, Math.ceil(SCAN_ENTRIES / shards)),

@@ -40,8 +40,7 @@ export class ShardReplicas {
   readonly #store: Store
   readonly #options: ShardReplicasOptions
   readonly #identity: HostIdentity
-  readonly #initialShards: readonly PlacedShard[]
-  readonly #logWindowBytes: number | undefined
+  #initial: readonly PlacedShard[] | undefined
   #disk: DiskShards | undefined
   #recovery: FullDiskRecovery | undefined
 
@@ -49,13 +48,22 @@ export class ShardReplicas {
     this.#identity = identity
     this.#store = store
     this.#options = options
-    this.#initialShards = shardsOf(store.partitioner)
+  }
+
+  /** Not read earlier, because the host may still adopt the partitioner that the store was created with. */
+  get #initialShards(): readonly PlacedShard[] {
+    return (this.#initial ??= shardsOf(this.#store.partitioner))
+  }
+
+  #logWindowBytes(): number | undefined {
+    const { host, routes } = this.#store
     // A limit that the caller has chosen applies to each shard, as it does to other groups.
-    const isDefault = store.host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax
-    const shards = store.routes.ranged
-      ? Math.max(RANGES_EXPECTED, this.#initialShards.length)
-      : this.#initialShards.length
-    this.#logWindowBytes = isDefault ? logWindowBytes(memoryLimits(), shards) : undefined
+    if (host.limits.logWindowBytesMax !== defaultLimits.logWindowBytesMax) return undefined
+    const shards = routes.layouts?.reshards.at(-1)?.to.shards ?? this.#initialShards.length
+    return logWindowBytes(
+      memoryLimits(),
+      routes.ranged ? Math.max(RANGES_EXPECTED, shards) : shards,
+    )
   }
 
   /**
@@ -112,7 +120,7 @@ export class ShardReplicas {
       const group = {
         group: store.group(machine.shard),
         consensus: this.#identity.consensus,
-        snapshots: { initial: store.routes.ranged },
+        snapshots: { initial: this.#machineOptions(machine.shard, false).range !== undefined },
       }
       const onDisk = await createStoreReplica(store.host, { ...group, stateMachine })
       try {
@@ -129,7 +137,7 @@ export class ShardReplicas {
   /**
    * Starts a replica. With `members` it bootstraps the group; otherwise it joins an existing group.
    *
-   * @param isSplitOff - whether a split created the shard
+   * @param isSplitOff - whether a split or a reshard created the shard
    */
   readonly startReplica = (
     shard: ShardId,
@@ -177,7 +185,7 @@ export class ShardReplicas {
       group: store.group(shard),
       consensus,
       stateMachine: onDisk?.durable() ?? machine,
-      logWindowBytesMax: this.#logWindowBytes,
+      logWindowBytesMax: this.#logWindowBytes(),
       members: members && { voters: members },
       // A host that may have lost data normally must not bootstrap a group, since it may have voted
       // there before. After a split, and on a rejoining host, the caller passes `members` only if
@@ -193,7 +201,7 @@ export class ShardReplicas {
     onDisk?.claim()
     store.add(shard, replica, machine)
     // Data of 0.1.0 does not record its key hash, so the stored keys are checked against the hash.
-    if (store.routes.ranged || this.#identity.record.layout?.hashing !== undefined) return
+    if (options.range !== undefined || this.#identity.record.layout?.hashing !== undefined) return
     await checkKeyHash(machine, replica.consensus().lastIndex, store.partitioner, (reason) =>
       this.#identity.refuseOptions(reason),
     )
@@ -223,7 +231,9 @@ export class ShardReplicas {
     // A shard from a split starts without a range and receives it from its source, even if the
     // options name a range for its number.
     const initialRange = isSplitOff ? undefined : this.#initialShards[shard]?.range
-    const range = store.routes.ranged ? (initialRange ?? 'none') : undefined
+    // A shard from a reshard starts without keys too.
+    const isAdded = shard >= this.#initialShards.length
+    const range = store.routes.ranged || isAdded ? (initialRange ?? 'none') : undefined
     const now = (): number => store.replica(shard)?.nowMs ?? 0
     const { history } = this.#options
     const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX

@@ -5,7 +5,7 @@ import { prefixEnd } from '../key.ts'
 import { rangeOf } from '../operations/bounds.ts'
 import { plainValues } from '../operations/entry.ts'
 import { countRange } from '../operations/read-range.ts'
-import { shardOf } from '../routing/moved-keys.ts'
+import { retryIfKeysMoved, shardOf } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { readHeld, scanHeld } from './holders.ts'
 import type { Held, HeldRange } from './holders.ts'
@@ -70,7 +70,8 @@ export class Queue {
   /** The host counts the waiters, without sending them. */
   countBefore({ key }: Rank): Promise<number> {
     const range = rangeOf(plainValues, { start: this.#waiting, end: key })
-    const shard = this.#router.ranged ? undefined : this.#shard
+    // The tag of the lock leads to its shard, also after a reshard.
+    const shard = this.#router.ranged || this.#router.hashTags === true ? undefined : this.#shard
     return countRange(this.#router, range, { signal: this.#signal, shard })
   }
 
@@ -81,7 +82,10 @@ export class Queue {
   async #read(range: HeldRange): Promise<readonly Held[]> {
     const options = { signal: this.#signal }
     if (this.#router.ranged) return scanHeld(this.#router, range, options)
-    return (await readHeld(this.#router, this.#shard, range, options)).held
+    const read = retryIfKeysMoved(this.#router, options, 'the read of a lock', (left) =>
+      readHeld(this.#router, this.#shard, range, left),
+    )
+    return (await read).held
   }
 }
 

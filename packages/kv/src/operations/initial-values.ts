@@ -3,11 +3,13 @@
 import type { ShardId } from '@quorate/core'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
+import { retryIfKeysMoved, shardOf } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { rangeOf, successor } from './bounds.ts'
 import { plainValues, relativeKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
 import { readRange } from './read-range.ts'
+import { floorOf, stepOf } from './watch-lineage.ts'
 import { tokenOf } from './watch-token.ts'
 import type { Positions } from './watch-token.ts'
 import { eventOf } from './watching.ts'
@@ -42,13 +44,19 @@ export async function* withInitialValues<Out>(
     end: exact === true ? successor(prefix) : undefined,
   })
   const skipped = new Set<RawKey>()
-  for await (const { key, value, version } of await readRange(router, range, {
-    signal,
-    shard: only,
-  })) {
+  // A reshard may replace the shard of a watched key at any time.
+  const entries =
+    only === undefined
+      ? await readRange(router, range, { signal })
+      : await retryIfKeysMoved(router, { signal }, 'scan', async (left) => {
+          const query = { type: 'range', ...range } as const
+          return (await router.query(shardOf(router, prefix), query, left, 'scan')).entries
+        })
+  for await (const { key, value, version } of entries) {
     if (signal.aborted) return
     const shard = context.shardOf(key)
-    if (version > (positions.get(shard) ?? 0)) skipped.add(rawKey(relativeKey(format, key)))
+    const start = positions.get(shard) ?? floorOf(stepOf(router.routes.layouts, 'to', shard)) ?? 0
+    if (version > start) skipped.add(rawKey(relativeKey(format, key)))
     else yield eventOf(shard, { key, value, revision: version }, undefined, format)
   }
   let isLoaded = skipped.size === 0

@@ -1,16 +1,20 @@
 // Lists or counts a range of stored keys over all shards, whether they are hash slots or sorted ranges.
+import { KeysMovedError } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { ScanOptions } from '../kv.ts'
 import { kvLimits } from '../limits.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
+import type { HostPages } from '../routing/host-pages.ts'
+import { unlessMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { shardsOfRange } from '../routing/tagged-range.ts'
 import { checkCount } from './bounds.ts'
 import { rangedScan } from './ranged-scan.ts'
-import { mergedScan } from './scan.ts'
+import { FETCHES_MAX, mergedScan } from './scan.ts'
 import type { Page } from './scan.ts'
 
+type CountedPage = Page & { readonly omitted?: number | undefined }
 type PageReader = (shard: ShardId, part: RangeQuery, within?: CallOptions) => Promise<Page>
 
 /** The entries of a range, in order. The bounds in `options` are ignored. */
@@ -27,11 +31,13 @@ export async function readRange(
   if (shards === 1 || limit === 0) return readPages(router, range, options, page)
   // A longer scan is merged only by hosts that have at most one page of it.
   const isWhole = limit > Math.min(range.limit * shards, kvLimits.pageEntriesMax)
-  const merged = await router.hostPages?.(
-    { type, ...range, limit: isWhole ? range.limit : limit },
-    isWhole,
-    options,
-  )
+  let merged: HostPages | undefined
+  try {
+    const query = { type, ...range, limit: isWhole ? range.limit : limit } as const
+    merged = await router.hostPages?.(query, isWhole, options)
+  } catch (error) {
+    if (!(error instanceof KeysMovedError)) throw error
+  }
   if (merged === undefined) return readPages(router, range, options, page)
   const { pages, unread, leftMs } = merged
   if (pages.length === 1 && unread.length === 0) return pages[0] as readonly FoundEntry[]
@@ -39,6 +45,7 @@ export async function readRange(
   return mergedScan({
     shards: unread,
     loaded: pages,
+    shardsOf: (rest) => shardsOfRange(router, rest),
     range,
     limit,
     page: (shard, part) => page(shard, part, part === range ? first : options),
@@ -51,19 +58,15 @@ export async function countRange(
   range: RangeQuery,
   options: ScanOptions<unknown>,
 ): Promise<number> {
-  let count = 0
   let hostsCount = true
-  const page: PageReader = async (shard, part, within = options) => {
+  const page = async (
+    shard: ShardId,
+    part: RangeQuery,
+    within: CallOptions,
+  ): Promise<CountedPage> => {
     const countOnly = hostsCount
     try {
-      const answer = await router.query(
-        shard,
-        { type: 'range', ...part, countOnly },
-        within,
-        'count',
-      )
-      count += answer.omitted ?? 0
-      return answer
+      return await router.query(shard, { type: 'range', ...part, countOnly }, within, 'count')
     } catch (error) {
       // A host before 0.2.0 cannot decode the request, in its shard or in its permission check. It lists the keys instead.
       const isOlder = isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'MALFORMED')
@@ -73,8 +76,40 @@ export async function countRange(
     }
   }
   const keys = { ...range, keysOnly: true, limit: kvLimits.pageEntriesMax }
-  for await (const _ of readPages(router, keys, options, page)) count++
-  return count
+  const countIn = async (shard?: ShardId): Promise<number> => {
+    let count = 0
+    const counting: PageReader = async (from, part, within = options) => {
+      const answer = await page(from, part, within)
+      count += answer.omitted ?? 0
+      return answer
+    }
+    const entries =
+      shard === undefined
+        ? readPages(router, keys, options, counting)
+        : mergedScan({ shards: [shard], range: keys, limit: Infinity, page: counting })
+    for await (const _ of entries) count++
+    return count
+  }
+  return router.ranged
+    ? countIn()
+    : sumOver(() => shardsToScan(router, range, options.shard), countIn)
+}
+
+/** Adds the counts of hash shards. If a reshard replaces some of them meanwhile, only their successors are counted again. */
+async function sumOver(
+  shardsNow: () => readonly ShardId[],
+  countIn: (shard: ShardId) => Promise<number>,
+): Promise<number> {
+  const counts = new Map<ShardId, number>()
+  const count = async (shard: ShardId): Promise<void> =>
+    void counts.set(shard, await countIn(shard))
+  for (;;) {
+    const shards = shardsNow()
+    const missing = shards.filter((shard) => !counts.has(shard)).slice(0, FETCHES_MAX)
+    if (missing.length === 0)
+      return shards.reduce((sum, shard) => sum + (counts.get(shard) ?? 0), 0)
+    await Promise.all(missing.map((shard) => unlessMoved(count(shard), [])))
+  }
 }
 
 function readPages(
@@ -84,10 +119,12 @@ function readPages(
   page: PageReader,
 ): AsyncIterable<FoundEntry> {
   const limit = options.limit ?? Number.POSITIVE_INFINITY
-  const shards = shardsToScan(router, range, options.shard)
+  const shardsOf = (rest: RangeQuery): readonly ShardId[] =>
+    shardsToScan(router, rest, options.shard)
+  const shards = shardsOf(range)
   return router.ranged
     ? rangedScan({ router, range, limit, options, page })
-    : mergedScan({ shards, range, limit, page })
+    : mergedScan({ shards, shardsOf, range, limit, page })
 }
 
 function shardsToScan(
@@ -101,5 +138,7 @@ function shardsToScan(
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   checkCount(only, 'shard', 0)
-  return [router.routes.route(only).shard]
+  if (router.routes.serves(router.routes.route(only).shard)) return [only]
+  const message = `shard ${only} serves no keys because of a reshard; status() lists the shards that do`
+  throw new QuorateError('INVALID_ARGUMENT', message, { details: { shard: only } })
 }

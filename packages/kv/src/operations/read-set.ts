@@ -100,9 +100,10 @@ export class ReadSet {
       return answer
     }
     const scan = { range, limit: Number.POSITIVE_INFINITY, page }
+    const shardsOf = (rest: RangeQuery): readonly ShardId[] => shardsOfRange(router, rest)
     const entries = router.ranged
       ? rangedScan({ ...scan, router, options: this.#attempt.left() })
-      : mergedScan({ ...scan, shards: shardsOfRange(router, range) })
+      : mergedScan({ ...scan, shards: shardsOf(range), shardsOf })
     const recorded = { range: rangeOfBytes(range), pages, entries, seen: undefined }
     this.scans.push(recorded)
     return recorded

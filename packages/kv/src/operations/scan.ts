@@ -1,5 +1,6 @@
 // Scans over all shards: one stream of pages for each shard, merged in the order of bytes. A page
 // is fetched before the one before it is used up.
+import { KeysMovedError } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
@@ -24,30 +25,40 @@ export interface MergeContext {
   readonly range: RangeQuery
   /** At most this many entries in total. */
   readonly limit: number
+  /** The shards that have a range now. With it, the scan continues after its last key once a reshard has replaced a shard. */
+  shardsOf?(range: RangeQuery): readonly ShardId[]
   /** Reads one page. */
   page(shard: ShardId, range: RangeQuery): Promise<Page>
 }
 
 /** Most shards whose first pages are requested at a time. */
-const FETCHES_MAX = 32
+export const FETCHES_MAX = 32
 
 /** The entries of all shards in order. */
 export async function* mergedScan(context: MergeContext): AsyncGenerator<FoundEntry> {
-  if (context.limit < 1) return
-  const cursors = context.shards.map(
-    (shard) => new Cursor(context.range, (range) => context.page(shard, range)),
-  )
-  for (const entries of context.loaded ?? [])
-    cursors.push(new Cursor(context.range, () => Promise.resolve({ entries, more: false })))
-  for (let at = 0; at < cursors.length; at += FETCHES_MAX) {
-    await Promise.all(cursors.slice(at, at + FETCHES_MAX).map((cursor) => cursor.fill()))
-  }
-  const heap = new KeyHeap(cursors, context.range.reverse)
-  let left = context.limit
-  for (let { top } = heap; top !== undefined; top = heap.reorder()) {
-    yield top.current as FoundEntry
-    if (--left === 0) return
-    if (!top.next()) await top.fill()
+  let { shards, loaded, range, limit: left } = context
+  while (left >= 1) {
+    const cursors = shards.map((shard) => new Cursor(range, (part) => context.page(shard, part)))
+    for (const entries of loaded ?? [])
+      cursors.push(new Cursor(range, () => Promise.resolve({ entries, more: false })))
+    let last: FoundEntry | undefined
+    try {
+      for (let at = 0; at < cursors.length; at += FETCHES_MAX) {
+        await Promise.all(cursors.slice(at, at + FETCHES_MAX).map((cursor) => cursor.fill()))
+      }
+      const heap = new KeyHeap(cursors, range.reverse)
+      for (let { top } = heap; top !== undefined; top = heap.reorder()) {
+        yield (last = top.current as FoundEntry)
+        if (--left === 0) return
+        if (!top.next()) await top.fill()
+      }
+      return
+    } catch (error) {
+      if (!(error instanceof KeysMovedError) || context.shardsOf === undefined) throw error
+      if (last !== undefined) range = rangeAfter(range, last.key)
+      shards = context.shardsOf(range)
+      loaded = undefined
+    }
   }
 }
 

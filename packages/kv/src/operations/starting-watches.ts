@@ -5,6 +5,7 @@ import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { checkSignal } from '@quorate/core/internal'
 import type { Router } from '../routing/router.ts'
+import type { Positions } from './watch-token.ts'
 import type { Watched } from './watching.ts'
 
 /** The starting watches of one router, and the writes that wait for them, oldest first. */
@@ -20,8 +21,8 @@ export class StartingWatch {
   readonly #router: Router
   readonly #watched: Watched
   readonly #starts: Starts
-  /** By shard. */
-  readonly #hasStarted: boolean[] = []
+  /** The start revisions, by shard. */
+  readonly #revisions: number[] = []
 
   constructor(router: Router, watched: Watched) {
     this.#router = router
@@ -37,13 +38,20 @@ export class StartingWatch {
     if (!this.#starts.watches.has(this)) return false
     if (exact === true && key.length !== prefix.length) return false
     if (prefix.some((byte, at) => key[at] !== byte)) return false
-    return this.#hasStarted[this.#router.shardOf(key) ?? -1] !== true
+    return this.#revisions[this.#router.shardOf(key) ?? -1] === undefined
   }
 
   /** Releases the writes to a shard whose start revision is final. */
-  startedIn(shard: ShardId): void {
-    this.#hasStarted[shard] = true
+  startedIn(shard: ShardId, revision: number): void {
+    this.#revisions[shard] = revision
     if (this.#starts.writes.size > 0) for (const retry of this.#starts.writes) retry()
+  }
+
+  /** The start revisions that are final. */
+  positions(): Positions {
+    const positions: Positions = new Map()
+    this.#revisions.forEach((revision, shard) => positions.set(shard, revision))
+    return positions
   }
 
   /** Releases all writes: the watch has started or failed. */

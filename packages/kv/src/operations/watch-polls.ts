@@ -1,4 +1,5 @@
 // The polls of one watch. They fetch what is too large to push, and wait for changes on engines and on hosts before 0.3.0.
+import { KeysMovedError } from '@quorate/cluster/internal'
 import { QuorateError, equalBytes, isQuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { backoffMs, sleep } from '@quorate/core/internal'
@@ -69,6 +70,8 @@ export class WatchPolls {
           handover !== undefined || equalBytes(key, prefix)
         return { ...page, changes: page.changes.filter(matches) }
       } catch (error) {
+        // The shard has been retired meanwhile.
+        if (error instanceof KeysMovedError) continue
         if (isQuorateError(error, 'TIMEOUT')) return undefined
         const isBusy = isQuorateError(error, 'LIMIT_EXCEEDED') && error.retryable
         if (!isBusy || !this.#isRunning || ++pauses > BUSY_PAUSES_MAX) throw error
@@ -86,7 +89,8 @@ export class WatchPolls {
       await this.#router.relearn()
       await sleep(clock, backoffMs(retries, 1, 100))
     }
-    if (!this.#router.ranged || routes.route(shard).members.length > 0) return
+    const { members, isReplaced = this.#router.ranged } = routes.route(shard)
+    if (!isReplaced || members.length > 0) return
     throw new QuorateError('COMPACTED', `shard ${shard} no longer exists, and its history is gone`)
   }
 

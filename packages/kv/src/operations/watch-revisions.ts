@@ -23,7 +23,7 @@ export function startRevisions(
   shards: readonly ShardId[],
   prefix: Uint8Array,
   options: CallOptions,
-  onRevision?: (shard: ShardId) => void,
+  onRevision?: (shard: ShardId, revision: number) => void,
 ): Promise<Map<ShardId, number>> {
   const { signal } = options
   // One request of its own checks the watch's permission. Its shard rotates, to spread the load.
@@ -39,7 +39,7 @@ export function startRevisions(
       options,
       arrived(shard, revision) {
         revisions.set(shard, revision)
-        onRevision?.(shard)
+        onRevision?.(shard, revision)
         if (--left > 0) return
         if (signal !== undefined) offAbort(signal, abort)
         resolve(revisions)

@@ -1,19 +1,23 @@
 // The position of a watch in each shard, as text that the caller can store. Hash slots are
-// identified by their order; ranges by their number, since they can be added and removed.
+// identified by their order. Ranges, and hash slots after a reshard, are identified by their number,
+// since they can be added and removed.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { Router } from '../routing/router.ts'
 
 const SLOTS = 1
 const RANGES = 2
+const RESHARDED = 3
 
 /** The last revision that was shown, by shard. */
 export type Positions = Map<ShardId, number>
 
 /** Positions as text. */
 export function tokenOf(router: Router, positions: Positions): string {
-  if (router.ranged) return encodeRangesToken(positions)
-  return encodeToken(Array.from(router.routes.all, ({ shard }) => positions.get(shard) ?? 0))
+  const { layouts, serving } = router.routes
+  if (router.ranged) return encodeNumbered([RANGES], positions)
+  if (layouts !== undefined) return encodeNumbered([RESHARDED, layouts.version], positions)
+  return encodeToken(Array.from(serving, ({ shard }) => positions.get(shard) ?? 0))
 }
 
 /**
@@ -22,8 +26,34 @@ export function tokenOf(router: Router, positions: Positions): string {
  * @throws QuorateError `INVALID_ARGUMENT` where it is none of such a store
  */
 export function positionsOf(router: Router, token: string): Positions {
-  if (router.ranged) return decodeRangesToken(token)
-  return new Map(decodeToken(token, router.routes.all.length).entries())
+  if (router.ranged) return read(token, 'a store of sorted ranges', RANGES, readNumbered)
+  const { layouts, serving } = router.routes
+  if (isResharded(token)) {
+    const { version, positions } = readResharded(token)
+    const isKnown = [...positions.keys()].every((shard) => layouts?.layoutOf(shard) !== undefined)
+    if (isKnown && version <= (layouts?.version ?? 0)) return positions
+    const message = 'the watch token names a reshard that this store has not had'
+    throw new QuorateError('INVALID_ARGUMENT', message)
+  }
+  return new Map(decodeToken(token, layouts?.reshards[0]?.from.shards ?? serving.length).entries())
+}
+
+/** Whether a token comes from a client that knew of more reshard steps than this one does. */
+export function isAhead({ ranged, routes }: Router, token: string): boolean {
+  if (ranged || !isResharded(token)) return false
+  return readResharded(token).version > (routes.layouts?.version ?? 0)
+}
+
+function isResharded(token: string): boolean {
+  return typeof token === 'string' && token.startsWith(`0${RESHARDED}`)
+}
+
+function readResharded(token: string): { readonly version: number; readonly positions: Positions } {
+  return read(token, 'a store of hash shards', RESHARDED, (reader) => {
+    const [version, positions] = [reader.varint(), readNumbered(reader)]
+    if (positions.size > 0) return { version, positions }
+    throw new QuorateError('MALFORMED', 'no position')
+  })
 }
 
 /** A position in every slot, as text. */
@@ -46,9 +76,9 @@ export function decodeToken(token: string, shards: number): number[] {
   )
 }
 
-function encodeRangesToken(positions: Positions): string {
+function encodeNumbered(head: readonly number[], positions: Positions): string {
   const writer = new ByteWriter(positions.size * 5 + 4)
-  writer.uint8(RANGES)
+  for (const field of head) writer.varint(field)
   writer.varint(positions.size)
   for (const [shard, position] of positions) {
     writer.varint(shard)
@@ -57,14 +87,12 @@ function encodeRangesToken(positions: Positions): string {
   return digitsOf(writer)
 }
 
-function decodeRangesToken(token: string): Positions {
-  return read(token, 'a store of sorted ranges', RANGES, (reader) => {
-    const positions: Positions = new Map()
-    for (let left = reader.count(2); left > 0; left--) {
-      positions.set(reader.varint(), readPosition(reader))
-    }
-    return positions
-  })
+function readNumbered(reader: ByteReader): Positions {
+  const positions: Positions = new Map()
+  for (let left = reader.count(2); left > 0; left--) {
+    positions.set(reader.varint(), readPosition(reader))
+  }
+  return positions
 }
 
 /** Requests name the position after it, which has to be an integer too. */

@@ -1,7 +1,8 @@
 // An active watch: turns the pages of its shards into events as they arrive. If keys move from one shard to another,
 // the changes of the first are reported before those of the second.
-import { decodeUtf8, offAbort, onAbort } from '@quorate/core'
+import { QuorateError, decodeUtf8, offAbort, onAbort } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
+import { backoffMs, sleep } from '@quorate/core/internal'
 import type { KvDeleteEvent, KvPutEvent } from '../kv-view.ts'
 import type { ReadChange } from '../machine/change.ts'
 import type { WatchPage } from '../protocol/watch-page.ts'
@@ -10,9 +11,12 @@ import type { SubscriptionFilter } from '../watch/subscription.ts'
 import { decodeValue, entryOf, relativeKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
 import { Readable } from './readable.ts'
+import { enterStep, floorOf, passedBy, stepOf, successorOf } from './watch-lineage.ts'
 import { WatchPages } from './watch-pages.ts'
 import { tokenOf } from './watch-token.ts'
 import type { Positions } from './watch-token.ts'
+
+const RELEARN_MAX_MS = 250
 
 export type WatchEvent<Out> = KvPutEvent<Out> | KvDeleteEvent<Out>
 
@@ -25,7 +29,7 @@ interface Received {
 
 /** The keys of a watch. */
 export interface Watched extends SubscriptionFilter {
-  /** The only shard with such keys; `undefined`: all may have some. */
+  /** The only shard with such keys at the start; `undefined`: all may have some. */
   readonly only?: ShardId | undefined
 }
 
@@ -33,7 +37,7 @@ export interface Watched extends SubscriptionFilter {
 export class Watching {
   readonly #router: Router
   readonly #positions: Positions
-  readonly #only: ShardId | undefined
+  readonly #watched: Watched
   readonly #signal: AbortSignal
   readonly #onProgress: ((token: string) => void) | undefined
   readonly #pages: WatchPages
@@ -54,7 +58,7 @@ export class Watching {
   ) {
     this.#router = router
     this.#positions = positions
-    this.#only = watched.only
+    this.#watched = watched
     this.#signal = signal
     this.#onProgress = onProgress
     const noteProgress = (): void => {
@@ -83,7 +87,8 @@ export class Watching {
     if (this.#signal.aborted) return
     onAbort(this.#signal, this.#stop)
     try {
-      for (const shard of this.#only === undefined ? this.#positions.keys() : [this.#only])
+      const { only } = this.#watched
+      for (const shard of only === undefined ? this.#positions.keys() : [only])
         this.#pages.request(shard)
       while (!this.#signal.aborted) {
         if (this.#ready.length > 0) yield* this.#deliver(this.#ready.shift() as Received, format)
@@ -117,6 +122,7 @@ export class Watching {
         if (this.#signal.aborted) return
         continue
       }
+      if (!this.#router.ranged) return this.#passSeal({ shard, page, delivered: at })
       const { handover, revision } = change
       if ('from' in handover && positions.has(handover.from)) {
         const waiting = this.#held.get(handover.from) ?? []
@@ -133,6 +139,37 @@ export class Watching {
     if (hasAdvanced || page.changes.at(-1)?.handover) this.#reportProgress()
     this.#pages.release(shard)
     this.#pages.request(shard)
+  }
+
+  /** Leaves a hash shard that a reshard has sealed. The watch of one key continues at once, in the new shard of that key. */
+  #passSeal(seal: Received): void {
+    const { layouts } = this.#router.routes
+    const step = stepOf(layouts, 'from', seal.shard)
+    this.#pages.release(seal.shard)
+    if (layouts === undefined || step === undefined || floorOf(step) === undefined)
+      return void this.#awaitStep(seal)
+    const { only, prefix } = this.#watched
+    this.#positions.delete(seal.shard)
+    if (only !== undefined) {
+      enterStep(this.#positions, step)
+      this.#pages.request(successorOf(step.reshard, prefix))
+    } else if (passedBy(layouts, this.#positions)(step)) {
+      for (const shard of enterStep(this.#positions, step)) this.#pages.request(shard)
+    }
+    this.#reportProgress()
+  }
+
+  /** Delivers a seal again once the routes have its step. */
+  async #awaitStep(seal: Received): Promise<void> {
+    const { routes, clock, closed } = this.#router
+    const isKnown = (): boolean => floorOf(stepOf(routes.layouts, 'from', seal.shard)) !== undefined
+    for (let retries = 0; !isKnown() && !this.#signal.aborted && !closed.aborted; retries++) {
+      if (retries > 0) await sleep(clock, backoffMs(retries, 1, RELEARN_MAX_MS), this.#signal)
+      await this.#router.relearn()
+    }
+    if (isKnown()) this.#ready.push(seal)
+    else this.#failure ??= { error: new QuorateError('CLOSED', 'the store is closed') }
+    this.#wake()
   }
 
   /** Continues in the new shard of moved keys; `true` if the old shard has none left. */

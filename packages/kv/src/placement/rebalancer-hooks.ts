@@ -1,4 +1,4 @@
-// What a store adds to the cluster's rebalancer: splits and merges, and the fence that ends a move.
+// What a store adds to the cluster's rebalancer: splits, merges and reshards, and the fence that ends a move.
 import { REPLACE_AFTER_MS, obstacleOf, withMapHosts } from '@quorate/cluster/internal'
 import type { RebalancerHooks, RebalancerTools } from '@quorate/cluster/internal'
 import type { CallOptions, ShardId } from '@quorate/core'
@@ -14,6 +14,7 @@ import { StalledSplits } from './ranges/range-transfer.ts'
 import type { RangeTransferContext } from './ranges/range-transfer.ts'
 import { Ranges } from './ranges/ranges.ts'
 import { RangeTransfers } from './ranges/transfer-scheduler.ts'
+import { KeyHandovers } from './reshard/key-handovers.ts'
 
 /** The hooks of a store, for one rebalancer. */
 export function rebalancerHooks(
@@ -34,8 +35,10 @@ export function rebalancerHooks(
     onStatus: (placement, status) => weights?.update(placement, status),
   })
   const stalled = new StalledSplits(host.clock, options.replaceAfterMs ?? REPLACE_AFTER_MS)
-  const transfers = new RangeTransfers(transferContext(store, tools, stalled), host.logger)
+  const context = transferContext(store, tools, stalled)
+  const transfers = new RangeTransfers(context, host.logger)
   return {
+    handovers: new KeyHandovers(context, store.quota),
     reset() {
       stalled.reset()
       ranges.reset()

@@ -105,6 +105,16 @@ export class Quota {
     return usedBytes + bytes <= this.#quotaOf(host) * REPLACEMENT_RATIO
   }
 
+  /** How many more bytes the quota of a host allows, if the data of some shards does not count. */
+  freeBytesOn(host: NodeId, ignored: readonly ShardId[]): number {
+    let usedBytes = this.bytesOn(host) + this.#storeBytesOn(host)
+    for (const shard of ignored) {
+      const { bytes, members } = this.#counted.get(shard) ?? NO_USAGE
+      if (members.includes(host)) usedBytes -= bytes
+    }
+    return this.#quotaOf(host) - usedBytes
+  }
+
   /** Counts a refusal of a custom store, so that one alert covers all data. */
   countRefusal(): void {
     this.#monitor.refused()

@@ -144,7 +144,7 @@ export class StoreReports {
       replicas: this.#store.replicationFactor,
       mapVoters: this.#context.administration.placement?.map?.hosts,
       versionOf: (host) => this.#store.features.versionOf(host),
-      shards: this.#store.routes.all,
+      shards: this.#store.routes.serving,
       ranged: this.#store.routes.ranged,
       group: (shard) => this.#store.group(shard),
     })
@@ -152,14 +152,15 @@ export class StoreReports {
 
   /** This host's version of the map. */
   map(): ClusterMap {
-    const { version, ranged, all } = this.#store.routes
+    const { version, ranged, all, layouts } = this.#store.routes
     const shards = all.map(({ epoch, leader, members, range }) => ({
       epoch,
       leader,
       members,
       range,
     }))
-    return { version, ranged, shards, addresses: this.addresses.known }
+    const map = { version, ranged, shards, addresses: this.addresses.known }
+    return layouts === undefined ? map : { ...map, reshards: layouts.reshards }
   }
 
   /** The map after missing addresses have been fetched. */

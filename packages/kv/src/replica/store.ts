@@ -96,7 +96,7 @@ export class Store implements PlacedStore {
   readonly routes: RouteTable
   readonly router: ClusterRouter
   readonly events: Emitter<KvEvents>
-  readonly fingerprint: number
+  fingerprint: number
   readonly reports: StoreReports
   /** The features that its hosts have added since 0.1.0. */
   readonly features: HostFeatures
@@ -129,6 +129,8 @@ export class Store implements PlacedStore {
   certificateExpiresMs: number | undefined
   /** The peers that have sent requests here. They may know more of the store than the options do. */
   readonly callers: Set<NodeId> = new Set()
+  /** The connected clients of release 0.5.0 or earlier, each by a function that is called once a reshard has begun. */
+  readonly oldClients: Set<() => void> = new Set()
   readonly #shards = new Map<ShardId, ShardReplica>()
   /** The shards whose replica here has stopped, until it is removed or restarted. */
   readonly #failed = new Map<ShardId, Replica>()
@@ -165,7 +167,7 @@ export class Store implements PlacedStore {
     this.owners = this.#createSessionOwners()
     this.#administration = context.administration(this)
     this.#hosts = hostsOf(partitioner)
-    this.routes = initialRoutes(context)
+    this.routes = routeTable(initialMap(context))
     this.router = this.#createRouter()
     this.coordinator = this.#createCommitCoordinator()
     this.#recovery = this.#createTransactionRecovery()
@@ -348,11 +350,21 @@ export class Store implements PlacedStore {
       this.routes.route(shard).members = owners
   }
 
+  /** Replaces the partitioner by one that differs only in the number of hash shards, before any replica starts. */
+  useShardsOf(partitioner: Partitioner): void {
+    // Requests name shards by the old numbers, so peers must see the old fingerprint with them.
+    this.router.flush?.()
+    this.partitioner = partitioner
+    this.fingerprint = fingerprint(partitioner)
+    this.routes.renumber(initialMap({ partitioner, version: this.routes.version }))
+  }
+
   /** Uses a newer map, with its hosts. */
   install(map: ClusterMap, hosts: readonly NodeId[]): void {
     this.routes.install(map)
     this.#hosts = hosts
     this.reports.addresses.retain(hosts)
+    if (this.routes.layouts !== undefined) for (const refuse of this.oldClients) refuse()
   }
 
   /** Handles a request from any source, and calls `respond` once. */
@@ -449,7 +461,7 @@ export class Store implements PlacedStore {
       tryGet: (get) => this.#dispatcher.tryGet(get),
       routes,
       commandBytesMax,
-      shardOf: (key) => partitioner.shardOf(key),
+      shardOf: (key) => this.partitioner.shardOf(key),
       hashTags: usesHashTags(partitioner),
       refresh: () => {
         this.#learnLocalLeaders()
@@ -584,8 +596,11 @@ export class Store implements PlacedStore {
 }
 
 /** The routes that the partitioner gives. In a managed store, the shard map replaces them. */
-function initialRoutes({ partitioner, version }: StoreContext): RouteTable {
-  return routeTable({
+function initialMap({
+  partitioner,
+  version,
+}: Pick<StoreContext, 'partitioner' | 'version'>): ClusterMap {
+  return {
     version: version ?? partitioner.version,
     ranged: isRanged(partitioner),
     shards: shardsOf(partitioner).map(({ owners, range }) => ({
@@ -595,5 +610,5 @@ function initialRoutes({ partitioner, version }: StoreContext): RouteTable {
       range,
     })),
     addresses: new Map(),
-  })
+  }
 }

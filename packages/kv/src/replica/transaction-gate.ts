@@ -26,7 +26,7 @@ export class TransactionGate {
   readonly #machine: ReplicaMachine
   readonly #clock: Clock
   readonly #isLocked: (footprint: Footprint) => boolean
-  /** By backup. A pause also ends with the epoch of the shard. */
+  /** By backup. A pause also ends with the epoch of the shard, and with its seal. */
   readonly #pauses = new Map<
     number | 'transfer',
     { readonly untilMs: number; readonly epoch: number }
@@ -118,7 +118,8 @@ export class TransactionGate {
   #isPaused(): boolean {
     if (this.#pauses.size === 0) return false
     for (const [reason, { untilMs, epoch }] of this.#pauses) {
-      if (untilMs <= this.#clock.now() || epoch !== this.#machine.epoch) this.#pauses.delete(reason)
+      const isOver = epoch !== this.#machine.epoch || this.#machine.range === undefined
+      if (isOver || untilMs <= this.#clock.now()) this.#pauses.delete(reason)
     }
     return this.#pauses.size > 0
   }

@@ -151,11 +151,10 @@ export class TransactionRecovery {
     )
   }
 
-  /** Whether a shard was merged away, which it is only without locks and commit records. Its number is never reused. */
+  /** Whether a shard was merged away or retired, which it is only without locks and commit records. Its number is never reused. */
   async #isGone(shard: ShardId): Promise<boolean> {
-    const { ranged, all } = this.#context.router.routes
+    const { all } = this.#context.router.routes
     if ((all[shard]?.members.length ?? 0) > 0) return false
-    if (!ranged) return all[shard] === undefined
     // The routes may lack a new shard. A map that a quorum confirms lacks one only after a recovery from quorum loss.
     const request = {
       kind: 'admin',

@@ -131,7 +131,7 @@ export class CommitDelegation {
   #coordinatorOf(primary: Route, { timeoutMs = 0 }: CallOptions): Route {
     const { clock, routes } = this.#context
     if (timeoutMs < PATIENT_MS || clock.now() < this.#pausedUntilMs + DISTRUST_MS) return primary
-    const first = routes.all.find(
+    const first = routes.serving.find(
       ({ leader }) =>
         leader !== undefined &&
         primary.members.includes(leader) &&

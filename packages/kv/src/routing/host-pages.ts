@@ -68,7 +68,8 @@ export class HostPageReader {
     const { mode } = this.#context.level(0, consistency)
     const anyReplica = mode !== 'quorum' && mode !== 'lease'
     const groups = this.#byHost(anyReplica)
-    if (groups.length === routes.all.length || clock.now() < this.#unmergedUntilMs) return undefined
+    if (groups.length === routes.serving.length || clock.now() < this.#unmergedUntilMs)
+      return undefined
     const result: HostPages = { pages: [], unread: [], leftMs: Infinity }
     const scan = { query: encodeQuery(query), isWhole, consistency, anyReplica, options, result }
     while (groups.length > 0) {
@@ -83,7 +84,7 @@ export class HostPageReader {
     const { routes, exchange } = this.#context
     const groups: Route[][] = []
     const open = new Map<string, Route[]>()
-    for (const route of routes.all) {
+    for (const route of routes.serving) {
       // Without a known host, any member can serve the shards that have the same members.
       const host =
         (anyReplica ? exchange.nearest(route.members) : route.leader) ??
@@ -131,6 +132,7 @@ export class HostPageReader {
         route,
         write: false,
         anyReplica: scan.anyReplica,
+        needsKeys: true,
         what: `scan of shards ${group.map(({ shard }) => shard).join(', ')}`,
         request(timeoutMs) {
           shareFailure(group, asked)

@@ -1,4 +1,4 @@
-// Finds the shards of keys, and hands a call whose keys have moved to another range back to the retry loop.
+// Finds the shards of keys, and hands a call whose keys have moved to another shard back to the retry loop.
 import {
   KeysInTransitError,
   KeysMovedError,
@@ -65,10 +65,10 @@ export function retryIfKeysMoved<T, Options extends CallOptions>(
   what: string,
   attempt: (left: Options) => Promise<T>,
 ): Promise<T> {
-  if (!router.ranged) return attempted(attempt, options)
   const nestedSinceMs = router.clock.now()
   // Keys rarely move, so the first attempt does without the loop.
-  const first = (options.timeoutMs ?? 1) >= 1 ? options : { ...options, timeoutMs: 1 }
+  const first =
+    !router.ranged || (options.timeoutMs ?? 1) >= 1 ? options : { ...options, timeoutMs: 1 }
   return attempted(attempt, first).catch((firstError: unknown) => {
     if (!(firstError instanceof KeysMovedError)) throw firstError
     let moves = 0

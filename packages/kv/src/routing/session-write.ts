@@ -30,6 +30,7 @@ export class SessionWrite implements CallSpec<Done> {
   sent: SentTransaction
   mayHaveRun = false
   readonly stays: (() => boolean) | undefined
+  readonly needsKeys: boolean
   readonly #context: WriteContext
   readonly #session: ShardSession
   readonly #changes: number
@@ -52,6 +53,7 @@ export class SessionWrite implements CallSpec<Done> {
     this.what = what
     this.sent = new SentTransaction(body)
     this.stays = routes.ranged ? () => routesAllTo(routes, route, body) : undefined
+    this.needsKeys = hasKeys(body)
     this.#context = context
     this.#session = session
     this.#changes = routes.changes
@@ -107,6 +109,11 @@ export class SessionWrite implements CallSpec<Done> {
   wasOldest(): boolean {
     return this.#wasOldest
   }
+}
+
+/** The later phases of a commit have none, and must reach a shard that has been replaced since the prepare. */
+function hasKeys({ comparisons, success, failure, ranges }: TransactionBody): boolean {
+  return success.length + comparisons.length + failure.length + (ranges?.length ?? 0) > 0
 }
 
 function routesAllTo(

@@ -25,7 +25,7 @@ export function usesHashTags(
 export function shardsOfRange(router: Router, range: ByteRange): readonly ShardId[] {
   const prefix = router.hashTags === true ? taggedPrefix(range) : undefined
   const only = prefix && router.shardOf(prefix)
-  return only === undefined ? router.routes.all.map(({ shard }) => shard) : [only]
+  return only === undefined ? router.routes.serving.map(({ shard }) => shard) : [only]
 }
 
 /** A prefix of all keys of the range that ends with their tag. An empty `{}` is no tag. */

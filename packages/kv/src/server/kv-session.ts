@@ -10,11 +10,18 @@ import type { CommandRequest } from '../protocol/batch-reply.ts'
 import { commitCommandCount, isCommitRequest } from '../protocol/commit-request.ts'
 import { sendable } from '../protocol/watch-page.ts'
 import { isIdlePoll } from '../compat/idle-poll-call.ts'
+import { followsReshards, mapForOldClient, oldClientError } from '../compat/old-clients.ts'
 import { errorReply } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import { coordinateFor, handleFor } from './guarded.ts'
 import { SignIn } from './sign-in.ts'
-import { FrameWriter, eachRecord, readHello, readRequestRecord } from '../client/frames.ts'
+import {
+  FOLLOWS_RESHARDS,
+  FrameWriter,
+  eachRecord,
+  readHello,
+  readRequestRecord,
+} from '../client/frames.ts'
 import type { RequestRecord } from '../client/frames.ts'
 
 const FRAME_TARGET_BYTES = 262_144
@@ -45,6 +52,10 @@ export class KvSession implements Session<KvCall> {
   readonly #out = new FrameWriter()
   #signInTimer: Timer | undefined
   #knowsCluster = false
+  /** Whether the client runs release 0.5.0 or earlier. */
+  #isOld = false
+  /** The fingerprint in the welcome, by which the client has chosen its partitioner. */
+  #fingerprint = 0
   #isFlushScheduled = false
 
   constructor(server: ServerContext, client: ServedClient<KvCall>, caller: KvCaller | undefined) {
@@ -63,6 +74,7 @@ export class KvSession implements Session<KvCall> {
   }
 
   onFrame(frame: Uint8Array): void {
+    if (!this.#client.isGreeted) this.#isOld = !followsReshards(frame)
     eachRecord(frame, this.#onRecord)
   }
 
@@ -80,12 +92,23 @@ export class KvSession implements Session<KvCall> {
 
   onClose(): void {
     this.#signInTimer?.cancel()
+    this.#server.store.oldClients.delete(this.#onReshard)
     this.#server.store.streams.disconnect(this.#streamsId)
   }
 
   /** Ends the connection after its requests in flight. The client reconnects, and presents its credentials again. */
   signOut(): void {
     this.#client.drain(SIGN_IN_AGAIN)
+  }
+
+  /** Ends the polls of an old client's watches, which then get the refusal on a new connection. */
+  readonly #onReshard = (): void => {
+    this.#server.store.oldClients.delete(this.#onReshard)
+    this.#client.drain('the store is being resharded')
+  }
+
+  get #isRefused(): boolean {
+    return this.#isOld && this.#server.store.routes.layouts !== undefined
   }
 
   #expireLater(): void {
@@ -124,13 +147,16 @@ export class KvSession implements Session<KvCall> {
     // A client keeps its commands, and the requests that share a frame, within this size.
     const { frameBytesMax = Number.POSITIVE_INFINITY } = this.#client.connection
     const fitting = Math.max(0, Math.floor(frameBytesMax) - REQUEST_OVERHEAD_BYTES)
+    const map = store.reports.map()
+    if (this.#isOld && !this.#isRefused) store.oldClients.add(this.#onReshard)
+    this.#fingerprint = store.fingerprint
     this.#out.welcome({
       host: store.host.id,
       cluster: store.host.cluster,
       fingerprint: store.fingerprint,
       commandBytesMax: Math.min(store.commandBytesMax, fitting),
       inFlightMax,
-      map: store.reports.map(),
+      map: this.#isOld ? mapForOldClient(map, store.host.id) : map,
     })
     this.#announceCluster()
     this.flush()
@@ -146,6 +172,9 @@ export class KvSession implements Session<KvCall> {
   #request(record: Uint8Array): void {
     const { id, target, request } = readRequestRecord(record)
     const { store } = this.#server
+    if (id === FOLLOWS_RESHARDS) return
+    if (this.#isRefused) return this.#write(id, errorReply(0, oldClientError(store.name)))
+    if (this.#fingerprint !== store.fingerprint) return this.#client.end('other shards')
     if (!this.#knowsCluster) this.#announceCluster()
     const call = {
       id,
@@ -214,6 +243,9 @@ export class KvSession implements Session<KvCall> {
 
   #respond({ id, request }: KvCall, reply: KvReply): void {
     if (this.#client.isClosed) return
+    // An old client could not read the map.
+    if (request.kind === 'map' && this.#isRefused)
+      return this.#write(id, errorReply(0, oldClientError(this.#server.store.name)))
     const restore = this.#signIn.observe(request, reply)
     // Restoring users can sign out the client that restores them. Its connection stays open until the restore ends.
     if (restore === 'granted') {

@@ -6,7 +6,7 @@ import { membersOf } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { holds } from '../../machine/key-range.ts'
 import { decodeMap } from '../../routing/routes.ts'
-import type { MappedShard } from '../../routing/routes.ts'
+import type { ClusterMap, MappedShard } from '../../routing/routes.ts'
 import type { Store } from '../../replica/store.ts'
 import { SHARD_NUMBERS_MAX } from '../map/range-changes.ts'
 
@@ -86,8 +86,10 @@ export class FallbackRoutes {
     const dueMs = store.host.clock.now() + ASK_TIMEOUT_MS
     const reply = await store.ask(host, { kind: 'map', timeoutMs })
     if (reply.ok && store.host.clock.now() < dueMs) this.#late.delete(host)
-    if (reply.ok) this.#merge(decodeMap(reply.body).shards)
-    else if (reply.error.code === 'OUTCOME_UNKNOWN') this.#late.add(host)
+    if (reply.ok) {
+      const { shards, reshards } = decodeMap(reply.body)
+      this.#merge(shards, reshards)
+    } else if (reply.error.code === 'OUTCOME_UNKNOWN') this.#late.add(host)
   }
 
   /** Asks each shard whose range overlaps another: the epochs of two shards do not say which route is older. */
@@ -122,7 +124,7 @@ export class FallbackRoutes {
   }
 
   /** Merges routes, by shard. The version of the routes stays, so that any confirmed map replaces them. */
-  #merge(found: readonly MappedShard[]): void {
+  #merge(found: readonly MappedShard[], reshards?: ClusterMap['reshards']): void {
     const { store, isOver, placement } = this.#context
     if (isOver()) return
     const { version, all } = store.routes
@@ -133,7 +135,7 @@ export class FallbackRoutes {
     const current = shards.map((route, shard) =>
       this.#absorbed.has(stateOf(shard, route)) ? { ...route, range: undefined } : route,
     )
-    store.install({ version, shards: current, addresses: new Map() }, [...hosts])
+    store.install({ version, shards: current, reshards, addresses: new Map() }, [...hosts])
   }
 }
 

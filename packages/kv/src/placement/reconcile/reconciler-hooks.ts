@@ -1,7 +1,8 @@
 // What a store adds to the cluster's reconciler: routes, users, the quota, and requests about keys.
 import type { ShardMap, ShardPlacement } from '@quorate/cluster'
-import { incomingShards } from '@quorate/cluster/internal'
+import { incomingShards, reshardsOf } from '@quorate/cluster/internal'
 import type {
+  HostIdentity,
   HostMark,
   LocalMap,
   ReconcilerHooks,
@@ -19,6 +20,7 @@ import type { ClusterMap } from '../../routing/routes.ts'
 import { isUserRequest } from '../../users/requests.ts'
 import type { ShardMapMachine } from '../map/shard-map-machine.ts'
 import { proposeOrder } from '../ranges/ownership-checks.ts'
+import { reshardCheck } from '../reshard/reshard-check.ts'
 import { FallbackRoutes } from './fallback-routes.ts'
 import { answerForGroup } from './group-requests.ts'
 import { repeatMissedSteps } from './recovered-shards.ts'
@@ -35,13 +37,14 @@ export interface HookedStore {
   readonly store: Store
   /** The record that the store has users. */
   readonly usersMark: HostMark
+  readonly identity: Pick<HostIdentity, 'recordReshard'>
   /** Starts a stored replica of which no map is known. */
   reopenReplica(shard: ShardId): Promise<void>
 }
 
 /** The hooks of a store. */
 export function reconcilerHooks(
-  { store, usersMark, reopenReplica }: HookedStore,
+  { store, usersMark, identity, reopenReplica }: HookedStore,
   { context, follower, mapReplica, inTurn }: ReconcilerTools,
 ): ReconcilerHooks {
   const { host } = store
@@ -67,6 +70,7 @@ export function reconcilerHooks(
   return {
     installed(placement) {
       installRoutes(store, placement, context.initial, routesOf(placement))
+      if (store.routes.layouts !== undefined) identity.recordReshard()
       users.installed(placement)
     },
     confirmed: (placement, askedMs) => users.confirmed(placement, askedMs),
@@ -89,6 +93,7 @@ export function reconcilerHooks(
         proposeOrder(store, map(), { ...request, command }, leftMs)
       return users.admit(request.command, timeoutMs, propose, request.ifUnlisted)
     },
+    reshardCheck: () => reshardCheck(store),
     isStoreRequest,
     answer(request: AdminRequest, timeoutMs) {
       if (isUserRequest(request)) return users.answer(request, timeoutMs)
@@ -133,7 +138,8 @@ function installRoutes(
   shards: ClusterMap['shards'],
 ): void {
   const version = placement === initial ? store.routes.version : placement.version
-  store.install({ version, shards, addresses: new Map() }, Object.keys(placement.hosts))
+  const reshards = reshardsOf(placement, undefined)
+  store.install({ version, shards, reshards, addresses: new Map() }, Object.keys(placement.hosts))
 }
 
 function isMapStale({ routes: { ranged, all } }: Store, { shards }: ShardMap): boolean {

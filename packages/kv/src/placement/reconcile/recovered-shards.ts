@@ -9,7 +9,7 @@ import type { ShardReplica } from '../../replica/shard-replica.ts'
 import type { Store } from '../../replica/store.ts'
 import { hasMappedRange } from '../ranges/ownership-checks.ts'
 import { answerForGroup } from './group-requests.ts'
-import { FORGET_MAX } from '../ranges/range-transfer.ts'
+import { FORGET_MAX } from '../copy/key-copy.ts'
 
 const TIMEOUT_MS = 5_000
 

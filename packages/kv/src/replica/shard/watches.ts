@@ -56,6 +56,8 @@ export class ShardWatches {
     replica.readBarrier('quorum', { timeoutMs }).then(
       () => {
         if (epoch < machine.epoch) this.#replies.wrongEpoch(respond)
+        // A watch that began after the seal would never learn of it.
+        else if (machine.range === undefined) this.#replies.refuse(respond, noKeysError())
         else this.#replies.ok(respond, encodeWatchPage(machine.revision, []))
       },
       (error: unknown) => this.#replies.refuse(respond, error),
@@ -117,4 +119,8 @@ export class ShardWatches {
   #mayBeBehind(after: number): boolean {
     return after > this.#context.machine.revision || this.#leader.isAhead
   }
+}
+
+function noKeysError(): QuorateError {
+  return new QuorateError('CROSS_SHARD', 'the shard serves no keys')
 }
