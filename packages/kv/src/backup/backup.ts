@@ -41,7 +41,7 @@ export interface KvBackups {
    * @throws `UNAVAILABLE` if no host can read a part of the data.
    * @throws `NOT_SUPPORTED` if the hosts do not support backups.
    * @throws `CONFLICT` if a shard lacks keys after a forced recovery.
-   * @throws `TIMEOUT` if a request misses its deadline.
+   * @throws `TIMEOUT` if a request misses its deadline, or a step of a reshard stalls for as long.
    */
   backup(options?: BackupOptions): AsyncIterable<Uint8Array>
   /**
@@ -111,7 +111,7 @@ export async function* backUp(
     ...(cluster?.sections ?? []),
   ]
   const plan = {
-    origin: { ...origin, shards: router.routes.all.length },
+    origin: { ...origin, shards: router.routes.serving.length },
     sections,
     required: uncoveredKinds(cluster?.kinds ?? [], sections),
     keys: (writer: BackupWriter) => writeKeys(router, writer, new ServiceKeys(sections), job),

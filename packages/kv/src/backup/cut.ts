@@ -10,6 +10,7 @@ import type { Router } from '../routing/router.ts'
 import { hexOf, keyOfHex } from '../machine/key-range.ts'
 import { rangeHolds } from './captures.ts'
 import type { CaptureRequest, HeldState } from '../protocol/capture.ts'
+import { ShardNotServing, askHashShard, hasKeys } from './replaced-shards.ts'
 
 /** No key is in it. */
 const EMPTY: RangeJson = { start: '', end: '00' }
@@ -36,6 +37,7 @@ interface Wanted {
  * The states of all shards, in order; `undefined` if a write, split or merge came between them.
  *
  * @param pauseMs - how long a leader may hold writes
+ * @throws ShardNotServing if a step of a reshard came before or between them
  */
 export async function captureCut(
   router: Router,
@@ -53,6 +55,7 @@ export async function captureCut(
   let isWhole = false
   try {
     if (router.ranged) await router.relearn()
+    const hashShards = router.ranged ? undefined : knownShards(router)
     const isSharded = knownShards(router).length > 1
     // Plain writes continue while the backup waits for a leader or for an abandoned transaction.
     if (isSharded) {
@@ -63,7 +66,7 @@ export async function captureCut(
     }
     const capture = async (wanted: Wanted): Promise<void> =>
       void held.push(await pause(wanted, isSharded ? { pauseMs } : {}))
-    await forAll(knownShards(router), capture)
+    await forAll(hashShards ?? knownShards(router), capture)
     held.sort((a, b) => a.shard - b.shard)
     isWhole = !router.ranged || (await tiles(held, capture))
     if (isWhole && held.length > 1) {
@@ -82,7 +85,7 @@ export async function captureCut(
 function knownShards({ ranged, routes }: Router): readonly Wanted[] {
   return ranged
     ? routes.sorted.map(({ range }) => ({ start: hexOf(range?.start ?? '') }))
-    : routes.all.map(({ shard }) => ({ shard, start: '' }))
+    : routes.serving.map(({ shard }) => ({ shard, start: '' }))
 }
 
 /** Ends the pause of a shard, even for an aborted backup. After a failure, the pause expires. */
@@ -121,7 +124,10 @@ export async function recapture(
     { shard: router.ranged ? undefined : lost.shard, start },
     { cut },
     options,
-  )
+  ).catch((error: unknown) => {
+    if (!(error instanceof ShardNotServing)) throw error
+  })
+  if (state === undefined) return undefined
   if (state.steps !== undefined) resume(router, state.shard, cut)
   const hasSameKeys =
     state.shard === lost.shard && state.range.start === start && state.range.end === end
@@ -152,12 +158,17 @@ async function isUndisturbed(
     try {
       const now = await router.query(state.shard, { type, cut }, options, 'the backup')
       if (!isAlike(router, state, now)) return false
+      // After a seal, the successors of the shard may have taken a write that a later capture depends on.
+      const maySeal = !router.ranged && now.revision !== state.revision
+      if (maySeal && !(await hasKeys(router, state.shard, options)))
+        throw new ShardNotServing(state.shard)
       state.isLoose = now.type !== 'cut' && now.revision !== state.revision
       // Keys expire during a pause, and a write in another shard may have depended on that.
       if (now.type === 'cut' && now.changed > state.revision)
         await pageOf(router, state, { range: EMPTY, keep: true, expiredBy: now.changed }, options)
       return true
     } catch (error) {
+      if (error instanceof ShardNotServing) throw error
       // A host before 0.3.0 may lead by now, or check the request. The next capture reports any other failure.
       if (!isQuorateError(error, 'NOT_SUPPORTED') && !isQuorateError(error, 'MALFORMED'))
         return false
@@ -204,17 +215,22 @@ async function hold(
     // Read before the request: only a shard that a forced recovery has set back can answer with an older epoch.
     const { epoch, range: routed } = route
     // A range that was merged into another has no replicas in the end, and none can report that.
-    const stays = router.ranged ? (): boolean => route.members.length > 0 : undefined
-    const answer = await router
-      .admin(route, payload, { ...left, stays }, what)
-      .catch((error: unknown) => {
-        if (!isQuorateError(error, 'MALFORMED')) throw error
-        const message =
-          'the hosts run a version that cannot be backed up: install this one there first'
-        throw new QuorateError('NOT_SUPPORTED', message, { cause: error })
-      })
+    const stays = (): boolean => route.members.length > 0
+    const asked = router.ranged
+      ? router.admin(route, payload, { ...left, stays }, what)
+      : askHashShard(router, shard, payload, left, what)
+    const answer = await asked.catch((error: unknown) => {
+      if (!isQuorateError(error, 'MALFORMED')) throw error
+      const message =
+        'the hosts run a version that cannot be backed up: install this one there first'
+      throw new QuorateError('NOT_SUPPORTED', message, { cause: error })
+    })
     const held = JSON.parse(decodeUtf8(answer)) as HeldState
     const { range, epoch: own = Number.POSITIVE_INFINITY } = held
+    if (range === undefined && !router.ranged) {
+      if (pause.cut !== undefined) resume(router, shard, pause.cut)
+      throw new ShardNotServing(shard)
+    }
     if (range === undefined || !rangeHolds(range, wanted.start)) {
       // With a newer epoch, the keys have moved to another shard since the request.
       throw own < epoch ? lacksKeys(shard, wanted.start) : new KeysInTransitError()

@@ -8,6 +8,7 @@ import type { Router } from '../routing/router.ts'
 import { afterKey, readEntries } from './captures.ts'
 import { captureCut, keepAlive, pageOf, recapture, release } from './cut.ts'
 import type { HeldShard } from './cut.ts'
+import { ShardNotServing, untilKeysAreServed } from './replaced-shards.ts'
 
 const ATTEMPTS_MAX = 8
 /** Doubles with each cut that a write has disturbed, as on a slow link. */
@@ -37,7 +38,7 @@ export async function* shardStates(
   let replaced = 0
   let pauseMs = FIRST_PAUSE_MS
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    const unread = await captureCut(router, pauseMs, options)
+    const unread = await cutBetweenSteps(router, pauseMs, options)
     if (unread === undefined) {
       pauseMs = Math.min(2 * pauseMs, WRITE_PAUSE_MS_MAX)
       continue
@@ -72,6 +73,22 @@ export async function* shardStates(
   }
   const message = `the backup was interrupted ${ATTEMPTS_MAX} times by changes of leaders or ranges, or because a capture of all shards took over ${WRITE_PAUSE_MS_MAX} ms; retry when the cluster is stable, over a fast link`
   throw new QuorateError('UNAVAILABLE', message)
+}
+
+/** A reshard has a finite number of steps, so waiting for one does not count as an attempt. */
+async function cutBetweenSteps(
+  router: Router,
+  pauseMs: number,
+  options: CallOptions,
+): Promise<HeldShard[] | undefined> {
+  for (;;) {
+    try {
+      return await captureCut(router, pauseMs, options)
+    } catch (error) {
+      if (!(error instanceof ShardNotServing)) throw error
+      await untilKeysAreServed(router, error.shard, options, 'backup')
+    }
+  }
 }
 
 /** Whether the host of a state is unreachable, or has released it. */

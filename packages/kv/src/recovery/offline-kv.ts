@@ -1,10 +1,11 @@
 // Rewrites the shards and the shard map of a stopped host, for recovery from quorum loss.
-import type { KvRecoveryState, ShardMap } from '@quorate/cluster'
+import type { KvRecoveryState, Reshard, ShardMap } from '@quorate/cluster'
 import {
   beginRecovery,
   finishRecovery,
   isRanged,
   recoveryState,
+  withMissedReshards,
   withRecoveredSets,
 } from '@quorate/cluster/internal'
 import type { GroupId, NodeId, Partitioner, ShardId } from '@quorate/core'
@@ -40,12 +41,14 @@ export interface KvRecoveryPlan {
   readonly hosts: readonly NodeId[]
   /** The only voter of the shard map. */
   readonly map: NodeId
-  /** The only voter of each shard; empty for a shard without a range that no longer exists. */
+  /** The only voter of each shard; empty for a shard that a merge or a reshard has removed. */
   readonly shards: readonly NodeId[]
   /** Required for sorted ranges: the `ranges` of {@link planRangeRecovery}. */
   readonly ranges?: RangePlan['ranges'] | undefined
   /** Required if the shard map has sets: each of their groups, with its only voter. */
   readonly sets?: readonly (readonly [GroupId, NodeId])[] | undefined
+  /** The committed reshards that the survivors know of. The surviving shard map may lack some of their steps. */
+  readonly reshards?: readonly Reshard[] | undefined
   /** Whether the store had users that the surviving shard map lacks. */
   readonly usersLost: boolean
 }
@@ -91,10 +94,10 @@ export function offlineKv(
   const initial = initialShardMap(partitioner, [])
   const mapGroup = `${name}-map`
   const groupOf = (shard: ShardId): GroupId => `${name}-${shard}`
-  // Splits add shards.
+  // Splits and reshards add shards.
   const stored = groups.storage.groups().map(({ id }) => {
     const shard = Number(id.slice(name.length + 1))
-    return isRanged(partitioner) && id === groupOf(shard) ? shard + 1 : 0
+    return id === groupOf(shard) ? shard + 1 : 0
   })
   const length = Math.max(initial.shards.length, ...stored)
   async function replayMap(): Promise<ShardMapMachine> {
@@ -126,6 +129,9 @@ export function offlineKv(
         if (host !== groups.host) await groups.storage.drop(groupOf(shard))
         else await groups.force(groupOf(shard), { command: fence(shard, plan) })
       }
+      // The shards of a reshard that no survivor has recorded.
+      for (let shard = plan.shards.length; shard < length; shard++)
+        await groups.storage.drop(groupOf(shard))
       for (const [group, host] of plan.sets ?? []) {
         await (host === groups.host ? groups.force(group) : groups.storage.drop(group))
       }
@@ -178,7 +184,7 @@ function recoveredMap(
     : old.users
   const epoch = generation * EPOCHS_PER_GENERATION
   const placement: ShardMap = {
-    ...old.placement,
+    ...withMissedReshards(old.placement, plan.reshards ?? []),
     ...(usersLost && { users: users.version, usersRemoved: undefined }),
     version: generation * MAP_VERSIONS_PER_GENERATION,
     hosts: Object.fromEntries(plan.hosts.toSorted(compareIds).map((id) => [id, 'active'])),

@@ -5,7 +5,13 @@ import { existsSync } from 'node:fs'
 import { join, resolve, sep } from 'node:path'
 import { isQuorateError, QuorateError } from '@quorate/core'
 import type { ClusterPlan, ExpectedPlan } from '../membership/host-table.ts'
-import { differing, hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
+import {
+  currentShards,
+  differing,
+  hostFilePath,
+  presentHosts,
+  readHostFile,
+} from '../membership/host-table.ts'
 import { hasStateDatabase } from '../state/state-database.ts'
 import { idOf } from './checks.ts'
 import { expectedOf } from './layout.ts'
@@ -138,7 +144,10 @@ export async function withConversionCode(
     ),
     // Omitted options stood for the stored values.
     stored.isOnDisk === true && options.state === undefined && "state: 'disk'",
-    plan && !partitioner && shards === undefined && `shards: ${JSON.stringify(plan.shards)}`,
+    plan &&
+      !partitioner &&
+      shards === undefined &&
+      `shards: ${JSON.stringify(currentShards(plan))}`,
     plan && !partitioner && replicas === undefined && `replicas: ${plan.replicas}`,
     plan &&
       plan.cluster !== (host?.cluster ?? 'quorate') &&

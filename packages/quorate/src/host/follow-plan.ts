@@ -1,16 +1,24 @@
-// Copies changes of the replication factor and the consensus algorithm to the address table. The next start checks its
-// options against that table, before it can read the shard map.
+// Copies reshards, and changes of the replication factor and the consensus algorithm, to the address table. The next start
+// checks its options against that table, before it can read the shard map.
+import { confirmedReshards, reshardsOf } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
 import type { ClusterPlan } from '../membership/host-table.ts'
 import type { HostParts } from './host-parts.ts'
 
 const FOLLOW_MS = 1_000
 
-/** The plan with the changes that the store knows of. A host on an empty disk may also have learnt the initial algorithm. */
+/**
+ * The plan with the changes that the store knows of. A host on an empty disk may also have learnt the initial algorithm
+ * and number of shards.
+ */
 export function currentPlan(plan: ClusterPlan, kv: HostParts['kv']): ClusterPlan {
   const { algorithms = plan.algorithms } = kv.identity.status()
   const { replicasOverride = plan.replicasOverride } = kv
-  return { ...plan, consensus: algorithms?.[0] ?? plan.consensus, algorithms, replicasOverride }
+  const known = confirmedReshards(kv.cluster) ?? plan.reshards
+  const reshards = known?.length === 0 ? undefined : known
+  const consensus = algorithms?.[0] ?? plan.consensus
+  const shards = reshardsOf({ reshards }, undefined)[0]?.from.shards ?? plan.shards
+  return { ...plan, consensus, shards, algorithms, replicasOverride, reshards }
 }
 
 /** Calls `save` whenever the plan has changed, one call at a time. A failed call is repeated. */

@@ -9,6 +9,7 @@ import { readHostRecord } from '@quorate/runtime'
 import type { JoinAnswer, JoinRequest } from '../membership/host-directory.ts'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from '../membership/host-table.ts'
 import {
+  currentShards,
   differing,
   hostFilePath,
   presentHosts,
@@ -106,6 +107,8 @@ function fromTable(options: StartOptions, table: HostFile): Found {
   const remedies: Partial<Record<typeof name, string>> = {
     consensus: `use the algorithm that made it, or another directory. To change the algorithm and keep the data, start the store with ${plan.consensus}, and run "quorate consensus ${given.consensus}" or call kv.admin.setConsensus('${given.consensus}')`,
     replicas: 'omit the option, and change the replication factor with "quorate replicas"',
+    ...(plan.shards !== 'auto' &&
+      given.shards !== 'auto' && { shards: reshardAdvice(plan, given) }),
   }
   const error = new QuorateError(
     wording.mismatchCodes[name] ?? 'INVALID_OPTIONS',
@@ -114,6 +117,13 @@ function fromTable(options: StartOptions, table: HostFile): Found {
   )
   if (differing({ ...given, consensus: undefined }, plan) !== undefined) throw error
   return { ...found, algorithmRefusal: error }
+}
+
+/** A host that was stopped during a reshard learns the new number only once it runs. */
+function reshardAdvice(plan: ClusterPlan, { shards }: ExpectedPlan): string {
+  const current = currentShards(plan)
+  const since = current === plan.shards ? '' : `it has been resharded to ${current}: `
+  return `${since}omit the option, and change the number in the running store with "quorate reshard ${shards}" or kv.admin.reshard(${shards})`
 }
 
 /**

@@ -266,8 +266,9 @@ export interface StoreOptions {
   /**
    * Number of hash shards, or `'auto'` for sorted ranges.
    *
-   * Sorted ranges start as one shard, and split and merge by size and load. The option is fixed
-   * when the store is created, and cannot be combined with `partitioner`.
+   * Sorted ranges start as one shard, and split and merge by size and load. The option cannot be
+   * combined with `partitioner`. `kv.admin.reshard` changes the number of hash shards; the store
+   * then opens with the old or the new number.
    *
    * @defaultValue 16
    */

@@ -2,6 +2,8 @@
 // hosts that join later. They are stored in a file, since a restart has no other source.
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Reshard } from '@quorate/cluster'
+import { reshardsOf } from '@quorate/cluster/internal'
 import { QuorateError, compareIds, isId } from '@quorate/core'
 import { CommandEnd } from '../process/exit-codes.ts'
 import { isPeerAddress } from '../net/address.ts'
@@ -27,8 +29,10 @@ export interface ClusterPlan {
   readonly consensus: string
   /** Every algorithm that the cluster has used, if it was changed after the bootstrap. */
   readonly algorithms?: readonly string[] | undefined
-  /** The number of hash shards, or `auto` for sorted ranges. */
+  /** The initial number of hash shards, or `auto` for sorted ranges. */
   readonly shards: number | 'auto'
+  /** The reshards of the keys and of custom stores, if there were any. A forced recovery needs them too. */
+  readonly reshards?: readonly Reshard[] | undefined
   /** How many replicas each has. */
   readonly replicas: number
   /** The current replication factor, if it was changed after the bootstrap. */
@@ -41,9 +45,19 @@ export interface ClusterPlan {
 
 /** The expected options of a cluster: any of those that are the same for all hosts. */
 export type ExpectedPlan = {
-  readonly [Name in Exclude<keyof ClusterPlan, 'members' | 'replicasOverride' | 'algorithms'>]?:
-    | ClusterPlan[Name]
-    | undefined
+  readonly [
+    Name in Exclude<keyof ClusterPlan, 'members' | 'replicasOverride' | 'algorithms' | 'reshards'>
+  ]?: ClusterPlan[Name] | undefined
+}
+
+/** Every number of shards that the keys have had, or are getting. */
+function shardCounts(plan: ClusterPlan): readonly ClusterPlan['shards'][] {
+  return [plan.shards, ...reshardsOf(plan, undefined).map(({ to }) => to.shards)]
+}
+
+/** The number of shards that the keys have, or will have after a running reshard. */
+export function currentShards(plan: ClusterPlan): ClusterPlan['shards'] {
+  return shardCounts(plan).at(-1) ?? plan.shards
 }
 
 /** The first option in which a cluster is not as expected. */
@@ -53,7 +67,8 @@ export function differing(
 ): keyof ExpectedPlan | undefined {
   const names = ['cluster', 'consensus', 'shards', 'replicas', 'redisSlots'] as const
   const consensus = plan.algorithms?.find((name) => name === expected.consensus)
-  const current = { ...plan, consensus, replicas: plan.replicasOverride }
+  const shards = shardCounts(plan).find((count) => count === expected.shards)
+  const current = { ...plan, consensus, shards, replicas: plan.replicasOverride }
   return names.find((name) => ![undefined, plan[name], current[name]].includes(expected[name]))
 }
 
@@ -69,9 +84,10 @@ export function checkExpected(expected: ExpectedPlan, plan: ClusterPlan): void {
   }
   const name = differing(expected, plan)
   if (name === undefined) return
+  const actual = name === 'shards' ? currentShards(plan) : plan[name]
   throw new QuorateError(
     'INVALID_OPTIONS',
-    `the cluster has --${name} ${plan[name]}, not ${expected[name]}; omit it with --join`,
+    `the cluster has --${name} ${actual}, not ${expected[name]}; omit it with --join`,
   )
 }
 
@@ -154,6 +170,7 @@ export function isClusterPlan(value: unknown): value is ClusterPlan {
     cluster,
     consensus,
     algorithms = [],
+    reshards = [],
     shards,
     replicas,
     redisSlots,
@@ -162,6 +179,8 @@ export function isClusterPlan(value: unknown): value is ClusterPlan {
   return (
     isId(cluster) &&
     Array.isArray(algorithms) &&
+    Array.isArray(reshards) &&
+    reshards.every(isReshard) &&
     [consensus, ...(algorithms as unknown[])].every((name) => typeof name === 'string') &&
     (shards === 'auto' || Number.isSafeInteger(shards)) &&
     Number.isSafeInteger(replicas) &&
@@ -169,6 +188,12 @@ export function isClusterPlan(value: unknown): value is ClusterPlan {
     Array.isArray(members) &&
     members.every(isId)
   )
+}
+
+function isReshard(value: unknown): boolean {
+  const { id, from, to, steps, floors } = (value ?? {}) as Partial<Reshard>
+  const numbers = [id, steps, from?.first, from?.shards, to?.first, to?.shards]
+  return Array.isArray(floors) && numbers.every(Number.isSafeInteger)
 }
 
 /** Reads a host's file; `undefined` where there is none. */

@@ -1,6 +1,14 @@
 // Decides from the survivors' reports which replica of each group is kept. It is a pure function, so survivors on
 // different machines arrive at the same plan.
-import { conflictingSpans, groupOfShard, liveSets } from '@quorate/cluster/internal'
+import {
+  conflictingSpans,
+  groupOfShard,
+  isInLayout,
+  liveSets,
+  reshardsOf,
+  shardNumber,
+  withMissedReshards,
+} from '@quorate/cluster/internal'
 import type { GroupId, NodeId } from '@quorate/core'
 import { compareIds, membersOf, QuorateError } from '@quorate/core'
 import type { KvRecoveryPlan, ShardMap } from '@quorate/kv'
@@ -12,6 +20,8 @@ import { shownRange } from '../output/keys.ts'
 import { areTopicsMigrated } from '../compat/topic-migration.ts'
 import type { SurvivorReport } from './report.ts'
 import { digestOf } from './report.ts'
+import type { ShardRole } from './reshards.ts'
+import { UNRECORDED_RESHARD, reshardWarnings, roleOf } from './reshards.ts'
 
 /** The kind of the topics of a host. */
 const TOPICS = 'topics'
@@ -44,14 +54,20 @@ export interface RecoveryPlan {
   readonly isNeeded: boolean
   readonly groups: readonly RecoveredGroup[]
   readonly maySplitTransactions: boolean
+  readonly warnings: readonly string[]
   readonly kv: KvRecoveryPlan
   readonly log: LogRecoveryPlan | undefined
 }
+
+type Loss = RecoveredGroup['loss']
+type SurvivingMap = Partial<NonNullable<SurvivorReport['map']>>
 
 interface Choice<Replica> {
   readonly group: RecoveredGroup
   readonly replica: Replica | undefined
   readonly hasQuorum: boolean
+  /** Whether the group has no data that could be lost, so that the plan does not list it. */
+  readonly isUnlisted?: boolean
 }
 
 /**
@@ -79,27 +95,32 @@ export function planRecovery(
       `the cluster was already recovered without host ${excluded.host}; name it as lost`,
     )
   }
-  const length = Math.max(...reports.map((report) => report.shards.length))
-  const shards = Array.from({ length }, (_, shard) =>
-    choose(
-      reports,
-      `shard ${shard}`,
-      (report) => report.shards[shard] ?? undefined,
-      hosts[shard % hosts.length] as NodeId,
-    ),
-  )
+  const committed = reports.flatMap(({ reshards = [] }) => reshards)
+  const placed = withMissedReshards<SurvivingMap>(map.replica ?? {}, committed)
+  const shards = planShards(reports, placed, map.group.loss)
   const ranged = latest.ranges && planRanges(reports, shards)
-  const sets = planSets(reports, map.replica ?? {})
+  const sets = planSets(reports, placed, map.group.loss)
   const topics = areTopicsMigrated(map.replica ?? {}) ? undefined : planTopics(reports, sets)
   const keys = ranged?.choices ?? shards
   const all = [map, ...keys, ...sets.values(), ...(topics?.choices ?? [])]
   const recoveries = [...latest.recoveries, digestOf(reports)]
-  const groups = all.map(({ group }) => group)
-  const unlisted =
-    map.group.loss === 'none' ? [] : unlistedGroups(reports, map.replica ?? {}, topics?.plan)
+  const groups = all.flatMap(({ group, isUnlisted }) => (isUnlisted === true ? [] : group))
+  const unlisted = map.group.loss === 'none' ? [] : unlistedGroups(reports, placed, topics?.plan)
   for (const group of unlisted)
     groups.push({
       name: `group ${group} (not in the surviving shard map)`,
+      host: '',
+      lastIndex: 0,
+      loss: 'total',
+    })
+  const strays = new Set(
+    reports.flatMap((report) =>
+      report.shards.flatMap((held, shard) => (held && shard >= shards.length ? shard : [])),
+    ),
+  )
+  for (const shard of strays)
+    groups.push({
+      name: `shard ${shard} (not in the surviving shard map)`,
       host: '',
       lastIndex: 0,
       loss: 'total',
@@ -120,7 +141,11 @@ export function planRecovery(
     groups,
     // A finished transaction leaves no record, so the survivors cannot tell which ones a shard has missed.
     maySplitTransactions:
-      Math.max(length, keys.length) > 1 && keys.some(({ group }) => group.loss !== 'none'),
+      Math.max(shards.length, keys.length) > 1 && keys.some(({ group }) => group.loss !== 'none'),
+    warnings: [
+      ...reshardWarnings(placed.reshards ?? []),
+      ...(strays.size > 0 ? [UNRECORDED_RESHARD] : []),
+    ],
     kv: {
       generation: recoveries.length,
       hosts,
@@ -128,6 +153,7 @@ export function planRecovery(
       shards: shards.map(({ group }) => group.host),
       ...ranged?.kv,
       sets: [...sets].map(([id, { group }]) => [id, group.host] as const),
+      ...(committed.length > 0 && { reshards: committed }),
       usersLost:
         map.group.loss !== 'none' &&
         map.replica?.hasUsers !== true &&
@@ -135,6 +161,43 @@ export function planRecovery(
     },
     log: topics?.plan,
   }
+}
+
+/** Chooses a replica for each shard of the keys. */
+function planShards(
+  reports: readonly SurvivorReport[],
+  map: SurvivingMap,
+  mapLoss: Loss,
+): readonly Choice<unknown>[] {
+  const reshards = reshardsOf(map, undefined)
+  const { to } = reshards.at(-1) ?? {}
+  const initial = reports.find(({ initialShards }) => initialShards !== undefined)?.initialShards
+  const length = to
+    ? to.first + to.shards
+    : (initial ?? Math.max(...reports.map((report) => report.shards.length)))
+  return Array.from({ length }, (_, shard) => {
+    const role = map.deletedShards?.includes(shard) === true ? 'retired' : roleOf(reshards, shard)
+    const choice = choose(
+      role === 'retired' ? [] : reports,
+      `shard ${shard}${role === 'replaced' ? ' (replaced)' : ''}`,
+      (report) => report.shards[shard] ?? undefined,
+      // An old shard that started empty would serve its keys a second time.
+      role === 'retired' || role === 'replaced'
+        ? ''
+        : (reports[shard % reports.length] as SurvivorReport).host,
+    )
+    return inRole(choice, role, mapLoss)
+  })
+}
+
+/** A shard that serves no keys takes none with it. Those of a filling shard are copied again. */
+function inRole(choice: Choice<unknown>, role: ShardRole, mapLoss: Loss): Choice<unknown> {
+  if (role === 'serving' || choice.replica !== undefined) return choice
+  // The lost hosts may have recorded the step, and served the shard.
+  if (role === 'filling' && mapLoss !== 'none')
+    return { ...choice, group: { ...choice.group, loss: 'possible' } }
+  const group = { ...choice.group, loss: 'none' } as const
+  return { ...choice, group, hasQuorum: role === 'retired', isUnlisted: true }
 }
 
 /** With sorted ranges, a shard without survivors may have been merged long ago. What is lost is a range of keys. */
@@ -174,8 +237,10 @@ function planRanges(
 /** Chooses a replica for each shard of each set, by group. */
 function planSets(
   reports: readonly SurvivorReport[],
-  map: Pick<ShardMap, 'kinds' | 'sets'>,
+  map: SurvivingMap,
+  mapLoss: Loss,
 ): ReadonlyMap<GroupId, Choice<unknown>> {
+  const { reshards = [] } = map
   const choices = new Map<GroupId, Choice<unknown>>()
   for (const set of liveSets(map)) {
     const running = map.kinds?.find(({ name }) => name === set.kind)?.hosts ?? []
@@ -184,14 +249,14 @@ function planSets(
       (reports[0] as SurvivorReport)
     for (const shard of set.shards.keys()) {
       const group = groupOfShard(set, shard)
+      const number = shardNumber(set.id, shard)
+      const isOld = reshards.some(({ from }) => isInLayout(from, number))
       const name =
         set.kind === TOPICS
           ? `topic ${set.name} partition ${shard}`
-          : `set ${set.name} shard ${shard}`
-      choices.set(
-        group,
-        choose(reports, name, ({ partitions }) => partitions[group], fallback.host),
-      )
+          : `set ${set.name} shard ${shard}${isOld ? ` of the old ${set.shards.length}` : ''}`
+      const choice = choose(reports, name, ({ partitions }) => partitions[group], fallback.host)
+      choices.set(group, inRole(choice, roleOf(reshards, number), mapLoss))
     }
   }
   return choices

@@ -1,7 +1,8 @@
 // What a surviving host holds, as text that is carried to the other survivors. It contains no values or credentials,
 // and no keys but the bounds of sorted ranges.
 import { createHash } from 'node:crypto'
-import type { GroupId, NodeId } from '@quorate/core'
+import type { Reshard } from '@quorate/cluster'
+import type { GroupId, NodeId, ShardId } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { HeldRange, KvRecoveryState, ShardMap } from '@quorate/kv'
 import type { StoredPartition } from '@quorate/log'
@@ -19,14 +20,20 @@ export interface SurvivorReport extends KvRecoveryState {
   /** Whether the cluster has topics, on any host. */
   readonly hasTopics: boolean
   readonly shards: readonly (SurvivingReplica | null)[]
+  /** The initial number of hash shards, if `shards` has more. */
+  readonly initialShards?: number | undefined
   /** What each of `shards` holds, in a store of sorted ranges. */
   readonly ranges?: readonly (readonly HeldRange[])[] | undefined
   readonly map?:
-    | (SurvivingReplica & { readonly hosts: readonly NodeId[]; readonly hasUsers: boolean } & Pick<
-          ShardMap,
-          'kinds' | 'sets'
-        >)
+    | (SurvivingReplica & {
+        readonly hosts: readonly NodeId[]
+        readonly hasUsers: boolean
+        /** The old shards of the keys that a reshard or a recovery has deleted. */
+        readonly deletedShards?: readonly ShardId[] | undefined
+      } & Pick<ShardMap, 'kinds' | 'sets' | 'reshards'>)
     | undefined
+  /** The reshards in its address table. They survive even if no replica of the map does. */
+  readonly reshards?: readonly Reshard[] | undefined
   readonly catalog?:
     | (SurvivingReplica & { readonly partitions: readonly StoredPartition[] })
     | undefined

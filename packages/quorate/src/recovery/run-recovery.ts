@@ -69,6 +69,8 @@ export interface RecoveryResult {
   readonly maySplitTransactions: boolean
   /** Whether all users are lost. The store then accepts only a recovery token. */
   readonly usersLost: boolean
+  /** What else to check after the recovery, such as the data of a reshard. Absent if there is nothing. */
+  readonly warnings?: readonly string[] | undefined
 }
 
 /** Implements `recoveryReport`. */
@@ -95,8 +97,15 @@ export async function runRecovery(options: RecoverOptions): Promise<RecoveryResu
     )
     const { hosts: survivors, usersLost } = plan.kv
     const elsewhere = survivors.filter((host) => !local.some(({ report }) => report.host === host))
-    const { groups, maySplitTransactions } = plan
-    const result = { survivors, elsewhere, groups, maySplitTransactions, usersLost }
+    const { groups, maySplitTransactions, warnings } = plan
+    const result = {
+      survivors,
+      elsewhere,
+      groups,
+      maySplitTransactions,
+      usersLost,
+      ...(warnings.length > 0 && { warnings }),
+    }
     if (!resumes) for (const { report } of pending) checkCurrent(report, reports)
     if (!plan.isNeeded || pending.length === 0) return { outcome: 'unchanged', ...result }
     if (probe) await checkStopped(pending, lost)

@@ -78,7 +78,7 @@ export async function withSurvivors<T>(
       if (file === undefined || (await list(join(data, host))).length === 0) continue
       const addresses = presentHosts(file.hosts)
       if (!addresses.some(({ id }) => id === host)) continue
-      const { cluster, consensus: algorithm, members, shards, redisSlots } = file.plan
+      const { cluster, consensus: algorithm, members, shards, redisSlots, reshards } = file.plan
       const consensus =
         options.consensus ??
         choose(consensusChoices, algorithm, 'consensus')({ hibernateAfterMs: 0 })
@@ -100,6 +100,8 @@ export async function withSurvivors<T>(
         layout: digestOf([cluster, algorithm, members, shards, redisSlots]),
         peers: addresses.map(({ id }) => id).toSorted(),
         hasTopics: (file.topicHosts ?? []).length > 0 || log.partitionGroups.length > 0,
+        ...(reshards && { reshards }),
+        ...(shards !== 'auto' && kv.shardGroups.length > shards && { initialShards: shards }),
         ...(await kv.readState()),
         ...(await inspectKeys(groups, kv)),
         ...(shards === 'auto' && {
@@ -170,6 +172,10 @@ async function inspectKeys(
       hasUsers: map?.users !== undefined,
       kinds: map?.kinds,
       sets: map?.sets?.map((set) => ({ ...set, settings: undefined })),
+      reshards: map?.reshards,
+      deletedShards:
+        map?.reshards &&
+        map.shards.flatMap(({ voters }, shard) => (voters.length === 0 ? shard : [])),
     },
   }
 }

@@ -142,3 +142,31 @@ test.each([
 ])('recoverStore refuses the options %j', async (options: object, message) => {
   await expect(recoverStore({ data: 'no-such-directory', ...options })).rejects.toThrow(message)
 })
+
+test.each([
+  ['has not recorded its step', { floors: [] }, ['a', 'a'], ['shard 0: none'], true],
+  [
+    'has recorded its step',
+    { floors: [9] },
+    ['a', 'a'],
+    ['shard 0 (replaced): none', 'shard 1: total'],
+    true,
+  ],
+  [
+    'has retired its old shard',
+    { floors: [9], isRetired: true },
+    ['', 'a'],
+    ['shard 1: total'],
+    false,
+  ],
+] as const)(
+  'plan knows which shards count if a reshard %s',
+  (_, progress, hosts, listed, warns) => {
+    const layouts = { from: { first: 0, shards: 1 }, to: { first: 1, shards: 1 } }
+    const reshards = [{ id: 7, hash: 'murmur3', steps: 1, ...layouts, ...progress } as const]
+    const plan = planRecovery([report('a', {}, { reshards }), report('b')], LOST)
+    expect(plan.kv.shards.map((host) => host && 'a')).toEqual(hosts)
+    expect(plan.groups.slice(1).map(({ name, loss }) => `${name}: ${loss}`)).toEqual(listed)
+    expect(plan.warnings.length > 0).toBe(warns)
+  },
+)

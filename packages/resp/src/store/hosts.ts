@@ -73,7 +73,9 @@ export class RedisHosts {
       .toSorted((a, b) => (a.id < b.id ? -1 : 1))
     const shards = status?.shards ?? []
     const leaders = shards.map(({ leader }) => hosts.findIndex(({ name }) => name === leader))
-    const isBySlot = shards.length > 0 && hasSlotShards((key) => kv.shardOf?.(key), shards.length)
+    // After a reshard, the numbers of the shards do not begin at 0. During one, the shards differ in size.
+    const positionOf = (key: string): number => (kv.shardOf?.(key) ?? NaN) - (shards[0]?.shard ?? 0)
+    const isBySlot = shards.length > 0 && hasSlotShards(positionOf, shards.length)
     const ranges = (isBySlot ? slotsOfLeaders : slotsByShare)(hosts.length, leaders)
     return hosts.map(({ name, endpoint, id }, at) => ({
       ...endpoint,

@@ -1,6 +1,6 @@
 // Three hosts of one store, each with a server for Redis clients.
 import { createKv } from '@quorate/kv'
-import type { Kv } from '@quorate/kv'
+import type { Kv, KvOptions } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import type { KeyHash } from '@quorate/ring'
@@ -25,7 +25,10 @@ export interface ServedCluster extends AsyncDisposable {
 }
 
 /** Opens a store on three hosts and serves each. */
-export async function openCluster(hash?: KeyHash): Promise<ServedCluster> {
+export async function openCluster(
+  hash?: KeyHash,
+  options: Partial<KvOptions> = {},
+): Promise<ServedCluster> {
   const network = memoryNetwork()
   const partitioner = hashRing({ members, shards: 7, replicas: 3, hash })
   const opened = await Promise.all(
@@ -36,7 +39,7 @@ export async function openCluster(hash?: KeyHash): Promise<ServedCluster> {
         transport: network.transport(),
       })
       for (const other of members) if (other !== id) host.setPeer(other, `memory:${other}`)
-      const kv = await createKv({ host, consensus: raft(), partitioner })
+      const kv = await createKv({ host, consensus: raft(), partitioner, ...options })
       return { host, kv, server: await serveRedis(kv, { port: 0, timeoutMs: 500_000 }) }
     }),
   )

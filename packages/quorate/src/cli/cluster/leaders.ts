@@ -69,7 +69,8 @@ async function moveLeader(
     const held = status.shards.find((each) => each.shard === shard)
     if (held === undefined) {
       const last = Math.max(...status.shards.map((each) => each.shard))
-      throw new CommandEnd('usage', `there is no shard ${shard}; the last is ${last}`)
+      const hint = shard < last ? '"status" lists the shards' : `the last is ${last}`
+      throw new CommandEnd('usage', `there is no shard ${shard}; ${hint}`)
     }
     const voters = votersOf(held)
     if (!voters.includes(to)) {

@@ -65,6 +65,8 @@ function checkMove(placement: ShardMap, shard: number, options: MoveOptions): st
       `there is no shard ${shard}; the last is ${placement.shards.length - 1}`,
     )
   }
+  if (held.voters.length === 0 && placement.reshards !== undefined)
+    throw new CommandEnd('usage', `shard ${shard} no longer exists; "status" lists the shards`)
   const there = Object.keys(placement.hosts)
   for (const id of [options.to, options.from]) {
     if (id !== undefined && placement.hosts[id] === undefined) {

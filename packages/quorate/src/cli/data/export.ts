@@ -72,8 +72,9 @@ async function omissionsOf(client: KvClient): Promise<readonly string[]> {
     const others = kindsWithData(map).filter((kind) => !stores.some((set) => set.kind === kind))
     if (map.users !== undefined) others.push('users')
     return [
-      ...stores.map(
-        ({ name }) =>
+      // A resharded store has a set of old shards and a set of new ones.
+      ...[...new Set(stores.map(({ name }) => name))].map(
+        (name) =>
           `the export leaves out the records of store ${name}: use "quorate stores export ${name} FILE"`,
       ),
       ...(others.length > 0

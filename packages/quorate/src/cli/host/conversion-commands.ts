@@ -10,6 +10,7 @@ import {
   storedParts,
 } from '../../host/conversion.ts'
 import { namesToSetAside, setAsidePath } from '../../host/storage-swap.ts'
+import { currentShards } from '../../membership/host-table.ts'
 import { urlHost } from '../../net/address.ts'
 import { freePort } from '../../net/ports.ts'
 
@@ -67,7 +68,8 @@ export async function withHostCommands(
   }
   // A store that is restored into memory would end with its process.
   if (isVolatile) return error
-  const { cluster, consensus, shards, replicas, redisSlots = false } = plan
+  const { cluster, consensus, replicas, redisSlots = false } = plan
+  const shards = currentShards(plan)
   const changed = Object.entries({ cluster, consensus, shards, replicas }).filter(
     ([name, value]) => value !== flags[name as keyof NodeOptions],
   )

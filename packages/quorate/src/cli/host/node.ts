@@ -41,7 +41,7 @@ export function withCluster(command: Command): Command {
     )
     .option(
       '--shards <count>',
-      'number of hash shards, or auto: ranges that split and merge; fixed when the store is created',
+      'number of hash shards, or auto: ranges that split and merge; "reshard" changes the number later',
       integerOr('auto', 1, 4_096),
       16,
     )

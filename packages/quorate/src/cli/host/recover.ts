@@ -105,6 +105,7 @@ function summary(result: RecoveryResult): Lines {
       'transactions across shards may survive only in part: if you use them, check your invariants or restore a backup instead',
     )
   }
+  lines.push(...(result.warnings ?? []))
   if (outcome === 'planned')
     return [lines, usersLost ? 'all users would be lost' : [], 'dry run: nothing was changed']
   if (usersLost)

@@ -1,0 +1,105 @@
+// Hosts of a resharded store restart, join, change their storage and reload their code.
+import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { silentLogger } from '@quorate/core'
+import { raft } from '@quorate/raft'
+import { freePorts } from '@quorate/test-support/system/free-port'
+import { expect, onTestFinished, test } from 'vitest'
+import { namesToSetAside, setAsidePath } from '../../src/host/storage-swap.ts'
+import { defineStore, openStore } from '../../src/index.ts'
+import type { RunningStore, StoreOptions } from '../../src/index.ts'
+
+const POLL = { timeout: 30_000, interval: 20 }
+const KEYS = Array.from({ length: 20 }, (_, at) => `key-${at}`)
+const COMMON = {
+  consensus: raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 50 }),
+  kv: { bootstrapDelayMs: 0, managed: { intervalMs: 30 } },
+  host: { logger: silentLogger, drainTimeoutMs: 0 },
+}
+
+const tallyOf = (shards: number) =>
+  defineStore({
+    name: 'tally',
+    shards,
+    perKey: { count: 0 },
+    commands: { add: (state) => ++state.count },
+  })
+
+function directory(): { data: string; open: (options: StoreOptions) => Promise<RunningStore> } {
+  const data = mkdtempSync(join(tmpdir(), 'quorate-reshard-'))
+  const stores: RunningStore[] = []
+  onTestFinished(async () => {
+    await Promise.all(stores.map((store) => store.close()))
+    rmSync(data, { recursive: true })
+  })
+  async function open(options: StoreOptions): Promise<RunningStore> {
+    const store = await openStore({ data, ...COMMON, ...options })
+    stores.push(store)
+    return store
+  }
+  return { data, open }
+}
+
+async function reshard({ kv }: RunningStore, shards: number, store?: string): Promise<void> {
+  await kv.admin.reshard?.(shards, { store })
+  const isComplete = async () =>
+    (await kv.admin.placement()).reshards?.every(({ floors, steps }) => floors.length === steps)
+  await expect.poll(isComplete, POLL).toBe(true)
+}
+
+const fill = ({ kv }: RunningStore) =>
+  kv.batch(KEYS.map((key) => ({ type: 'put', key, value: key })))
+
+test('a store opens with every number of shards that it has had, and names reshard for another', async () => {
+  const { open } = directory()
+  const first = await open({ shards: 2 })
+  await fill(first)
+  await reshard(first, 4)
+  await reshard(first, 3)
+  await first.close()
+  for (const shards of [2, 3, 4, undefined]) {
+    await using store = await open({ shards })
+    expect(await store.kv.count()).toBe(KEYS.length)
+    expect((await store.kv.status()).shards.map(({ shard }) => shard)).toEqual([6, 7, 8])
+  }
+  await expect(open({ shards: 5 })).rejects.toThrow(/resharded to 3: .*"quorate reshard 5"/)
+})
+
+test('hot reload accepts a definition with the new number of shards', async () => {
+  const { open } = directory()
+  const [before, after] = [tallyOf(2), tallyOf(4)]
+  const first = await open({ shards: 1, stores: [before] })
+  await Promise.all(KEYS.map((key) => first.use(before).key(key).add()))
+  await reshard(first, 4, 'tally')
+  const second = await open({ shards: 1, stores: [after] })
+  const counts = await Promise.all(KEYS.map((key) => second.use(after).key(key).add()))
+  expect(counts).toEqual(KEYS.map(() => 2))
+})
+
+test('a host joins a resharded cluster, and another replaces its storage, with the new number of shards', async () => {
+  const { data, open } = directory()
+  const ports = await freePorts(4)
+  const address = (id: string): string => `ws://127.0.0.1:${ports['abcd'.indexOf(id)]}`
+  const peers = { a: address('a'), b: address('b'), c: address('c') }
+  const [a, b] = (await Promise.all(
+    Object.keys(peers).map((id) => open({ id, peers, shards: 2, clients: 0 })),
+  )) as [RunningStore, RunningStore]
+  await fill(a)
+  await reshard(a, 4)
+  await b.kv.count()
+  await b.close()
+  mkdirSync(setAsidePath(data, 'b'))
+  for (const name of namesToSetAside(data, 'b'))
+    renameSync(join(data, name), join(setAsidePath(data, 'b'), name))
+  const swapped = await open({ id: 'b', peers, shards: 4 })
+  await swapped.ready({ timeoutMs: 30_000 })
+  expect(await swapped.kv.count()).toBe(KEYS.length)
+
+  const joining = { id: 'd', peers: { d: address('d') }, join: a.clientAddress }
+  await expect(open({ ...joining, shards: 8 })).rejects.toThrow('the cluster has shards 4, not 8')
+  const d = await open({ ...joining, shards: 4 })
+  const held = async () => (await d.kv.status()).shards.filter(({ voters }) => voters.includes('d'))
+  await expect.poll(held, POLL).not.toEqual([])
+  expect((await d.kv.getMany(KEYS)).map((entry) => entry?.text())).toEqual(KEYS)
+}, 120_000)
