@@ -101,14 +101,16 @@ export class KeyHandovers implements ShardHandovers {
   /** The shard refuses the seal until its prepared transactions and its decisions are finished. */
   async #seal(shard: ShardId, handover: number, to: ShardId): Promise<number> {
     const { router } = this.#context
+    const route = router.routes.route(shard)
+    // A leader refuses a `yield` whose `next` is below its epoch, which every move and recovery raises.
     const seal = {
       type: 'yield',
       handover,
       to,
-      next: FIRST_EPOCH,
+      next: route.epoch,
       ...rangeBytes(ALL_KEYS),
     } as const
-    await router.propose(seal, router.routes.route(shard), CALL)
+    await router.propose(seal, route, CALL)
     const revision = await this.#sealOf(shard)
     if (revision !== undefined) return revision
     throw new QuorateError('CONFLICT', `shard ${shard} has kept its keys`)
