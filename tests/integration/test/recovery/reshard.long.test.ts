@@ -54,7 +54,7 @@ async function untilResharded({ kv }: Store): Promise<void> {
 
 /** Increments every key and record. Resolves with the distinct results of each kind. */
 async function addToAll(store: Store): Promise<{ keys: number[]; records: number[] }> {
-  const keys = await Promise.all(KEYS.map(async (key) => (await store.kv.increment(key)).value))
+  const keys = await Promise.all(KEYS.map((key) => store.kv.increment(key)))
   const records = await Promise.all(KEYS.map((key) => store.use(tally).key(key).add()))
   return { keys: [...new Set(keys.map(Number))], records: [...new Set(records)] }
 }
@@ -117,7 +117,7 @@ async function copyGroup(from: HostStorage, to: HostStorage, group: string): Pro
   }
   const first = (snapshot?.index ?? 0) + 1
   const append = first > last ? [] : await source.read({ first, last, bytesMax: 2 ** 24 })
-  await target.write({ seq: 2, hardState, append })
+  await target.write({ seq: snapshot ? 2 : 1, hardState, append })
   await Promise.all([source.close(), target.close()])
 }
 
@@ -194,7 +194,7 @@ test('a survivor without the old shards or the map keeps the resharded keys, and
     'shard 4',
     'shard 5',
   ])
-  expect((await recoverStore({ data })).outcome).toBe('unchanged')
+  expect((await recoverStore({ data, lost: ['b'] })).outcome).toBe('unchanged')
   const {
     store: { kv },
     alarms,
