@@ -287,6 +287,13 @@ export class Store implements PlacedStore {
     )
   }
 
+  /** Whether a reshard of the keys has begun. A replica may apply its seal before this host has the map. */
+  isResharded(): boolean {
+    if (this.routes.ranged) return false
+    for (const { machine } of this.#shards.values()) if (machine.range === undefined) return true
+    return this.routes.layouts !== undefined
+  }
+
   /** Whether all hosts are known to have a feature. */
   allHave(feature: Feature): boolean {
     return this.features.allHave(feature, this.#hosts)

@@ -237,15 +237,26 @@ export class KvSession implements Session<KvCall> {
   }
 
   #finish(call: KvCall, reply: KvReply): void {
+    if (this.#isOld && (call.isPoll || call.request.kind === 'map'))
+      return this.#finishOld(call, reply)
     this.#respond(call, reply)
     this.#client.release(call)
   }
 
+  /** An old client cannot read the map of a resharded store, and its watch would take a seal for the silent end of a shard. */
+  #finishOld(call: KvCall, reply: KvReply): void {
+    const { store } = this.#server
+    const finish = (): void => {
+      this.#respond(call, store.isResharded() ? errorReply(0, oldClientError(store.name)) : reply)
+      this.#client.release(call)
+    }
+    // The response may come from a host that knows of a reshard before this one does.
+    if (reply.mapVersion > store.routes.version) store.reports.completeMap().then(finish, finish)
+    else finish()
+  }
+
   #respond({ id, request }: KvCall, reply: KvReply): void {
     if (this.#client.isClosed) return
-    // An old client could not read the map.
-    if (request.kind === 'map' && this.#isRefused)
-      return this.#write(id, errorReply(0, oldClientError(this.#server.store.name)))
     const restore = this.#signIn.observe(request, reply)
     // Restoring users can sign out the client that restores them. Its connection stays open until the restore ends.
     if (restore === 'granted') {

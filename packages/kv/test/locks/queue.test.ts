@@ -127,7 +127,7 @@ class IdleQueue {
     const { clock } = this
     const closed = new AbortController().signal
     const routes = { route: () => ({ shard: 0 }) }
-    const router = { routes, ranged: false, closed, shardOf: () => 0, query, watch }
+    const router = { routes, ranged: false, clock, closed, shardOf: () => 0, query, watch }
     const context = { router, store: { compareAndSet }, clock, closed, newName: () => 'own' }
     const options = { keys: 'q/', ttlMs: 9_000, signal: this.#stop.signal }
     this.#ended = contend(context as unknown as ContenderContext, options).catch(() => {})

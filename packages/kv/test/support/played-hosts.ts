@@ -4,7 +4,12 @@ import { createRandom } from '@quorate/core'
 import type { ClientDialer, SendOutcome } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { pass } from '@quorate/test-support/time/outcome'
-import { FrameWriter, eachRecord, readRequestRecord } from '../../src/client/frames.ts'
+import {
+  FOLLOWS_RESHARDS,
+  FrameWriter,
+  eachRecord,
+  readRequestRecord,
+} from '../../src/client/frames.ts'
 import type { RequestRecord, Welcome } from '../../src/client/frames.ts'
 import { connect } from '../../src/index.ts'
 import type { ConnectOptions, KvClient } from '../../src/index.ts'
@@ -53,6 +58,7 @@ export class Hosts implements ClientDialer {
       if (isGreeted) {
         const read = readRequestRecord(record)
         const reply = (answer: KvReply): void => send((writer) => writer.reply(read.id, answer))
+        if (read.id === FOLLOWS_RESHARDS) return
         // These hosts play a release without watch streams.
         if (read.request.kind === 'stream') reply(refusal('MALFORMED'))
         else this.requests.push({ ...read, at: address, reply })

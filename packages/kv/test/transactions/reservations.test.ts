@@ -8,7 +8,7 @@ test('renewals end when the store closes, even if the attempt never does', async
   const clock = settlingClock()
   const router = {
     clock,
-    routes: { all: [{ shard: 0 }] },
+    routes: { all: [{ shard: 0 }], serving: [{ shard: 0 }] },
     query: () => Promise.resolve({ isGranted: true }),
   }
   const wanted = { keys: new Map(), ranges: [[{ start: '' }, true]] }

@@ -445,8 +445,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-moves-survivor-gives-range',
     file: 'packages/kv/src/placement/ranges/range-transfer.ts',
-    find: 'if (!isAsMapped(source, giver))',
-    replace: 'if (id < 0)',
+    find: '!this.#isGiven && !isAsMapped(source, giver)',
+    replace: 'id < 0',
     breaks: 'A survivor with another range gets no epoch by a split or merge.',
     killedBy: [
       { file: 'packages/kv/test/placement/recovery/survivors.test.ts', name: 'gives no survivor' },

@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-fixed-time-for-pages',
-    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
+    file: 'packages/kv/src/placement/copy/context.ts',
     find: 'CALL_MS * 2 ** failures',
     replace: 'CALL_MS',
     breaks: 'A range transfer ends on a line on which a page takes seconds.',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-lifetimes-not-shifted',
-    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
+    file: 'packages/kv/src/placement/copy/source-copy.ts',
     find: 'shifted(entry, shiftMs)',
     replace: 'shifted(entry, 0)',
     breaks: 'Keys keep their lifetimes in a shard with another log time.',
@@ -237,7 +237,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-right-clocks-shift-lifetimes',
-    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
+    file: 'packages/kv/src/placement/copy/source-copy.ts',
     find: 'const ms = mayDiffer ?',
     replace: 'const ms = mayDiffer || !mayDiffer ?',
     breaks: 'With right clocks no delay changes the end of a transferred key.',
@@ -307,7 +307,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-shift-read-once',
-    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
+    file: 'packages/kv/src/placement/copy/source-copy.ts',
     find: 'clock.now() + SHIFT_VALID_MS',
     replace: 'Infinity',
     breaks: 'Keys that are written late in a long transfer keep their lifetimes.',

@@ -16,8 +16,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-without-map-routes-not-asked',
     file: 'packages/kv/src/placement/reconcile/fallback-routes.ts',
-    find: 'if (reply.ok) this.#merge(',
-    replace: "if (reply.ok && host === '') this.#merge(",
+    find: 'this.#merge(shards, reshards)',
+    replace: "if (host === '') this.#merge(shards, reshards)",
     breaks: 'A host without a map finds the shards of other hosts.',
     killedBy: [{ file: served, name: 'through every host' }],
   },

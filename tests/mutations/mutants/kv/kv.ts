@@ -90,7 +90,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-handover-no-last-copy',
-    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
+    file: 'packages/kv/src/placement/copy/source-copy.ts',
     find: 'await this.#copyChanged(Infinity)',
     replace: '',
     breaks: 'What was written while keys were copied is there once the other shard serves them.',

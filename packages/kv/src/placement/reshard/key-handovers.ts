@@ -5,6 +5,7 @@ import type { ReshardStep, ShardCopy, ShardHandovers, ShardStage } from '@quorat
 import { QuorateError } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { ALL_KEYS, rangeBytes, rangeJson } from '../../machine/key-range.ts'
+import type { ShardInfo } from '../../machine/query.ts'
 import type { Quota } from '../../replica/quota.ts'
 import { CALL, copyingOptions, infoOf } from '../copy/context.ts'
 import type { CopyContext } from '../copy/context.ts'
@@ -87,32 +88,37 @@ export class KeyHandovers implements ShardHandovers {
           old * to.shards < (added + 1) * from.shards && added * from.shards < (old + 1) * to.shards
         )
       },
-      isSealed: async (shard) => (await this.#sealOf(shard)) !== undefined,
-      seal: async (shard) => (await this.#sealOf(shard)) ?? this.#seal(shard, id, to.first),
+      isSealed: async (shard) => sealOf(await infoOf(this.#context, shard)) !== undefined,
+      seal: (shard) => this.#seal(shard, id, to.first),
     }
-  }
-
-  /** The revision at which a shard was sealed, or a later one once it is cleared; `undefined` while it serves. */
-  async #sealOf(shard: ShardId): Promise<number | undefined> {
-    const { ownership, revision } = await infoOf(this.#context, shard)
-    return ownership.owned === undefined ? (ownership.outgoing?.revision ?? revision) : undefined
   }
 
   /** The shard refuses the seal until its prepared transactions and its decisions are finished. */
   async #seal(shard: ShardId, handover: number, to: ShardId): Promise<number> {
     const { router } = this.#context
-    const route = router.routes.route(shard)
-    // A leader refuses a `yield` whose `next` is below its epoch, which every move and recovery raises.
-    const seal = {
-      type: 'yield',
-      handover,
-      to,
-      next: route.epoch,
-      ...rangeBytes(ALL_KEYS),
-    } as const
-    await router.propose(seal, route, CALL)
-    const revision = await this.#sealOf(shard)
+    let info = await infoOf(this.#context, shard)
+    if (sealOf(info) === undefined) {
+      // A leader refuses a `yield` whose `next` is below its epoch, which every move and recovery raises.
+      const seal = {
+        type: 'yield',
+        handover,
+        to,
+        next: info.epoch,
+        ...rangeBytes(ALL_KEYS),
+      } as const
+      await router.propose(seal, router.routes.route(shard), CALL)
+      info = await infoOf(this.#context, shard)
+    }
+    const revision = sealOf(info)
     if (revision !== undefined) return revision
     throw new QuorateError('CONFLICT', `shard ${shard} has kept its keys`)
   }
+}
+
+/** The revision at which a shard was sealed, or a later one once it is cleared; `undefined` while it serves. */
+function sealOf({
+  ownership,
+  revision,
+}: ShardInfo & { readonly revision: number }): number | undefined {
+  return ownership.owned === undefined ? (ownership.outgoing?.revision ?? revision) : undefined
 }

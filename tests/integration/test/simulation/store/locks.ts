@@ -39,8 +39,12 @@ interface Claim {
   isHeld(): boolean
 }
 
-/** Runs the schedule of a seed. */
-export async function runLocks(name: AlgorithmName, seed: number): Promise<LocksResult> {
+/** Runs the schedule of a seed. With `isResharded`, the keys are resharded again and again. */
+export async function runLocks(
+  name: AlgorithmName,
+  seed: number,
+  isResharded = false,
+): Promise<LocksResult> {
   const random = createRandom(seed).fork('locks')
   const store = await simKv({
     seed,
@@ -57,7 +61,24 @@ export async function runLocks(name: AlgorithmName, seed: number): Promise<Locks
     balanceLeaders: false,
     rightDates: true,
   })
+  if (isResharded)
+    reshardOften(store, random.fork('reshards')).catch((error: unknown) =>
+      store.cluster.fail(error),
+    )
   return new Locks(store, random).run()
+}
+
+async function reshardOften({ cluster, hosts }: SimKv, random: Random): Promise<void> {
+  const client = cluster.client('operator')
+  const sleep = (ms: number): Promise<void> => new Promise((resolve) => cluster.after(ms, resolve))
+  await sleep(1_000)
+  const { admin } = await dial(client, client.clock, hosts)
+  while (cluster.nowMs < FAULTS_MS) {
+    await admin.reshard?.(1 + random.below(4)).catch((error: unknown) => {
+      if (!isQuorateError(error)) throw error
+    })
+    await sleep(random.below(8_000))
+  }
 }
 
 /** The clock of a process that stands still now and then: its timers run when it goes on. */

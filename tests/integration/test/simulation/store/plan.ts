@@ -4,6 +4,7 @@ import type { ConsensusFactory, NodeId, Random } from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { switchable } from '@quorate/runtime'
 import type { DiskFaults, Distances, Fault, NetworkFaults, PartitionMode } from '@quorate/sim'
 import type { Algorithm, SimRanges } from './store.ts'
 
@@ -23,6 +24,9 @@ export type Order = { readonly atMs: number } & (
   | { readonly kind: 'pause' | 'resume' }
   /** The range that holds a key is split there, or merged with the one after it. */
   | { readonly kind: 'split' | 'merge'; readonly key: string }
+  /** The keys get another number of hash shards, as soon as the store accepts that. */
+  | { readonly kind: 'reshard'; readonly shards: number }
+  | { readonly kind: 'consensus'; readonly name: AlgorithmName }
   /** A host is gone for good. */
   | { readonly kind: 'destroy'; readonly host: NodeId }
   /** Connections of clients break. */
@@ -79,6 +83,8 @@ export interface Schedule {
   readonly orders: readonly Order[]
   /** Absent where shards are hash slots. */
   readonly ranges?: SimRanges | undefined
+  /** Whether its orders include reshards. */
+  readonly isResharded?: boolean | undefined
 }
 
 /** The algorithms. */
@@ -180,6 +186,38 @@ export function drawRanged(name: AlgorithmName, seed: number, options: DrawOptio
     ranges: { splits, tagsStay, automatic: automatic ? sizes : false },
     orders: orders.sort((a, b) => a.atMs - b.atMs),
   }
+}
+
+/** Up to three reshards in a row, with one step or several, and with one source or several for each new shard. */
+export function drawShardCounts(random: Random): readonly number[] {
+  return shuffled(random, [1, 2, 3, 4, 6, 8]).slice(0, 2 + random.below(2))
+}
+
+/** The same schedule with reshards. In one of three, the cluster also changes its algorithm. */
+export function drawResharded(
+  name: AlgorithmName,
+  seed: number,
+  options: DrawOptions = {},
+): Schedule {
+  const plain = drawSchedule(name, seed, options)
+  const random = createRandom(seed).fork('schedule').fork('reshards')
+  const atMs = (): number => 200 + random.below(plain.durationMs * 0.7)
+  const orders = [...plain.orders]
+  for (const shards of drawShardCounts(random))
+    orders.push({ atMs: atMs(), kind: 'reshard', shards })
+  let { algorithm } = plain
+  if (random.below(3) === 0) {
+    const other = drawAlgorithm(
+      name === 'raft' ? 'paxos' : 'raft',
+      random,
+      plain.sleep.hibernateAfterMs,
+    )
+    const consensus = switchable(algorithm.consensus, other.consensus)
+    algorithm = { name, consensus, promises: { leaderPerEpoch: false, epochsAgree: false } }
+    orders.push({ atMs: atMs(), kind: 'consensus', name: other.name as AlgorithmName })
+  }
+  orders.sort((a, b) => a.atMs - b.atMs)
+  return { ...plain, algorithm, orders, sessions: 1, isResharded: true }
 }
 
 const AWAKE: Sleep = { hibernateAfterMs: 0, lulls: [] }

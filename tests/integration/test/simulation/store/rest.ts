@@ -42,6 +42,8 @@ function unplaced(
 ): string | undefined {
   const load = new Map<NodeId, number>()
   if (placement.map?.move !== undefined) return 'the map itself is being moved'
+  if (placement.reshards?.some(({ floors, steps }) => floors.length < steps))
+    return 'a reshard is running'
   for (const [
     shard,
     { voters, move, handover, receiving, forgetting },
@@ -105,7 +107,7 @@ function unlike(
     // Besides, a host keeps its host record and its markers.
     const held = cluster
       .stored(id)
-      .filter((group) => !/^kv-(left-|disk-|(-level-)?host$)/.test(group))
+      .filter((group) => !/^kv-(left-|disk-|(-level-|-quotas-)?host$)/.test(group))
     if (held.join() !== wanted.toSorted().join()) return `the disk of ${id} holds ${held.join()}`
     for (const [shard, { voters, epoch }] of placement.shards.entries()) {
       const status = store.replica(shard)?.consensus()
@@ -142,7 +144,7 @@ function untrue(
   }
   const wanted =
     options.ranges === undefined
-      ? options.shards
+      ? (placement.reshards?.at(-1)?.to.shards ?? options.shards)
       : placement.shards.filter(({ range }) => range !== undefined).length
   return wanted === status.shards.length ? undefined : 'shards are missing'
 }

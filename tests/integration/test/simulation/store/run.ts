@@ -2,7 +2,7 @@
 // come to rest as its map says, and then what clients saw is judged.
 import type { ConsensusFactory, Logger, NodeId } from '@quorate/core'
 import { isQuorateError, silentLogger } from '@quorate/core'
-import type { Kv, KvClient, ShardMap } from '@quorate/kv'
+import type { Kv, KvClient, KvWatch, KvWatchOptions, ShardMap } from '@quorate/kv'
 import { drawDatabases } from './simulated-database.ts'
 import { SimKvClients, dial } from './clients.ts'
 import type { OperationCounts } from './clients.ts'
@@ -14,11 +14,13 @@ import { readSessions } from './sessions.ts'
 import type { SimKv, SimKvOptions } from './store.ts'
 import { groupOf, simKv } from './store.ts'
 
+const WATCHED_KEY = '{a}1'
 const COMPARE_EVERY_MS = 2_000
 const COMPARED = 'compared'
 const BATCHES = 'batches'
 /** The first byte of a log entry with a batch. */
 const BATCH_ENTRY = 2
+const RESHARD_ORDER_MS = 500
 const RECOVERY_MS = 60_000
 /** While clients write, distant replicas are never level: they may lag by this many entries. */
 const DISTANT_LAG_MAX = 20
@@ -35,6 +37,8 @@ const AWAY_MS = 15_000
 const AWOKEN_MS = 7_500
 /** Most sleeping groups answer sooner: only an unlucky one waits until a client leaves its leader. */
 const USUALLY_AWOKEN_MS = 2_000
+
+type KvWatchEvent = KvWatch<Uint8Array> extends AsyncIterable<infer Event> ? Event : never
 
 /** How a schedule ended. */
 export interface ScheduleResult {
@@ -146,6 +150,7 @@ class Run {
   readonly #happened: Record<string, number> = {}
   readonly #destroyed = new Set<NodeId>()
   #watching: { readonly seen: Seen[]; from: number } | undefined
+  #keyWatching: { readonly seen: Seen[]; from: number } | undefined
   #decided = true
   #restMs = 0
 
@@ -174,6 +179,7 @@ class Run {
     for (let at = 0; at < (this.#schedule.sessions ?? 0); at++)
       this.#inBackground(this.#session(`s${at}`))
     this.#inBackground(this.#watch())
+    if (this.#schedule.isResharded === true) this.#inBackground(this.#watchKey())
     await cluster.run(durationMs)
     let atMs = cluster.nowMs
     if (cluster.failure === undefined) {
@@ -276,6 +282,7 @@ class Run {
     }
     this.#restMs = restedMs - fromMs
     this.#countChanges(placement?.shards ?? [])
+    for (const { steps } of placement?.reshards ?? []) this.#count('reshard steps', steps)
     if (this.#schedule.sleep.hibernateAfterMs > 0) await this.#disturb(client)
     return this.#clients.readBack(client)
   }
@@ -363,9 +370,13 @@ class Run {
 
   /** What the watch should have shown by now and has not, in words. */
   #missed(last: ReadonlyMap<string, number>): string | undefined {
-    if (this.#watching === undefined) return undefined
-    const { seen, from } = this.#watching
-    return judgeWatch(seen, this.#clients.history.written, from, last)
+    const { written } = this.#clients.history
+    const [all, one] = [this.#watching, this.#keyWatching]
+    const ofKey = written.filter(({ key }) => key === WATCHED_KEY)
+    return (
+      (all && judgeWatch(all.seen, written, all.from, last)) ??
+      (one && judgeWatch(one.seen, ofKey, one.from, last))
+    )
   }
 
   /** Follows every change from a client of its own, until changes are no longer held. */
@@ -375,7 +386,10 @@ class Run {
     const seen: Seen[] = []
     try {
       const onStart = (): void => void (this.#watching = { seen, from: cluster.nowMs })
-      for await (const { key, version, value } of client.watch({ prefix: '{', onStart })) {
+      const watch = { prefix: '{', onStart }
+      const isResumed = this.#schedule.isResharded === true && this.#schedule.seed % 2 === 0
+      const events = isResumed ? await this.#resumed(client, watch) : client.watch(watch)
+      for await (const { key, version, value } of events) {
         const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes)
         seen.push({ key: text(key), version, value: value && text(value) })
       }
@@ -383,6 +397,60 @@ class Run {
       if (!isQuorateError(error)) throw error
       this.#watching = undefined
       this.#count(`watch ended with ${error.code}`, 1)
+    }
+  }
+
+  async #watchKey(): Promise<void> {
+    const client = await this.#clients.connect('key watch')
+    const seen: Seen[] = []
+    try {
+      const onStart = (): void =>
+        void (this.#keyWatching = { seen, from: this.#store.cluster.nowMs })
+      for await (const { version, value } of await this.#resumed(client, {
+        key: WATCHED_KEY,
+        onStart,
+      }))
+        seen.push({ key: WATCHED_KEY, version, value: value && new TextDecoder().decode(value) })
+    } catch (error) {
+      if (!isQuorateError(error)) throw error
+      this.#keyWatching = undefined
+      this.#count(`key watch ended with ${error.code}`, 1)
+    }
+  }
+
+  /** A watch that passes its token between two clients after every few events. The idle one has old routes. */
+  async #resumed(
+    first: KvClient,
+    { onStart, ...keys }: KvWatchOptions,
+  ): Promise<AsyncIterable<KvWatchEvent>> {
+    const clients = [
+      first,
+      await this.#clients.connect(`second ${keys.key === undefined ? 'watch' : 'key watch'}`),
+    ]
+    return (async function* () {
+      for (let turn = 0, after: string | undefined; ; turn++) {
+        let left = 5
+        const from = after === undefined ? { onStart } : { after }
+        for await (const event of (clients[turn % 2] as KvClient).watch({ ...keys, ...from })) {
+          yield event
+          after = event.token
+          if (--left <= 0 && after !== undefined) break
+        }
+      }
+    })()
+  }
+
+  /** Repeats the order while hosts are down or another reshard runs, until the faults end. */
+  async #reshard(shards: number): Promise<void> {
+    const client = await this.#clients.connect(`reshard to ${shards}`)
+    while (this.#store.cluster.nowMs < this.#schedule.durationMs - RESHARD_ORDER_MS) {
+      try {
+        await client.admin.reshard?.(shards, { timeoutMs: RESHARD_ORDER_MS })
+        return this.#count('reshard', 1)
+      } catch (error) {
+        if (!isQuorateError(error)) throw error
+        await this.#sleep(100)
+      }
     }
   }
 
@@ -397,6 +465,7 @@ class Run {
       cluster.resetClients(order.host)
       return this.#count('reset', 1)
     }
+    if (order.kind === 'reshard') return this.#inBackground(this.#reshard(order.shards))
     // Any host that is up passes an order on.
     const asked = hosts.map((id) => ({ id, kv: this.#store.kv(id) })).find(({ kv }) => kv)
     if (asked?.kv === undefined) return
@@ -422,6 +491,9 @@ class Run {
         case 'split':
         case 'merge':
           await admin[order.kind](order.key, options)
+          break
+        case 'consensus':
+          await admin.setConsensus?.(order.name, options)
           break
         case 'pause':
         case 'resume':
@@ -449,7 +521,8 @@ class Run {
     at: number,
   ): Promise<{ readonly shard: number; readonly voter: NodeId }> {
     const { shards } = await kv.admin.placement({ timeoutMs: 2_000 })
-    const shard = this.#schedule.ranges === undefined ? nth : (nth * 7 + at) % shards.length
+    const isFixed = this.#schedule.ranges === undefined && this.#schedule.isResharded !== true
+    const shard = isFixed ? nth : (nth * 7 + at) % shards.length
     const voters = shards[shard]?.voters ?? []
     return { shard, voter: voters[at % voters.length] as NodeId }
   }

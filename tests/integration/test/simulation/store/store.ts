@@ -1,7 +1,7 @@
 // The store under the simulator: on every host the production host, store and server, placed by the
 // store itself; started anew at each start of a host, reached by clients over a network of their own.
 import type { ConsensusFactory, Logger, NodeId } from '@quorate/core'
-import type { Kv, RangeOptions } from '@quorate/kv'
+import type { Kv, KvOptions, RangeOptions } from '@quorate/kv'
 import { createKv, serveKv } from '@quorate/kv'
 import { hashRing, rangeTable } from '@quorate/ring'
 import type { Promises, SimCluster, SimClusterOptions } from '@quorate/sim'
@@ -43,6 +43,8 @@ export interface SimKvOptions extends Omit<SimClusterOptions, 'program' | 'promi
   readonly balanceLeaders: boolean
   /** Absent where shards are hash slots. */
   readonly ranges?: SimRanges | undefined
+  /** Replaces options of the store at each start of a host. */
+  readonly optionsOf?: ((host: NodeId) => Partial<KvOptions>) | undefined
   /** Called at each start of a host, before it serves clients. */
   readonly onStart?: ((kv: Kv) => void) | undefined
   readonly loggerOf?: ((host: NodeId) => Logger) | undefined
@@ -98,6 +100,7 @@ export async function simKv(options: SimKvOptions): Promise<SimKv> {
         compareEveryMs,
         database: databaseCacheBytes === undefined ? undefined : simDatabase(files),
         databaseCacheBytes,
+        ...options.optionsOf?.(host.id),
       })
       options.onStart?.(kv)
       await serveKv({ kv, listener, advertise: host.id })

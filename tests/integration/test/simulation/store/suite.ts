@@ -9,7 +9,7 @@ import type { Layout } from './sweep.ts'
 import { draw, kvSweep, report } from './sweep.ts'
 
 /** Schedules of each layout where the environment asks for no other number. */
-const USUAL: Readonly<Record<Layout, number>> = { slots: 60, ranges: 40 }
+const USUAL: Readonly<Record<Exclude<Layout, 'reshards'>, number>> = { slots: 60, ranges: 40 }
 const KINDS = [
   'moved',
   'crash',
@@ -22,7 +22,7 @@ const KINDS = [
 ]
 
 /** Defines the tests. */
-export function simKvSuite(name: AlgorithmName, layout: Layout = 'slots'): void {
+export function simKvSuite(name: AlgorithmName, layout: keyof typeof USUAL = 'slots'): void {
   it(
     'keeps its promises while shards move and hosts come and go',
     { timeout: 3_600_000 },

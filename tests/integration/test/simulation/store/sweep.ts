@@ -2,13 +2,13 @@
 // fails is run again.
 import { sampled } from '../sample.ts'
 import type { AlgorithmName, DrawOptions, Schedule } from './plan.ts'
-import { drawRanged, drawSchedule } from './plan.ts'
+import { drawRanged, drawResharded, drawSchedule } from './plan.ts'
 import type { ScheduleResult } from './run.ts'
 import { runSchedule } from './run.ts'
 import type { SimKvOptions } from './store.ts'
 
 /** How a store's keys are in shards. */
-export type Layout = 'slots' | 'ranges'
+export type Layout = 'slots' | 'ranges' | 'reshards'
 
 /** Decides a schedule. */
 export function draw(
@@ -17,7 +17,11 @@ export function draw(
   seed: number,
   options: DrawOptions = {},
 ): Schedule {
-  return (layout === 'slots' ? drawSchedule : drawRanged)(name, seed, options)
+  return { slots: drawSchedule, ranges: drawRanged, reshards: drawResharded }[layout](
+    name,
+    seed,
+    options,
+  )
 }
 
 /** What many schedules came to. */
@@ -81,7 +85,9 @@ export function report(name: AlgorithmName, result: ScheduleResult, file?: strin
   const kind = schedule.ranges === undefined ? '' : 'ranges-'
   // Vitest matches a part of the path, so the name ends before the suffix of the file's tier.
   const usual = file !== undefined ? `store/${file}. -t ${name}` : `store/${kind}${name}.`
-  const test = schedule.distances ? `hosts/distant. -t "store over ${name}"` : usual
+  const resharded = `store/reshard-sweep. -t "${name} ${file ? 'on disk' : 'in memory'}"`
+  const near = schedule.isResharded ? resharded : usual
+  const test = schedule.distances ? `hosts/distant. -t "store over ${name}"` : near
   const { faults, orders, algorithm: _algorithm, ...rest } = schedule
   const plan = [...faults, ...orders].toSorted((a, b) => a.atMs - b.atMs)
   const text = String(failure.error instanceof Error ? failure.error.stack : failure.error)

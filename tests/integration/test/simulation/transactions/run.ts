@@ -173,7 +173,8 @@ class Run {
 
   async #countPlacement({ admin }: KvClient): Promise<void> {
     const { ranges, spares, shards: initial } = this.#schedule.store
-    const { shards } = await admin.placement()
+    const { shards, reshards } = await admin.placement()
+    if (reshards !== undefined) this.#counts['reshards'] = reshards.length
     const first = shards.slice(0, initial)
     this.#counts['moves'] = first.filter(({ voters }) =>
       voters.some((id) => spares.includes(id)),

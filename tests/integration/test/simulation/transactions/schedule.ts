@@ -6,7 +6,14 @@ import type { Fault } from '@quorate/sim'
 import { COORDINATOR_STEPS } from '@quorate/test-support/kv/coordinator-steps'
 import type { CoordinatorStep } from '@quorate/test-support/kv/coordinator-steps'
 import type { AlgorithmName } from '../store/plan.ts'
-import { drawAlgorithm, drawDisk, drawFault, drawNetwork, pick } from '../store/plan.ts'
+import {
+  drawAlgorithm,
+  drawDisk,
+  drawFault,
+  drawNetwork,
+  drawShardCounts,
+  pick,
+} from '../store/plan.ts'
 import { drawDatabases } from '../store/simulated-database.ts'
 import type { SimKvOptions } from '../store/store.ts'
 
@@ -78,6 +85,19 @@ export function drawSchedule(name: AlgorithmName, seed: number): Schedule {
       delayMs: random.below(20),
     },
   }
+}
+
+/** The schedule of an odd seed, which has hash shards, with reshards. Each is ordered twice, since it may be refused. */
+export function drawResharded(name: AlgorithmName, seed: number): Schedule {
+  const plain = drawSchedule(name, 2 * seed + 1)
+  const random = createRandom(seed).fork('reshards')
+  const reshards = drawShardCounts(random).flatMap((shards) => {
+    const atMs = random.below(DURATION_MS / 2)
+    const run = async ({ admin }: KvClient): Promise<void> => admin.reshard?.(shards)
+    return [atMs, atMs + DURATION_MS / 2].map((whenMs) => ({ atMs: whenMs, run }))
+  })
+  const store = { ...plain.store, intervalMs: 100 }
+  return { ...plain, store, commands: [...plain.commands, ...reshards], isWatched: true }
 }
 
 function rangeCommands(random: Random): ((client: KvClient) => Promise<unknown>)[] {
