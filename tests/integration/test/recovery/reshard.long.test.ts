@@ -66,7 +66,11 @@ beforeAll(async () => {
   const data = join(root, 'live')
   async function reach(moment: Moment, work: (store: Store) => Promise<unknown>): Promise<void> {
     const stores = await Promise.all([open('a', data), open('b', data)])
-    await work(stores[0]).finally(() => Promise.all(stores.map((store) => store.close())))
+    try {
+      await work(stores[0])
+    } finally {
+      await Promise.all(stores.map((store) => store.close()))
+    }
     await cp(data, join(root, moment), { recursive: true })
   }
   await reach('before', addToAll)
@@ -143,7 +147,6 @@ async function restart(data: string): Promise<{ store: Store; alarms: Set<unknow
   const alarms = new Set<unknown>()
   const logger: Logger = {
     ...silentLogger,
-    child: () => logger,
     error(fields) {
       if (fields['alarm'] === 'reshard-loss') alarms.add(fields['subject'])
     },
@@ -169,7 +172,7 @@ test.each<[string, Parameters<typeof survivor>[0], number, boolean]>([
     false,
   ],
 ])(
-  'a survivor that has missed %s serves every key once, and reports a loss',
+  'a survivor that has missed %s serves every key once, and logs the alarm only after a loss',
   async (_, parts, value, isLoss) => {
     const data = await survivor(parts)
     const { warnings } = await recoverStore({ data, lost: ['b'] })
