@@ -319,6 +319,7 @@ describe('the store of a caller', () => {
   function storeOf(caller: KvCaller, code: 'ABORTED' | 'OUTCOME_UNKNOWN'): KvUserStore {
     const router = {
       routes: {},
+      clock: { now: () => 0 },
       shardOf: () => 0,
       admin: async () => encodeUtf8('{"ok":true}'),
       transact: (...[, , { signal }]: [0, 0, { signal: AbortSignal }]) =>

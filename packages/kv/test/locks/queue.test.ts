@@ -126,7 +126,7 @@ class IdleQueue {
     }
     const { clock } = this
     const closed = new AbortController().signal
-    const routes = { route: () => ({ shard: 0 }) }
+    const routes = { route: () => ({ shard: 0 }), serves: () => true }
     const router = { routes, ranged: false, clock, closed, shardOf: () => 0, query, watch }
     const context = { router, store: { compareAndSet }, clock, closed, newName: () => 'own' }
     const options = { keys: 'q/', ttlMs: 9_000, signal: this.#stop.signal }

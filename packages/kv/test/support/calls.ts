@@ -99,6 +99,7 @@ export const adminCalls: Readonly<Record<string, Call>> = {
   transferLeader: ['admin', ({ admin }) => admin.transferLeader(0, 'gone', { timeoutMs: 200 })],
   compareReplicas: ['admin', ({ admin }) => admin.compareReplicas({ restore: false })],
   setConsensus: ['admin', ({ admin }) => admin.setConsensus!('raft', order())],
+  reshard: ['admin', ({ admin }) => admin.reshard!(2, { ...order(), store: 'absent' })],
   setReplicas: ['admin', ({ admin }) => admin.setReplicas(3, order())],
   // Without kinds it only reads the map.
   verify: ['user', async ({ admin }) => admin.verify?.()],

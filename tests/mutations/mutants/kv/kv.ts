@@ -269,9 +269,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-watch-begins-in-a-gap',
     file: 'packages/kv/src/operations/watch.ts',
-    find: 'if (ranged && !isWhole(routes.sorted)) throw new KeysInTransitError()',
-    replace:
-      'if (ranged && !isWhole(routes.sorted) && routes.version < 0) throw new KeysInTransitError()',
+    find: 'if (!isWhole(routes.sorted)) throw new KeysInTransitError()',
+    replace: 'if (!isWhole(routes.sorted) && routes.version < 0) throw new KeysInTransitError()',
     breaks: 'A watch shows what happens to keys that were on their way when it began.',
     killedBy: [healing],
   },

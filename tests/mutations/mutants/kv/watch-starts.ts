@@ -56,7 +56,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'watch-starts-abort-ignored',
     file: REVISIONS,
-    find: '    onAbort(signal, abort)\n',
+    find: '    if (signal !== undefined) onAbort(signal, abort)\n',
     replace: '',
     breaks: 'A watch ends at its abort.',
     killedBy: [{ file: TESTS, name: 'ends at its abort' }],

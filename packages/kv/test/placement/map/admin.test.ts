@@ -64,7 +64,7 @@ class AdminFixture {
       return json(request.op === 'placement' ? this.machine.placement : { shard })
     }
     this.admin = kvAdmin({
-      router: { admin, routes: { all } },
+      router: { admin, routes: { serving: all } },
       mapRoute: async () => ({ shard: -1 }),
       shardRoute: (shard: number) => all[shard],
       operation: () => `o${++index}`,

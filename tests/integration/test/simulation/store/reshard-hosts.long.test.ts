@@ -1,6 +1,6 @@
 // What the operators of keys see of a reshard: refusals, old clients, restarts, moves, the quota and retirement.
 import { hashRing, rangeTable, redisSlotHash } from '@quorate/ring'
-import { describe, expect, it, vi } from 'vitest'
+import { describe, expect, it } from 'vitest'
 import { storeOf } from '../../../../../packages/kv/src/create-kv.ts'
 import { MEMBERS, inWorld, keyIn, keysOf, putAll } from './reshard-world.ts'
 
@@ -78,7 +78,8 @@ it('the watch of an old client fails also on a host that applies a seal before i
     const watching = old.watch({ key: keyIn(old, 0) }).next()
     watching.catch(() => {})
     await world.sleep(500)
-    vi.spyOn(storeOf(world.kv(lagging)).routes, 'install').mockReturnValue()
+    const unknown = { get: () => undefined, set() {} }
+    Object.defineProperty(storeOf(world.kv(lagging)).routes, 'layouts', unknown)
     await (await world.client()).admin.reshard?.(8, { force: true })
     await expect(watching).rejects.toMatchObject({ code: 'WIRE_VERSION_MISMATCH' })
   }))
