@@ -167,10 +167,14 @@ test('a restore raises the versions of the shards that have replaced those of it
   const kv = await start(all, 'b', 8)
   await all.serve('b', 'store')
   const client = await all.client('store')
-  const confirm = async (): Promise<boolean> => gate.then(() => true)
   let release = (): void => {}
   const gate = new Promise<void>((resolve) => (release = resolve))
-  const restoring = client.restore(source, { confirm })
+  // The reshard comes between the check of the backup and the fences.
+  async function* delayed(): AsyncGenerator<Uint8Array> {
+    yield* source()
+    await gate
+  }
+  const restoring = client.restore(delayed, { overwrite: true })
   await pass(all.clock, 100, 10)
   await reshardPartly(all, kv, 16)
   release()

@@ -70,7 +70,7 @@ class Target {
   ): Promise<BackupProgress> {
     const source: BackupSource = () => this.#read(chunks)
     const router = {
-      routes: { serving: [] },
+      routes: { all: [], serving: [] },
       shardOf: () => 0,
       admin: () => Promise.resolve(INVENTORY),
     } as unknown as Router
@@ -255,7 +255,7 @@ class Shard {
   readonly router = {
     ranged: false,
     clock: this.host.clock,
-    routes: { serving: [this.#route], route: () => this.#route },
+    routes: { all: [this.#route], serving: [this.#route], route: () => this.#route },
     admin: async ({ members }: Route, payload: Uint8Array, options: CallOptions) => {
       const request = decodeAdmin(payload)
       if (request.op === 'inventory') return INVENTORY
