@@ -30,7 +30,7 @@ export interface Partitioner {
    * Partitioners of one store with equal versions must return the same results.
    */
   readonly version: number
-  /** Number of shards, at least 1 and fixed when the store is created. */
+  /** Number of shards, at least 1. A store is created with these shards. */
   readonly shards: number
   /** Target number of replicas per shard, at least 1. */
   readonly replicas: number

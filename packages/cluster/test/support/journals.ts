@@ -18,7 +18,7 @@ export interface Journal {
   text: string
 }
 
-export function journalsOf(shards: number, clock?: Clock, version = 1) {
+function journalsOf(shards: number, clock?: Clock, version = 1) {
   const definition = defineStore({
     name: 'journals',
     shards,
