@@ -43,6 +43,24 @@ async function reshardPartly(all: Clusters, kv: HostedKv, shards: number): Promi
   expect(routes.layouts?.isRunning).toBe(true)
 }
 
+/** Begins a reshard whose first step cannot open its shards until the result is called. */
+async function reshardUntilSealed(
+  all: Clusters,
+  kv: HostedKv,
+  shards: number,
+): Promise<() => void> {
+  const { router } = storeOf(kv)
+  const propose = router.propose.bind(router)
+  const stalled = vi
+    .spyOn(router, 'propose')
+    .mockImplementation((step, ...rest) =>
+      step.type === 'own' ? Promise.reject(new Error('stalled')) : propose(step, ...rest),
+    )
+  await reshard(all, kv, shards)
+  await pass(all.clock, 2_000, 10)
+  return () => stalled.mockRestore()
+}
+
 async function valuesOf(all: Clusters, kv: HostedKv, keys = KEYS): Promise<(string | undefined)[]> {
   return (await all.run(kv.getMany(keys))).map((entry) => entry?.text())
 }
@@ -134,22 +152,14 @@ test('a backup and a restore wait for a step that has sealed its shards, and say
   const all = new Clusters()
   const kv = await start(all, 'a', 2, 'v')
   const source = await all.backup(kv)
-  const { router } = storeOf(kv)
-  const propose = router.propose.bind(router)
-  const stalled = vi
-    .spyOn(router, 'propose')
-    .mockImplementation((step, ...rest) =>
-      step.type === 'own' ? Promise.reject(new Error('stalled')) : propose(step, ...rest),
-    )
-  await reshard(all, kv, 4)
-  await pass(all.clock, 2_000, 10)
+  const resume = await reshardUntilSealed(all, kv, 4)
   await expect(all.backup(kv, { timeoutMs: 1_000 })).rejects.toThrow(
     'the backup has waited 1000 ms for a reshard to move the keys of shard 0',
   )
   const restoring = outcomeOf(kv.restore(source, { overwrite: true }))
   await pass(all.clock, 500, 10)
   expect(restoring.state).toBe('waits')
-  stalled.mockRestore()
+  resume()
   expect(await valuesOf(all, await restored(all, await all.backup(kv)))).toEqual(
     KEYS.map(() => 'v'),
   )
@@ -158,7 +168,7 @@ test('a backup and a restore wait for a step that has sealed its shards, and say
     .toBe('done')
 })
 
-test('a restore raises the versions of the shards that have replaced those of its routes', async () => {
+test('a restore raises the versions of the successors of a sealed shard', async () => {
   const all = new Clusters()
   const original = await start(all, 'a', 2, 'v')
   await all.run(original.restore(await all.backup(original), { overwrite: true }))
@@ -176,10 +186,11 @@ test('a restore raises the versions of the shards that have replaced those of it
   }
   const restoring = client.restore(delayed, { overwrite: true })
   await pass(all.clock, 100, 10)
-  await reshardPartly(all, kv, 16)
+  const resume = await reshardUntilSealed(all, kv, 16)
   release()
+  await pass(all.clock, 500, 10)
+  resume()
   await all.run(restoring)
-  await all.run(kv.admin.resume())
   await untilResharded(all, kv)
   const versions = (await all.run(kv.getMany(KEYS))).map((entry) => entry?.version ?? 0)
   expect(Math.min(...versions)).toBeGreaterThan(version)
