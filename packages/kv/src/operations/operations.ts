@@ -80,7 +80,13 @@ import { rangeOf } from './bounds.ts'
 import { deleteKeys } from './many-keys.ts'
 import { answeredEntry, entryOf, plainValues, relativeKey, storedKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
-import { byShard, retryIfKeysMoved, shardOf, unlessMoved } from '../routing/moved-keys.ts'
+import {
+  byShard,
+  retryIfKeysMoved,
+  retryMoved,
+  shardOf,
+  unlessMoved,
+} from '../routing/moved-keys.ts'
 import { readPage } from './page.ts'
 import { readKeys, readType } from './read-keys.ts'
 import { transactReadOnly } from './read-only.ts'
@@ -124,6 +130,8 @@ export interface OperationsContext {
   readonly sessions?: SessionCallOptions['sessions']
 }
 
+type Found = { readonly found: readonly (FoundValue | undefined)[] }
+
 const TRANSACTION: OptionNames<StepTransaction> = { if: true, do: true, else: true }
 
 /** The key-value calls of a store or view. */
@@ -163,12 +171,25 @@ export class Operations<In, Out> implements KvBackups {
     const bytes = storedKey(this.#format, key)
     const { router } = this.#context
     const query = { type: readType(options), keys: [bytes] } as const
-    const { found } = await this.#calls.run(() =>
-      retryIfKeysMoved(router, options, 'get', (left) =>
-        router.query(shardOf(router, bytes), query, left, 'get'),
-      ),
-    )
-    return found[0] && entryOf(this.#format, bytes, found[0])
+    const attempt = (left: ReadOptions): Promise<Found> =>
+      router.query(shardOf(router, bytes), query, left, 'get')
+    const sinceMs = router.clock.now()
+    let answer: Found
+    this.#calls.check()
+    this.#calls.enter()
+    // The promise of `retryIfKeysMoved` would add a tenth to a get that a hash shard of this host serves.
+    try {
+      answer = await (router.ranged
+        ? retryIfKeysMoved(router, options, 'get', attempt)
+        : attempt(options))
+    } catch (error) {
+      if (!(error instanceof KeysMovedError)) throw error
+      answer = await retryMoved(router, options, 'get', attempt, sinceMs)
+    } finally {
+      this.#calls.leave()
+    }
+    const [found] = answer.found
+    return found && entryOf(this.#format, bytes, found)
   }
 
   async getMany(

@@ -71,28 +71,39 @@ export function retryIfKeysMoved<T, Options extends CallOptions>(
     !router.ranged || (options.timeoutMs ?? 1) >= 1 ? options : { ...options, timeoutMs: 1 }
   return attempted(attempt, first).catch((firstError: unknown) => {
     if (!(firstError instanceof KeysMovedError)) throw firstError
-    let moves = 0
-    return retryOperation(
-      {
-        clock: router.clock,
-        closed: router.closed,
-        what,
-        write: false,
-        nestedSinceMs,
-        backoffMaxMs: BACKOFF_MAX_MS,
-        attempt: (leftMs) => attempted(attempt, { ...options, timeoutMs: Math.max(1, leftMs) }),
-        relearn: (resume) => void router.relearn().then(resume, resume),
-        failureOf(error) {
-          if (!(error instanceof KeysMovedError)) return undefined
-          const needsMap = error instanceof KeysInTransitError || ++moves >= MOVES_MAX
-          return replyError(
-            new QuorateError(needsMap ? 'CROSS_SHARD' : 'UNAVAILABLE', 'its keys are being moved'),
-          )
-        },
-      },
-      options,
-    )
+    return retryMoved(router, options, what, attempt, nestedSinceMs)
   })
+}
+
+/** The attempts of {@link retryIfKeysMoved} after the first, for a call that began at `nestedSinceMs`. */
+export function retryMoved<T, Options extends CallOptions>(
+  router: Router,
+  options: Options,
+  what: string,
+  attempt: (left: Options) => Promise<T>,
+  nestedSinceMs: number,
+): Promise<T> {
+  let moves = 0
+  return retryOperation(
+    {
+      clock: router.clock,
+      closed: router.closed,
+      what,
+      write: false,
+      nestedSinceMs,
+      backoffMaxMs: BACKOFF_MAX_MS,
+      attempt: (leftMs) => attempted(attempt, { ...options, timeoutMs: Math.max(1, leftMs) }),
+      relearn: (resume) => void router.relearn().then(resume, resume),
+      failureOf(error) {
+        if (!(error instanceof KeysMovedError)) return undefined
+        const needsMap = error instanceof KeysInTransitError || ++moves >= MOVES_MAX
+        return replyError(
+          new QuorateError(needsMap ? 'CROSS_SHARD' : 'UNAVAILABLE', 'its keys are being moved'),
+        )
+      },
+    },
+    options,
+  )
 }
 
 function attempted<T, Options>(

@@ -1,8 +1,10 @@
 // What the operators of keys see of a reshard: refusals, old clients, restarts, moves, the quota and retirement.
 import { hashRing, rangeTable, redisSlotHash } from '@quorate/ring'
+import type { ShardTable } from '@quorate/ring'
+import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { describe, expect, it } from 'vitest'
 import { storeOf } from '../../../../../packages/kv/src/create-kv.ts'
-import { MEMBERS, inWorld, keyIn, keysOf, putAll } from './reshard-world.ts'
+import { MEMBERS, firstOf, inWorld, keyIn, keysOf, putAll } from './reshard-world.ts'
 
 const KEYS = keysOf(40)
 const members = ['h1']
@@ -29,8 +31,7 @@ it.each([
 )
 
 it('a store with the hash of Redis keeps it, for clients with the old or the new partitioner', () => {
-  const table = (shards: number): ReturnType<typeof hashRing> =>
-    hashRing({ members, shards, hash: redisSlotHash })
+  const table = (shards: number): ShardTable => hashRing({ members, shards, hash: redisSlotHash })
   return inWorld({ members, optionsOf: () => ({ partitioner: table(4) }) }, async (world) => {
     await putAll(world.kv(), KEYS, 'v')
     await world.reshard(6)
@@ -48,7 +49,7 @@ it('an old client prevents a reshard, and after a forced one its calls and watch
   inWorld({}, async (world) => {
     const old = await world.oldClient()
     await old.put('k', 'v')
-    const watching = old.watch().next()
+    const watching = firstOf(old.watch())
     watching.catch(() => {})
     await world.sleep(500)
     const { admin } = world.kv()
@@ -65,7 +66,7 @@ it('an old client prevents a reshard, and after a forced one its calls and watch
         () => kv.put('k', 'v'),
         () => kv.count(),
         () => kv.lock('x'),
-        () => kv.watch().next(),
+        () => firstOf(kv.watch()),
       ])
         await expect(call()).rejects.toMatchObject(refusal)
     await world.reshard(2)
@@ -75,20 +76,20 @@ it('the watch of an old client fails also on a host that applies a seal before i
   inWorld({}, async (world) => {
     const lagging = MEMBERS.find((id) => id !== world.cluster.leaderOf('kv-map')) as string
     const old = await world.oldClient(lagging)
-    const watching = old.watch({ key: keyIn(old, 0) }).next()
-    watching.catch(() => {})
+    const watching = outcomeOf(firstOf(old.watch({ key: keyIn(old, 0) })))
     await world.sleep(500)
     const unknown = { get: () => undefined, set() {} }
     Object.defineProperty(storeOf(world.kv(lagging)).routes, 'layouts', unknown)
     await (await world.client()).admin.reshard?.(8, { force: true })
-    await expect(watching).rejects.toMatchObject({ code: 'WIRE_VERSION_MISMATCH' })
+    await world.sleep(5_000)
+    expect(watching.state).toBe('WIRE_VERSION_MISMATCH')
   }))
 
 it('an old client that has left prevents no reshard', () =>
   inWorld({ members }, async (world) => {
     await (await world.oldClient()).close()
     await world.sleep(100)
-    await world.reshard(8)
+    await expect(world.kv().admin.reshard?.(8)).resolves.toBeUndefined()
   }))
 
 describe.each([
@@ -203,7 +204,7 @@ it('old shards retire: idle clients find the new ones, and a token from before i
     ])
     await writer.put(key, 'new')
     expect(await reader.count()).toBe(KEYS.length)
-    await expect(watcher.watch({ after }).next()).rejects.toMatchObject({ code: 'COMPACTED' })
+    await expect(firstOf(watcher.watch({ after }))).rejects.toMatchObject({ code: 'COMPACTED' })
     await world.restart('h1', 2)
     await world.reshard(3)
     expect((await reader.get(key))?.text()).toBe('new')

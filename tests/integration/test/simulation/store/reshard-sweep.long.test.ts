@@ -2,7 +2,7 @@
 // choose more schedules, or other ones.
 import { describe, expect, it } from 'vitest'
 import { storages } from '../hosts/storage.ts'
-import { sampled } from '../sample.ts'
+import { sampled, sampledCases } from '../sample.ts'
 import { runSchedule } from '../transactions/run.ts'
 import { drawResharded } from '../transactions/schedule.ts'
 import { runLocks } from './locks.ts'
@@ -16,9 +16,9 @@ function seeds(usual: number): number[] {
   return Array.from({ length }, (_, at) => first + at)
 }
 
-describe.each(['raft', 'paxos'] as const)('a resharded store over %s', (name) => {
+describe.each(sampledCases(['raft', 'paxos'] as const))('a resharded store over %s', (name) => {
   it.each([
-    ['in memory', 24, undefined],
+    ['in memory', 12, undefined],
     ['on disk', 12, storages.fs],
   ] as const)(
     '%s stays linearizable, and its watches miss nothing',

@@ -204,3 +204,7 @@ export async function putAll(
 export function keyIn(kv: Pick<Kv, 'shardOf'>, shard: number, prefix = 'k'): string {
   return keysOf(999, prefix).find((key) => kv.shardOf(key) === shard) as string
 }
+
+export function firstOf(items: AsyncIterable<unknown>): Promise<unknown> {
+  return items[Symbol.asyncIterator]().next()
+}

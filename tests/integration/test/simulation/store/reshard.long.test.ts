@@ -1,6 +1,6 @@
 // What the users of keys see of a reshard.
 import { describe, expect, it } from 'vitest'
-import { inWorld, keyIn, keysOf, putAll } from './reshard-world.ts'
+import { firstOf, inWorld, keyIn, keysOf, putAll } from './reshard-world.ts'
 
 const KEYS = keysOf(60)
 const ONE_HOST = { members: ['h1'] }
@@ -210,7 +210,7 @@ it.each([false, true])(
       expect(scanned).toEqual(sorted.slice(0, 50))
       const { entries } = await kv.page({ cursor, reverse })
       expect(entries.map((entry) => entry.keyText())).toEqual(sorted.slice(10))
-      await expect(kv.scan({ shard: 0 }).next()).rejects.toThrow(
+      await expect(firstOf(kv.scan({ shard: 0 }))).rejects.toThrow(
         'shard 0 serves no keys because of a reshard',
       )
     }),
