@@ -42,7 +42,10 @@ export async function proposeReshard(
   if (from.shards === shards && !context.store.routes.ranged)
     return encodeAnswerJson({ ok: true, version: map.version })
   if (reshardsOf(map, store).some(isRunning)) {
-    const message = `the reshard of ${subjectOf(store)} to ${from.shards} shards is still running: wait until it is complete`
+    const remedy = map.paused
+      ? 'resume it with "quorate plan resume" (admin.resume)'
+      : 'wait until it is complete'
+    const message = `the reshard of ${subjectOf(store)} to ${from.shards} shards is still running: ${remedy}`
     throw new QuorateError('CONFLICT', message)
   }
   const hosts = hostsForResizing(map, rebalancer?.lostHosts)

@@ -125,7 +125,8 @@ function reshardJob({ store, from, to, steps, floors }: Reshard, paused: boolean
     kind: to.shards > from.shards ? 'split' : 'merge',
     subject: `reshard of ${subjectOf(store)}`,
     detail: `${from.shards} → ${to.shards} shards${paused ? ', paused' : ''}`,
-    ...countedStep(steps - floors.length, steps, 'steps'),
+    step: `${floors.length} of ${steps} steps done`,
+    progress: floors.length / steps,
   }
 }
 

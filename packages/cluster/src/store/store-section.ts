@@ -221,7 +221,7 @@ export class StoreSection implements BackupSection {
     if (layouts?.isRunning === true)
       throw new QuorateError(
         'CONFLICT',
-        `${this.name} is being resharded: restore it once that is complete`,
+        `store "${this.#store.spec.name}" is being resharded: restore it once that is complete`,
       )
     return { ...servingUnder(this.#store, layouts), ...this.#layout() }
   }

@@ -232,7 +232,7 @@ export class ShardReplicas {
     // options name a range for its number.
     const initialRange = isSplitOff ? undefined : this.#initialShards[shard]?.range
     // A shard from a reshard starts without keys too.
-    const isAdded = shard >= this.#initialShards.length
+    const isAdded = isSplitOff || shard >= this.#initialShards.length
     const range = store.routes.ranged || isAdded ? (initialRange ?? 'none') : undefined
     const now = (): number => store.replica(shard)?.nowMs ?? 0
     const { history } = this.#options

@@ -7,7 +7,7 @@ import { raft } from '@quorate/raft'
 import { freePorts } from '@quorate/test-support/system/free-port'
 import { expect, onTestFinished, test } from 'vitest'
 import { namesToSetAside, setAsidePath } from '../../src/host/storage-swap.ts'
-import { defineStore, openStore } from '../../src/index.ts'
+import { connect, defineStore, openStore } from '../../src/index.ts'
 import type { RunningStore, StoreOptions } from '../../src/index.ts'
 
 const POLL = { timeout: 30_000, interval: 20 }
@@ -102,4 +102,21 @@ test('a host joins a resharded cluster, and another replaces its storage, with t
   const held = async () => (await d.kv.status()).shards.filter(({ voters }) => voters.includes('d'))
   await expect.poll(held, POLL).not.toEqual([])
   expect((await d.kv.getMany(KEYS)).map((entry) => entry?.text())).toEqual(KEYS)
+}, 120_000)
+
+test('a client that first meets an empty host with the new number of shards finds the keys', async () => {
+  const [{ open }, empty] = [directory(), directory()]
+  const ports = await freePorts(3)
+  const peers = Object.fromEntries(ports.map((port, at) => ['abc'[at]!, `ws://127.0.0.1:${port}`]))
+  const hosts = await Promise.all(['a', 'b', 'c'].map((id) => open({ id, peers, shards: 2 })))
+  await fill(hosts[0]!)
+  await reshard(hosts[0]!, 4)
+  for (const { kv } of hosts) await kv.count()
+  await Promise.all(hosts.map((host) => host.close()))
+  const replaced = await empty.open({ id: 'b', peers, shards: 4, clients: 0 })
+  await using client = await connect(replaced.clientAddress!)
+  await Promise.all(['a', 'c'].map((id) => open({ id, peers, shards: 4 })))
+  const read = async () =>
+    (await client.getMany(KEYS, { timeoutMs: 1_000 })).map((entry) => entry?.text())
+  await expect.poll(read, POLL).toEqual(KEYS)
 }, 120_000)

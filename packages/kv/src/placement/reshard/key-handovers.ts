@@ -32,7 +32,9 @@ export class KeyHandovers implements ShardHandovers {
     if (owned !== undefined) return 'serving'
     if (outgoing !== undefined) return 'sealed'
     // The shards that the store was created with have served keys without receiving them.
-    const firstAdded = this.#context.router.routes.layouts?.reshards[0]?.to.first ?? Infinity
+    const firstAdded = this.#context.router.routes.layouts?.reshards[0]?.to.first
+    if (firstAdded === undefined)
+      throw new QuorateError('UNAVAILABLE', 'the routes of this host lack the reshard')
     return shard >= firstAdded && received === 0 ? 'filling' : 'cleared'
   }
 

@@ -83,7 +83,7 @@ async function untilComplete(
       if (performance.now() >= deadline)
         throw new CommandEnd(
           'unknown',
-          `not complete within ${timeout} ms: ${text}; the cluster continues`,
+          `not complete within ${timeout} ms: ${text}${result.paused ? '' : '; the cluster continues'}`,
         )
       progress.update(() => text)
       await sleep(LOOK_MS)
