@@ -180,7 +180,6 @@ test.each(SEEDS)('every command, timer and task takes effect once (SOAK_SEED=%i)
   const alarms: unknown[] = []
   const logger: Logger = {
     ...silentLogger,
-    child: () => logger,
     error: (fields) => void alarms.push(Reflect.get(fields, 'alarm')),
   }
   const algorithms = seed % 2 === 0 ? [raft(TIMING), paxos(TIMING)] : [paxos(TIMING), raft(TIMING)]

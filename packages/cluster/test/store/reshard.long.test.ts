@@ -352,7 +352,6 @@ test('a step that a forced recovery has undone is repeated and reported', () => 
   const alarms: unknown[] = []
   const logger: Logger = {
     ...silentLogger,
-    child: () => logger,
     error: (fields) => void alarms.push(Reflect.get(fields, 'alarm')),
   }
   return run(
