@@ -31,7 +31,7 @@ export interface SetStatus {
   readonly reshard?: ReshardProgress | undefined
 }
 
-/** The progress of a reshard. */
+/** How far a custom store has got on its way to another number of shards. */
 export interface ReshardProgress {
   /** The old number of shards. */
   readonly from: number
