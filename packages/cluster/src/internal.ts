@@ -176,7 +176,7 @@ export {
   recordedAlgorithms,
   recoveryState,
 } from './identity/offline.ts'
-export { withMissedReshards } from './map/missed-reshards.ts'
+export { withMissedReshards } from './identity/missed-reshards.ts'
 export { withRecoveredSets } from './map/recovered-sets.ts'
 
 // Custom stores: what the server and the CLI need to host and call them.

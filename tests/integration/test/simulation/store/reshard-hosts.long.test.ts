@@ -3,7 +3,7 @@ import { hashRing, rangeTable, redisSlotHash } from '@quorate/ring'
 import type { ShardTable } from '@quorate/ring'
 import { outcomeOf } from '@quorate/test-support/time/outcome'
 import { describe, expect, it } from 'vitest'
-import { storeOf } from '../../../../../packages/kv/src/create-kv.ts'
+import { storeOf } from '@quorate/test-support/kv/internals'
 import { MEMBERS, firstOf, inWorld, keyIn, keysOf, putAll } from './reshard-world.ts'
 
 const KEYS = keysOf(40)

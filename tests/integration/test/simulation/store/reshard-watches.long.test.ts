@@ -1,7 +1,7 @@
 // Watches and their tokens across reshards.
 import type { KvClient, KvWatchOptions } from '@quorate/kv'
 import { expect, it, vi } from 'vitest'
-import { storeOf } from '../../../../../packages/kv/src/create-kv.ts'
+import { storeOf } from '@quorate/test-support/kv/internals'
 import { inWorld, keyIn, keysOf, putAll } from './reshard-world.ts'
 import type { World } from './reshard-world.ts'
 

@@ -5,8 +5,8 @@ import { reshardsOf } from '../protocol/reshard.ts'
 import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
 import { fingerprint } from '../routing/fingerprint.ts'
 import { tableOf } from '../routing/layouts.ts'
-import { canonicalSet } from './canonical-map.ts'
-import { liveSets, shardNumber } from './shards.ts'
+import { canonicalSet } from '../map/canonical-map.ts'
+import { liveSets, shardNumber } from '../map/shards.ts'
 
 type Resharded = Pick<ShardMap, 'sets' | 'reshards'>
 
