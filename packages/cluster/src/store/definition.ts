@@ -59,7 +59,7 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    */
   readonly version?: number | undefined
   /**
-   * The number of shards, fixed at the first call.
+   * The number of shards at the first call. Later, only `admin.reshard` changes it, for a store with `perKey`.
    *
    * @defaultValue `16` with `perKey`, `1` with `initial`
    */
