@@ -16,6 +16,14 @@ export const redirects = {
     },
   },
   '/extend/call-a-store': { to: '/custom-stores/calls' },
+  '/extend/durable-state': {
+    to: '/extend/state-machines',
+    sections: {
+      '': '/extend/state-machines#durable-state-machines',
+      '#operation': '/extend/state-machines#durable-state-machines',
+      '#test-it': '/extend/state-machines#durable-state-machines',
+    },
+  },
   '/extend/tasks': { to: '/custom-stores/tasks' },
   '/extend/end-users': { to: '/custom-stores/end-users' },
   '/extend/test-a-store': { to: '/custom-stores/testing' },
