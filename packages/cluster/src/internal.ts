@@ -177,7 +177,7 @@ export {
   recoveryState,
 } from './identity/offline.ts'
 export { withMissedReshards } from './identity/missed-reshards.ts'
-export { withRecoveredSets } from './map/recovered-sets.ts'
+export { MAP_VERSIONS_PER_GENERATION, withRecoveredSets } from './map/recovered-sets.ts'
 
 // Custom stores: what the server and the CLI need to host and call them.
 export { callBudgetOf } from './store/remote/call-budget.ts'

@@ -79,11 +79,10 @@ export async function beginRecovery(
 
 /** Lets the host start, as one that never bootstraps a missing group. */
 export async function finishRecovery(storage: HostStorage, name: string): Promise<void> {
-  await writeHostRecord(
-    storage,
-    name,
-    encodeIdentity({ ...(await read(storage, name)), state: 'joining' }),
-  )
+  const record = await read(storage, name)
+  // The recovered map may lack the shards of a reshard, and a later reshard then uses their numbers again.
+  const heldShards = record.heldShards === undefined ? undefined : 0
+  await writeHostRecord(storage, name, encodeIdentity({ ...record, heldShards, state: 'joining' }))
 }
 
 async function read(storage: HostStorage, name: string): Promise<HostRecord> {

@@ -6,6 +6,14 @@ import { withRecoveredReshards } from './reshard-changes.ts'
 import { pruned } from './set-changes.ts'
 import { groupOfShard } from './shards.ts'
 
+/** Each recovery starts the map's version at the next multiple of this, or clients would prefer their outdated routes. */
+export const MAP_VERSIONS_PER_GENERATION: number = 2 ** 32
+
+/** Whether the cluster has had a forced recovery. */
+export function isRecovered({ version }: ShardMap): boolean {
+  return version >= MAP_VERSIONS_PER_GENERATION
+}
+
 /**
  * The map with one voter for each shard of a set. `map.hosts` must already be the survivors.
  *

@@ -24,6 +24,11 @@ export function isWholeReshardChange(change: ReshardChange): boolean {
   return change.type === 'reshard-retire' && Number.isSafeInteger(change.id)
 }
 
+/** The names of the custom stores that hosts run. */
+export function customStores({ kinds = [] }: ShardMap): string[] {
+  return kinds.flatMap(({ name }) => (name.startsWith('store-') ? name.slice('store-'.length) : []))
+}
+
 /** The newest shards of a custom store or of the keys; `undefined` if there are none. */
 export function newestLayout(map: ShardMap, store: string | undefined): ShardLayout | undefined {
   const last = reshardsOf(map, store).at(-1)

@@ -23,7 +23,10 @@ export interface ShardCopy {
 /** The shards of one step. */
 export interface ReshardStep {
   readonly reshard: Reshard
+  /** Only those that still have their data. */
   readonly sources: readonly ShardId[]
+  /** Whether a forced recovery has lost other sources. The targets then keep what they have of them. */
+  readonly lacksSources: boolean
   /** Only those that are not open yet. */
   readonly targets: readonly ShardId[]
   /** Waits for the move rate. It only counts the bytes if `isUrgent`. Throws once this host no longer leads the map. */
@@ -32,22 +35,26 @@ export interface ReshardStep {
 
 /** What a reshard needs from the shards of keys, or from those of records. */
 export interface ShardHandovers {
-  /** Reads the stage from a quorum. */
-  stageOf(shard: ShardId): Promise<ShardStage>
+  /**
+   * Reads the stage from a quorum.
+   *
+   * @param isAdded - whether a reshard has added the shard. The initial shards have served without being filled.
+   */
+  stageOf(shard: ShardId, isAdded: boolean): Promise<ShardStage>
   copy(step: ReshardStep): ShardCopy
-  /** Opens new shards with whatever they have, after a forced recovery has lost their sources. */
-  openIncomplete(step: ReshardStep, floor: number): Promise<void>
+  /** Ends the service of an old shard unless it has ended, and resolves with its highest revision. */
+  seal(reshard: Reshard, shard: ShardId): Promise<number>
   /** Deletes the data of a sealed shard. */
   clear(shard: ShardId): Promise<void>
   /** @throws QuorateError `NO_SPACE` unless the quota of each host has room for so many more bytes */
   checkQuota(growths: ReadonlyMap<NodeId, number>): Promise<void>
 }
 
-/** Resolves with the highest revision of the old shards. */
-export async function handOver(copy: ShardCopy): Promise<number> {
+/** Resolves with the highest revision of the old shards, which is at least `floorMin`. */
+export async function handOver(copy: ShardCopy, floorMin: number = 0): Promise<number> {
   await copy.fence()
   await copy.copyWhileServed()
-  const floor = await copy.seal()
+  const floor = Math.max(floorMin, await copy.seal())
   await copy.copyRest()
   await copy.open(floor)
   return floor

@@ -13,6 +13,7 @@ import type {
   RecordPage,
   ShardStage,
 } from '../protocol/record-handover.ts'
+import type { Reshard } from '../protocol/reshard.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import { forEvery } from './handover.ts'
 import type { ReshardStep, ShardCopy, ShardHandovers } from './handover.ts'
@@ -44,8 +45,9 @@ export class RecordHandovers implements ShardHandovers {
     return new RecordCopy(this, step, `${id}/${clock.wallNow()}/${nonce}`)
   }
 
-  async openIncomplete({ targets }: ReshardStep): Promise<void> {
-    await forEvery(targets, (shard) => this.propose(shard, { type: 'own' }))
+  async seal(_: Reshard, shard: ShardId): Promise<number> {
+    await this.propose(shard, { type: 'seal' })
+    return 0
   }
 
   clear(shard: ShardId): Promise<void> {
@@ -110,7 +112,8 @@ class RecordCopy implements ShardCopy {
   }
 
   async fence(): Promise<void> {
-    const receive = { type: 'receive', token: this.#token } as const
+    const keepsRecords = this.#step.lacksSources || undefined
+    const receive = { type: 'receive', token: this.#token, keepsRecords } as const
     await forEvery(this.#step.targets, (shard) => this.#shards.propose(shard, receive))
   }
 
@@ -134,7 +137,8 @@ class RecordCopy implements ShardCopy {
   }
 
   async seal(): Promise<number> {
-    await forEvery(this.#step.sources, (shard) => this.#shards.propose(shard, { type: 'seal' }))
+    const { reshard, sources } = this.#step
+    await forEvery(sources, (shard) => this.#shards.seal(reshard, shard))
     return 0
   }
 
@@ -149,9 +153,10 @@ class RecordCopy implements ShardCopy {
     const versions = this.#sources.flatMap(({ page }) => page?.last?.declared ?? [])
     // Records keep their own versions, and the new shard migrates the older ones.
     const [declared] = versions.sort((a, b) => b.version - a.version)
-    await forEvery([...this.#pieces], ([shard, pieces]) =>
-      this.#shards.propose(shard, { type: 'own', copy: { token: this.#token, pieces }, declared }),
-    )
+    await forEvery([...this.#pieces], ([shard, pieces]) => {
+      const copy = this.#step.lacksSources ? undefined : { token: this.#token, pieces }
+      return this.#shards.propose(shard, { type: 'own', copy, declared })
+    })
   }
 
   /** Copies one page of each source. */

@@ -7,16 +7,18 @@ import { defined } from '@quorate/core'
 import type { Counter, Epoch, NodeId, ShardId } from '@quorate/core'
 import { placementOf } from '../map/shards.ts'
 import type { ShardStage } from '../protocol/record-handover.ts'
-import { isRunning, reshardsOf, shardsIn, subjectOf } from '../protocol/reshard.ts'
+import { isInLayout, isRunning, reshardsOf, shardsIn, subjectOf } from '../protocol/reshard.ts'
 import type { Reshard } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { RebalancerContext } from './context.ts'
 import type { GroupClient } from './group-client.ts'
 import { forEvery, handOver } from './handover.ts'
-import type { ReshardStep, ShardCopy, ShardHandovers } from './handover.ts'
+import type { ShardCopy, ShardHandovers } from './handover.ts'
+import { LostReshards } from './lost-reshards.ts'
 import type { RateLimiter } from './rate-limiter.ts'
 import { RecordHandovers } from './record-handovers.ts'
 import { checkReshardSpace } from './reshard-space.ts'
+import { stepState } from './step-state.ts'
 import { obstacleOf } from './stuck-moves.ts'
 import type { Obstacle } from './stuck-moves.ts'
 
@@ -43,6 +45,7 @@ interface Progress {
 export class Resharder {
   readonly #context: ResharderContext
   readonly #records: RecordHandovers
+  readonly #lost: LostReshards
   /** By store. The reshards of one store run in order. */
   readonly #running = new Map<string | undefined, Promise<void>>()
   readonly #failures = new Map<string | undefined, unknown>()
@@ -52,17 +55,24 @@ export class Resharder {
     const { store, reconciler, groups } = context
     this.#context = context
     this.#records = new RecordHandovers(store.host, reconciler.sets, groups.callOptions)
+    this.#lost = new LostReshards({
+      ...context,
+      hasKeys: context.keys !== undefined && !store.routes.ranged,
+      isSealed: async (name, shard) => isSealed(await this.#stageOf({ store: name }, shard)),
+    })
   }
 
   /** This host has become the leader. */
   reset(): void {
     this.#progress = new Map()
     this.#failures.clear()
+    this.#lost.reset()
   }
 
   /** Continues in the background. */
   resume(): void {
     const { logger } = this.#context.store.host
+    this.#lost.resume()
     for (const { store, isRetired } of this.#map.reshards ?? []) {
       if (isRetired === true || this.#running.has(store)) continue
       const run = this.#run(store).catch((error: unknown) => {
@@ -77,13 +87,14 @@ export class Resharder {
   }
 
   addObstacles(obstacles: Map<string, Obstacle>): void {
+    this.#lost.addObstacles(obstacles)
     for (const [store, error] of this.#failures)
       if (reshardsOf(this.#map, store).length > 0)
         obstacles.set(`reshard of ${subjectOf(store)}`, obstacleOf(error))
   }
 
   async idle(): Promise<void> {
-    await Promise.all(this.#running.values())
+    await Promise.all([...this.#running.values(), this.#lost.idle()])
   }
 
   /** @throws QuorateError `NO_SPACE` unless the hosts have room for some steps, by default for all */
@@ -118,11 +129,9 @@ export class Resharder {
   }
 
   async #hasSealed(reshard: Reshard): Promise<boolean> {
-    const stages = await this.#stagesOf(
-      reshard,
-      shardsIn(reshard.from, reshard, reshard.floors.length),
-    )
-    return stages.some((stage) => stage === 'sealed' || stage === 'cleared')
+    const old = shardsIn(reshard.from, reshard, reshard.floors.length)
+    const stages = await forEvery(old, (shard) => this.#stageOf(reshard, shard))
+    return stages.some(isSealed)
   }
 
   /** Resolves with `false` if the reshard is paused. */
@@ -153,44 +162,32 @@ export class Resharder {
     const { groups, limiter, copied, signal } = this.#context
     groups.requireMapLeader(epoch)
     const shards = this.#shardsOf(reshard)
-    const [old, added] = [
-      shardsIn(reshard.from, reshard, number),
-      shardsIn(reshard.to, reshard, number),
-    ]
-    // Another leader may be running the same step. In this order, its progress cannot look like a lost entry.
-    const isGone = (await this.#stagesOf(reshard, old)).includes('cleared')
-    const addedStages = await this.#stagesOf(reshard, added)
-    const oldStages = await this.#stagesOf(reshard, old)
-    const isServed = oldStages.every((stage) => stage === 'serving')
-    const step: ReshardStep = {
+    const stageOf = (shard: ShardId): Promise<ShardStage> => this.#stageOf(reshard, shard)
+    const { phase, isUndone, ...parts } = await stepState(stageOf, reshard, number)
+    if (isUndone) this.#reportLoss(reshard, number)
+    const copy = shards.copy({
       reshard,
-      sources: old.filter((shard) => this.#exists(shard)),
-      targets: added.filter((_, at) => addedStages[at] === 'filling'),
+      ...parts,
       async limitRate(bytes, isUrgent) {
         groups.requireMapLeader(epoch)
-        if (isUrgent || !isServed) limiter.owe(bytes)
+        if (isUrgent || phase !== 'serving') limiter.owe(bytes)
         else await limiter.wait(bytes, signal)
         copied.add(bytes)
       },
-    }
-    const isRecorded = number < reshard.floors.length
-    const isOpen = isRecorded || step.targets.length < added.length
-    if (
-      (isOpen && oldStages.includes('serving')) ||
-      ((isRecorded || isGone) && step.targets.length > 0)
-    )
-      this.#reportLoss(reshard, number)
-    const copy = shards.copy(step)
-    if (!isOpen && isServed) await this.#makeRoom(copy, reshard, number)
-    let floor = isOpen || isGone ? await copy.seal() : 0
-    if (isGone) await shards.openIncomplete(step, Math.max(floor, reshard.floors[number] ?? 0))
-    else if (step.targets.length > 0) floor = await handOver(copy)
-    if (!isRecorded)
+    })
+    if (phase === 'serving') await this.#makeRoom(copy, reshard, number)
+    let floor = phase === 'opened' ? await this.#sealAgain(reshard, number) : 0
+    if (parts.targets.length > 0) floor = await handOver(copy, floor)
+    if (number >= reshard.floors.length)
       await groups.changeMap({ type: 'reshard-step', id: reshard.id, step: number, floor })
-    await forEvery(
-      old.filter((_, at) => oldStages[at] !== 'cleared'),
-      (shard) => shards.clear(shard),
-    )
+    await forEvery(parts.sources, (shard) => shards.clear(shard))
+  }
+
+  /** Repeats the seals that a forced recovery may have undone, and resolves with the highest revision of the old shards. */
+  async #sealAgain(reshard: Reshard, step: number): Promise<number> {
+    const old = shardsIn(reshard.from, reshard, step).filter((shard) => this.#exists(shard))
+    const revisions = await forEvery(old, (shard) => this.#shardsOf(reshard).seal(reshard, shard))
+    return Math.max(reshard.floors[step] ?? 0, ...revisions)
   }
 
   /** The fence comes first, because it frees what an earlier attempt has copied. */
@@ -199,17 +196,17 @@ export class Resharder {
     await this.checkSpace(this.#map, reshard, [step, step + 1])
   }
 
-  #stagesOf(reshard: Reshard, shards: readonly ShardId[]): Promise<ShardStage[]> {
-    return forEvery(shards, async (shard) =>
-      this.#exists(shard) ? this.#shardsOf(reshard).stageOf(shard) : 'cleared',
-    )
+  async #stageOf(reshard: Pick<Reshard, 'store'>, shard: ShardId): Promise<ShardStage> {
+    if (!this.#exists(shard)) return 'cleared'
+    const isAdded = reshardsOf(this.#map, reshard.store).some(({ to }) => isInLayout(to, shard))
+    return this.#shardsOf(reshard).stageOf(shard, isAdded)
   }
 
   #exists(shard: ShardId): boolean {
     return (placementOf(this.#map, shard)?.voters.length ?? 0) > 0
   }
 
-  #shardsOf({ store }: Reshard): ShardHandovers {
+  #shardsOf({ store }: Pick<Reshard, 'store'>): ShardHandovers {
     return store === undefined
       ? defined(this.#context.keys, 'a store with keys can reshard them')
       : this.#records
@@ -227,4 +224,8 @@ export class Resharder {
       'a forced recovery has undone a part of a reshard; the step is repeated, but these shards may have lost writes: check their data, or restore a backup'
     this.#context.store.host.logger.error(fields, message)
   }
+}
+
+function isSealed(stage: ShardStage): boolean {
+  return stage === 'sealed' || stage === 'cleared'
 }

@@ -4,7 +4,7 @@ import type { NodeId } from '@quorate/core'
 import { askJson } from '../hosts/placed-store.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
-import { newestLayout, reshardChanged } from '../map/reshard-changes.ts'
+import { customStores, newestLayout, reshardChanged } from '../map/reshard-changes.ts'
 import { setOf } from '../map/shards.ts'
 import { placeSet } from '../plan/set-planner.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
@@ -155,10 +155,8 @@ function checkOn(
   )
 }
 
-function nothingToReshard({ kinds = [] }: ShardMap, store: string | undefined): QuorateError {
-  const stores = kinds.flatMap(({ name }) =>
-    name.startsWith('store-') ? name.slice('store-'.length) : [],
-  )
+function nothingToReshard(map: ShardMap, store: string | undefined): QuorateError {
+  const stores = customStores(map)
   if (store !== undefined && stores.includes(store)) {
     const message = `store "${store}" has never been called, so its shards are not fixed yet: change shards in its definition`
     return new QuorateError('CONFLICT', message)

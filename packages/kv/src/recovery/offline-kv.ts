@@ -1,6 +1,7 @@
 // Rewrites the shards and the shard map of a stopped host, for recovery from quorum loss.
 import type { KvRecoveryState, Reshard, ShardMap } from '@quorate/cluster'
 import {
+  MAP_VERSIONS_PER_GENERATION,
   beginRecovery,
   finishRecovery,
   isRanged,
@@ -26,7 +27,6 @@ import { shardMapMachine } from '../placement/map/shard-map-machine.ts'
 // fencing token or session id would be issued twice, and clients would prefer their outdated routes.
 const REVISIONS_PER_GENERATION = 2 ** 40
 const EPOCHS_PER_GENERATION = 2 ** 20
-const MAP_VERSIONS_PER_GENERATION = 2 ** 32
 
 /** Keeps authentication on after the users were lost. It has no credentials, so no client can sign in with it. */
 const PLACEHOLDER_USERS: KeptUsers['users'] = [['locked', { grants: [], tokens: [] }]]

@@ -13,7 +13,7 @@ import type { ShardId } from '@quorate/core'
 export type ShardRole = 'serving' | 'filling' | 'replaced' | 'retired'
 
 export const UNRECORDED_RESHARD =
-  'the survivors have shards of a reshard that none of them has recorded; the recovery deletes those shards, and keys that have moved there stay unavailable: restore a backup instead'
+  'the survivors have shards of a reshard that none of them has recorded; the recovery deletes those shards, with the keys that have moved there: restore a backup instead, or run the reshard again afterwards to serve the other keys'
 
 export function roleOf(reshards: readonly Reshard[], shard: ShardId): ShardRole {
   for (const { from, to, steps, floors, isRetired } of reshards.toReversed()) {

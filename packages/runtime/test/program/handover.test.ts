@@ -90,6 +90,15 @@ test('a new attempt discards the copy of an earlier attempt, and refuses its ent
   expect(shard.machine.records.size).toBe(0)
 })
 
+test('an attempt that lacks an old shard keeps the records of an earlier attempt', () => {
+  const shard = new Shard()
+  shard.apply({ type: 'receive', token: 'a' })
+  shard.apply({ type: 'install', token: 'a', piece: 1 }, put('k', 1))
+  shard.apply({ type: 'receive', token: 'b', keepsRecords: true })
+  shard.apply({ type: 'own', declared })
+  expect(shard.read('k')).toBe('{"value":1}')
+})
+
 test('pieces apply once and in order, and a shard opens only with all of them', () => {
   const shard = new Shard()
   const install = (piece: number): boolean =>

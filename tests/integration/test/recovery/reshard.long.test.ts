@@ -1,5 +1,5 @@
 // A forced recovery from a survivor that has missed parts of a reshard, of the keys and of a store with `perKey`.
-// The survivor is put together from copies of one host at three moments.
+// The survivor is put together from copies of one host at several moments.
 import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -13,8 +13,8 @@ import type { Store, StoreOptions } from 'quorate'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { freePorts } from '../support/processes.ts'
 
-type Moment = 'before' | 'begun' | 'done'
-type Part = 'map' | 'table' | 'old' | 'new'
+type Moment = 'before' | 'begun' | 'done' | 'merging' | 'merged'
+type Part = 'map' | 'table' | 'old' | 'new' | 'half' | 'single'
 
 const POLL = { timeout: 30_000, interval: 20 }
 const KEYS = Array.from({ length: 24 }, (_, at) => `key-${at}`)
@@ -25,7 +25,14 @@ const tally = defineStore({
   perKey: { count: 0 },
   commands: { add: (state) => ++state.count },
 })
-const groups = { old: ['kv-0', 'kv-1'], new: ['kv-2', 'kv-3', 'kv-4', 'kv-5'], map: ['kv-map'] }
+/** The two old shards become four new ones, and those a single shard. `half` has two of the four. */
+const groups = {
+  map: ['kv-map'],
+  old: ['kv-0', 'kv-1'],
+  new: ['kv-2', 'kv-3', 'kv-4', 'kv-5'],
+  half: ['kv-2', 'kv-3'],
+  single: ['kv-6'],
+}
 let root = ''
 let peers: Record<string, string> = {}
 
@@ -46,10 +53,10 @@ function open(id: string, data: string, more: Partial<StoreOptions> = {}): Promi
   })
 }
 
-async function untilResharded({ kv }: Store): Promise<void> {
+async function untilResharded({ kv }: Store, expected = [2, 2]): Promise<void> {
   const steps = async () =>
     (await kv.admin.placement()).reshards?.map(({ floors }) => floors.length)
-  await vi.waitFor(async () => expect(await steps()).toEqual([2, 2]), POLL)
+  await vi.waitFor(async () => expect(await steps()).toEqual(expected), POLL)
 }
 
 /** Increments every key and record. Resolves with the distinct results of each kind. */
@@ -86,6 +93,22 @@ beforeAll(async () => {
   await reach('done', async (store) => {
     await store.kv.admin.resume()
     await untilResharded(store)
+    await addToAll(store)
+  })
+  await reach('merging', async ({ kv, host }) => {
+    await kv.admin.pause()
+    await kv.admin.reshard?.(1)
+    await kv.admin.reshard?.(1, { store: 'tally' })
+    groups.half.push(...groups.new.slice(4, 6))
+    groups.single.push(`kv-s${(await kv.admin.placement()).sets?.at(-1)?.id}-0`)
+    await vi.waitUntil(
+      () => groups.single.every((id) => host.replica(id)?.consensus().leader),
+      POLL,
+    )
+  })
+  await reach('merged', async (store) => {
+    await store.kv.admin.resume()
+    await untilResharded(store, [2, 2, 1, 1])
     await addToAll(store)
   })
 }, 120_000)
@@ -125,13 +148,16 @@ async function copyGroup(from: HostStorage, to: HostStorage, group: string): Pro
   await Promise.all([source.close(), target.close()])
 }
 
-/** The data directory of host a after the reshard, with some parts from earlier moments or lost. */
-async function survivor(parts: Partial<Record<Part, Moment | 'lost'>>): Promise<string> {
+/** The data directory of host a at its `last` moment, with some parts from earlier moments or lost. */
+async function survivor(
+  parts: Partial<Record<Part, Moment | 'lost'>>,
+  last: Moment = 'done',
+): Promise<string> {
   const data = await mkdtemp(join(root, 'survivor-'))
-  await cp(join(root, 'done'), data, { recursive: true })
+  await cp(join(root, last), data, { recursive: true })
   if (parts.table) await cp(join(root, parts.table, 'a.hosts.json'), join(data, 'a.hosts.json'))
   await using storage = await storageIn(data)
-  for (const part of ['map', 'old', 'new'] as const) {
+  for (const part of ['map', 'old', 'new', 'half', 'single'] as const) {
     const moment = parts[part]
     if (moment === undefined) continue
     for (const group of groups[part]) await storage.drop(group)
@@ -218,4 +244,25 @@ test('a recovery needs allowEmpty if serving shards are lost, or no survivor has
   await expect(recoverStore(options)).rejects.toThrow('shard 2 (not in the surviving shard map)')
   const { warnings } = await recoverStore({ ...options, dryRun: true })
   expect(warnings).toEqual([expect.stringContaining('a reshard that none of them has recorded')])
+})
+
+test('a merge whose opening is lost keeps the keys of the old shards that are not cleared', async () => {
+  const data = await survivor({ half: 'merging', single: 'merging' }, 'merged')
+  await recoverStore({ data, lost: ['b'] })
+  const { store, alarms } = await restart(data)
+  const { keys, records } = await addToAll(store)
+  // The cleared half starts again from 0.
+  expect([new Set(keys), new Set(records)]).toEqual([new Set([1, 3]), new Set([1, 3])])
+  expect(alarms.size).toBe(2)
+})
+
+test('shards that an unrecorded reshard has sealed are reported, and another reshard serves their keys', async () => {
+  const data = await survivor({ map: 'before', table: 'before', new: 'lost' })
+  await recoverStore({ data, lost: ['b'] })
+  const { store, alarms } = await restart(data)
+  await expect.poll(() => alarms, POLL).toEqual(new Set(['the keys', 'store "tally"']))
+  await store.kv.admin.reshard?.(4)
+  await store.kv.admin.reshard?.(4, { store: 'tally' })
+  await untilResharded(store)
+  expect(await addToAll(store)).toEqual({ keys: [1], records: [1] })
 })

@@ -37,8 +37,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'reshard-last-changes-lost',
     file: `${CLUSTER}/rebalance/handover.ts`,
-    find: '  const floor = await copy.seal()\n  await copy.copyRest()',
-    replace: '  const floor = await copy.seal()',
+    find: '  await copy.copyRest()\n',
+    replace: '',
     breaks: 'The changes up to the seal are copied.',
     killedBy: hosts('with raft, no call fails'),
   },
@@ -53,8 +53,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'reshard-earlier-copy-kept',
     file: `${PROGRAM}/state/handover.ts`,
-    find: 'pieces: 0, rest: [] })\n      shard.empty()',
-    replace: 'pieces: 0, rest: [] })',
+    find: 'if (entry.keepsRecords !== true) shard.empty()',
+    replace: '',
     breaks: 'A fence empties a new shard.',
     killedBy: entries('a new attempt discards'),
   },

@@ -28,4 +28,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A recovery deletes the shards of an unrecorded reshard without asking.',
     killedBy: [{ file: TESTS, name: 'needs allowEmpty' }],
   },
+  {
+    id: 'recover-reshards-lost-reshard-unreported',
+    file: 'packages/cluster/src/rebalance/lost-reshards.ts',
+    find: 'if (!isRecovered(this.#map)) return',
+    replace: 'if (isRecovered(this.#map)) return',
+    breaks: 'Keys have no shard after a recovery, and no host says so.',
+    killedBy: [{ file: TESTS, name: 'an unrecorded reshard has sealed' }],
+  },
+  {
+    id: 'recover-reshards-intact-sources-dropped',
+    file: 'packages/cluster/src/rebalance/resharder.ts',
+    find: '      ...parts,\n',
+    replace: '      ...parts,\n      ...(parts.lacksSources && { sources: [] }),\n',
+    breaks: 'A merge that has lost one old shard also loses the others.',
+    killedBy: [{ file: TESTS, name: 'a merge whose opening is lost' }],
+  },
 ]

@@ -139,7 +139,8 @@ export class CommandLanes {
 
   /** Sends the commands of a closed lane on, if it is time. */
   #release(lane: Lane): void {
-    if (lane.held.size > 0 && lane.refused.has(this.#routes.layouts())) return this.#learn(lane)
+    if (lane.held.size > 0 && lane.refused.has(this.#routes.layouts()))
+      return void this.#learn(lane)
     if (lane.pending > 0) return
     this.#closed = this.#closed.filter((other) => other !== lane)
     for (const command of takeHeld(lane)) {
@@ -148,19 +149,16 @@ export class CommandLanes {
     }
   }
 
-  #learn(lane: Lane): void {
+  async #learn(lane: Lane): Promise<void> {
     if (lane.isLearning) return
     lane.isLearning = true
-    this.#routes
-      .relearn()
-      .catch((error: unknown) => takeHeld(lane).forEach((command) => command.reject(error)))
-      .then(
-        () => {
-          lane.isLearning = false
-          this.#release(lane)
-        },
-        () => {},
-      )
+    try {
+      await this.#routes.relearn()
+    } catch (error) {
+      for (const command of takeHeld(lane)) command.reject(error)
+    }
+    lane.isLearning = false
+    this.#release(lane)
   }
 }
 

@@ -75,11 +75,11 @@ export class ShardHandover {
     this.#feed = undefined
   }
 
-  /** No old shard is left to say which version an incomplete copy has. */
+  /** If no old shard is left to say which version an incomplete copy has, it gets the version of this host. */
   #completed(entry: HandoverEntry): HandoverEntry {
     if (entry.type !== 'own' || entry.copy !== undefined) return entry
     const { version, initial } = this.#program.machine.program
-    return { ...entry, declared: { version, initial } }
+    return { ...entry, declared: entry.declared ?? { version, initial } }
   }
 
   #follow({ hash, to }: HandoverRequest & { readonly op: 'follow' }): FeedPosition {

@@ -1,5 +1,6 @@
 // What the driver of reshards does to the hash shards of keys (ADR 112). It uses the commands of a range transfer, with all
 // keys as the range. No step changes the epoch of a shard, so moves and repairs continue as they do for any hash shard.
+import type { Reshard } from '@quorate/cluster'
 import { tableOf } from '@quorate/cluster/internal'
 import type { ReshardStep, ShardCopy, ShardHandovers, ShardStage } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
@@ -27,15 +28,11 @@ export class KeyHandovers implements ShardHandovers {
     this.#quota = quota
   }
 
-  async stageOf(shard: ShardId): Promise<ShardStage> {
+  async stageOf(shard: ShardId, isAdded: boolean): Promise<ShardStage> {
     const { owned, outgoing, received } = (await infoOf(this.#context, shard)).ownership
     if (owned !== undefined) return 'serving'
     if (outgoing !== undefined) return 'sealed'
-    // The shards that the store was created with have served keys without receiving them.
-    const firstAdded = this.#context.router.routes.layouts?.reshards[0]?.to.first
-    if (firstAdded === undefined)
-      throw new QuorateError('UNAVAILABLE', 'the routes of this host lack the reshard')
-    return shard >= firstAdded && received === 0 ? 'filling' : 'cleared'
+    return isAdded && received === 0 ? 'filling' : 'cleared'
   }
 
   copy(step: ReshardStep): ShardCopy {
@@ -49,10 +46,25 @@ export class KeyHandovers implements ShardHandovers {
     return new KeyCopy(context, this.#plan(step), copyingOptions(context, failures))
   }
 
-  async openIncomplete(step: ReshardStep, floor: number): Promise<void> {
-    const copy = new KeyCopy(this.#context, this.#plan(step), CALL)
-    await copy.fence()
-    await copy.open(floor)
+  /** The shard refuses the seal until its prepared transactions and its decisions are finished. */
+  async seal({ id, to }: Reshard, shard: ShardId): Promise<number> {
+    const { router } = this.#context
+    let info = await infoOf(this.#context, shard)
+    if (sealOf(info) === undefined) {
+      // A leader refuses a `yield` whose `next` is below its epoch, which every move and recovery raises.
+      const seal = {
+        type: 'yield',
+        handover: id,
+        to: to.first,
+        next: info.epoch,
+        ...rangeBytes(ALL_KEYS),
+      } as const
+      await router.propose(seal, router.routes.route(shard), CALL)
+      info = await infoOf(this.#context, shard)
+    }
+    const revision = sealOf(info)
+    if (revision !== undefined) return revision
+    throw new QuorateError('CONFLICT', `shard ${shard} has kept its keys`)
   }
 
   async clear(shard: ShardId): Promise<void> {
@@ -91,29 +103,8 @@ export class KeyHandovers implements ShardHandovers {
         )
       },
       isSealed: async (shard) => sealOf(await infoOf(this.#context, shard)) !== undefined,
-      seal: (shard) => this.#seal(shard, id, to.first),
+      seal: (shard) => this.seal(reshard, shard),
     }
-  }
-
-  /** The shard refuses the seal until its prepared transactions and its decisions are finished. */
-  async #seal(shard: ShardId, handover: number, to: ShardId): Promise<number> {
-    const { router } = this.#context
-    let info = await infoOf(this.#context, shard)
-    if (sealOf(info) === undefined) {
-      // A leader refuses a `yield` whose `next` is below its epoch, which every move and recovery raises.
-      const seal = {
-        type: 'yield',
-        handover,
-        to,
-        next: info.epoch,
-        ...rangeBytes(ALL_KEYS),
-      } as const
-      await router.propose(seal, router.routes.route(shard), CALL)
-      info = await infoOf(this.#context, shard)
-    }
-    const revision = sealOf(info)
-    if (revision !== undefined) return revision
-    throw new QuorateError('CONFLICT', `shard ${shard} has kept its keys`)
   }
 }
 

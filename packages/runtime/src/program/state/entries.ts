@@ -54,7 +54,12 @@ export interface Page {
 /** The entries of a reshard; see `handover.ts`. Each is safe to repeat. */
 export type HandoverEntry =
   /** Empties a new shard for another attempt, and refuses the pieces of all earlier attempts. */
-  | { readonly type: 'receive'; readonly token: string }
+  | {
+      readonly type: 'receive'
+      readonly token: string
+      /** Set if a forced recovery has lost an old shard, whose records may exist only here. */
+      readonly keepsRecords?: true | undefined
+    }
   /** Continues the lines of steps that fill a new shard. Pieces are numbered from 1. */
   | { readonly type: 'install'; readonly token: string; readonly piece: number }
   /** Opens a new shard. */

@@ -70,7 +70,7 @@ function fill(
     case 'receive':
       if (entry.token === token) return true
       shard.enter({ ...filling, token: entry.token, pieces: 0, rest: [] })
-      shard.empty()
+      if (entry.keepsRecords !== true) shard.empty()
       return true
     case 'install': {
       if (entry.token !== token || entry.piece > pieces + 1) return false

@@ -11,6 +11,7 @@ import { dial } from '../store/clients.ts'
 import type { SimKv } from '../store/store.ts'
 import { simKv } from '../store/store.ts'
 import { Moments } from './moments.ts'
+import { Restore } from './restore.ts'
 import type { Schedule } from './schedule.ts'
 import { DURATION_MS } from './schedule.ts'
 
@@ -37,6 +38,7 @@ class Run {
   readonly #stopping = new AbortController()
   readonly #counts: Record<string, number> = {}
   #moments: Moments | undefined
+  #restore: Restore | undefined
   #startMs = 0
   #hasStoppedCoordinator = false
 
@@ -63,6 +65,7 @@ class Run {
     const { failure, faults, traceHash, events, nowMs } = cluster
     cluster.close()
     const evidence = [...this.#load.evidence(), ...(this.#moments?.evidence() ?? [])]
+    if (this.#restore !== undefined) evidence.push(this.#restore.evidence)
     const problems = evidence.flatMap(({ guarantee, violations }) =>
       violations.slice(0, 1).map((text) => `violated "${guarantee}": ${this.#withCalls(text)}`),
     )
@@ -102,9 +105,10 @@ class Run {
 
   async #exercise(): Promise<void> {
     const { cluster, hosts } = this.#store
-    const { faults, commands, backupAtMs, isWatched } = this.#schedule
+    const { faults, commands, backupAtMs, restoreAtMs, isWatched } = this.#schedule
     const operator = await dial(cluster.client('operator'), hosts)
     await operator.count({ timeoutMs: RECOVERY_MS })
+    if (restoreAtMs !== undefined) await (this.#restore = new Restore(operator)).prepare()
     this.#startMs = cluster.nowMs
     cluster.plan(faults)
     cluster.after(DURATION_MS, () => {
@@ -123,6 +127,10 @@ class Run {
       this.#sleep(backupAtMs - (backupAtMs % INTERVAL_MS)).then(() =>
         moments.run(() => this.#load.backUp(operator)),
       ),
+      this.#restore &&
+        this.#sleep(restoreAtMs ?? 0).then(() =>
+          this.#restore?.run(() => this.#sleep(INTERVAL_MS)),
+        ),
       ...Array.from({ length: CALLERS }, (_, index) =>
         index === embedded ? this.#embeddedCaller(index) : this.#remoteCaller(index),
       ),
@@ -133,6 +141,7 @@ class Run {
       })
     }
     await moments.readIdle(RECOVERY_MS)
+    await this.#restore?.check(RECOVERY_MS)
     await this.#countPlacement(operator)
   }
 

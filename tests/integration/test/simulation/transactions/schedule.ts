@@ -28,6 +28,8 @@ export interface Schedule {
   readonly faults: readonly Fault[]
   readonly commands: readonly { readonly atMs: number; run(client: KvClient): Promise<unknown> }[]
   readonly backupAtMs: number
+  /** When an earlier backup of other keys is restored, if at all. */
+  readonly restoreAtMs?: number
   readonly isWatched: boolean
   /** The first coordinating host to reach `step` after `fromMs` stops there, and crashes `delayMs` later. */
   readonly kill: {
@@ -87,7 +89,7 @@ export function drawSchedule(name: AlgorithmName, seed: number): Schedule {
   }
 }
 
-/** The schedule of an odd seed, which has hash shards, with reshards. Each is ordered twice, since it may be refused. */
+/** The schedule of an odd seed, which has hash shards, with a restore and reshards. Each is ordered twice, since it may be refused. */
 export function drawResharded(name: AlgorithmName, seed: number): Schedule {
   const plain = drawSchedule(name, 2 * seed + 1)
   const random = createRandom(seed).fork('reshards')
@@ -97,7 +99,8 @@ export function drawResharded(name: AlgorithmName, seed: number): Schedule {
     return [atMs, atMs + DURATION_MS / 2].map((whenMs) => ({ atMs: whenMs, run }))
   })
   const store = { ...plain.store, intervalMs: 100 }
-  return { ...plain, store, commands: [...plain.commands, ...reshards], isWatched: true }
+  const commands = [...plain.commands, ...reshards]
+  return { ...plain, store, commands, restoreAtMs: random.below(DURATION_MS), isWatched: true }
 }
 
 function rangeCommands(random: Random): ((client: KvClient) => Promise<unknown>)[] {
