@@ -31,7 +31,7 @@ export { createHost } from '@quorate/runtime'
 export { sqliteStorage } from '@quorate/storage-sqlite'
 `
 const SINCE_0_4_0 = `
-export { connectStore } from './packages/quorate/src/index.ts'
+export { connect, connectStore } from './packages/quorate/src/index.ts'
 export { withTasks } from '@quorate/cluster'
 `
 
