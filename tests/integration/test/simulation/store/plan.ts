@@ -193,6 +193,16 @@ export function drawShardCounts(random: Random): readonly number[] {
   return shuffled(random, [1, 2, 3, 4, 6, 8]).slice(0, 2 + random.below(2))
 }
 
+export function otherName(name: AlgorithmName): AlgorithmName {
+  return name === 'raft' ? 'paxos' : 'raft'
+}
+
+/** An algorithm that a running cluster can change to another. */
+export function switchableTo(first: Algorithm, other: Algorithm): Algorithm {
+  const consensus = switchable(first.consensus, other.consensus)
+  return { name: first.name, consensus, promises: { leaderPerEpoch: false, epochsAgree: false } }
+}
+
 /** The same schedule with reshards. In one of three, the cluster also changes its algorithm. */
 export function drawResharded(
   name: AlgorithmName,
@@ -207,14 +217,9 @@ export function drawResharded(
     orders.push({ atMs: atMs(), kind: 'reshard', shards })
   let { algorithm } = plain
   if (random.below(3) === 0) {
-    const other = drawAlgorithm(
-      name === 'raft' ? 'paxos' : 'raft',
-      random,
-      plain.sleep.hibernateAfterMs,
-    )
-    const consensus = switchable(algorithm.consensus, other.consensus)
-    algorithm = { name, consensus, promises: { leaderPerEpoch: false, epochsAgree: false } }
-    orders.push({ atMs: atMs(), kind: 'consensus', name: other.name as AlgorithmName })
+    const other = drawAlgorithm(otherName(name), random, plain.sleep.hibernateAfterMs)
+    algorithm = switchableTo(algorithm, other)
+    orders.push({ atMs: atMs(), kind: 'consensus', name: otherName(name) })
   }
   orders.sort((a, b) => a.atMs - b.atMs)
   return { ...plain, algorithm, orders, sessions: 1, isResharded: true }

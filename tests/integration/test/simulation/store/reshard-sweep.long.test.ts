@@ -35,17 +35,18 @@ describe.each(sampledCases(['raft', 'paxos'] as const))('a resharded store over 
   )
 
   it('keeps transactions serializable, and backups and restores whole', LONG, async () => {
-    const totals = { schedules: 0, reshards: 0, backups: 0, restores: 0 }
+    const totals = { schedules: 0, resharded: 0, swaps: 0, backups: 0, restores: 0 }
     for (const seed of seeds(12)) {
       const { problems, counts } = await runSchedule(drawResharded(name, seed))
       expect(problems, `SIM_KV_FIRST_SEED=${seed}`).toEqual([])
       totals.schedules++
-      totals.reshards += counts['reshards'] ?? 0
+      totals.resharded += Math.sign(counts['reshards'] ?? 0)
+      totals.swaps += counts['swaps'] ?? 0
       totals.backups += counts['backups contain whole transactions'] ?? 0
       totals.restores += counts['a restore writes every key, above its versions'] ?? 0
     }
     console.log(`resharded transactions over ${name}: ${JSON.stringify(totals)}`)
-    expect(totals.reshards).toBeGreaterThanOrEqual(Math.floor(totals.schedules / 2))
+    expect(totals.resharded).toBeGreaterThanOrEqual(Math.floor(totals.schedules / 2))
     expect(totals.restores).toBe(totals.schedules)
   })
 

@@ -182,8 +182,9 @@ class Run {
 
   async #countPlacement({ admin }: KvClient): Promise<void> {
     const { ranges, spares, shards: initial } = this.#schedule.store
-    const { shards, reshards } = await admin.placement()
+    const { shards, reshards, consensus } = await admin.placement()
     if (reshards !== undefined) this.#counts['reshards'] = reshards.length
+    if (consensus !== undefined) this.#counts['swaps'] = 1
     const first = shards.slice(0, initial)
     this.#counts['moves'] = first.filter(({ voters }) =>
       voters.some((id) => spares.includes(id)),

@@ -12,7 +12,9 @@ import {
   drawFault,
   drawNetwork,
   drawShardCounts,
+  otherName,
   pick,
+  switchableTo,
 } from '../store/plan.ts'
 import { drawDatabases } from '../store/simulated-database.ts'
 import type { SimKvOptions } from '../store/store.ts'
@@ -89,7 +91,10 @@ export function drawSchedule(name: AlgorithmName, seed: number): Schedule {
   }
 }
 
-/** The schedule of an odd seed, which has hash shards, with a restore and reshards. Each is ordered twice, since it may be refused. */
+/**
+ * The schedule of an odd seed, which has hash shards, with a restore and reshards. Each reshard is ordered twice, since it may
+ * be refused. In one of three, the cluster also changes its algorithm.
+ */
 export function drawResharded(name: AlgorithmName, seed: number): Schedule {
   const plain = drawSchedule(name, 2 * seed + 1)
   const random = createRandom(seed).fork('reshards')
@@ -98,8 +103,14 @@ export function drawResharded(name: AlgorithmName, seed: number): Schedule {
     const run = async ({ admin }: KvClient): Promise<void> => admin.reshard?.(shards)
     return [atMs, atMs + DURATION_MS / 2].map((whenMs) => ({ atMs: whenMs, run }))
   })
-  const store = { ...plain.store, intervalMs: 100 }
   const commands = [...plain.commands, ...reshards]
+  let { algorithm } = plain.store
+  if (seed % 3 === 2) {
+    algorithm = switchableTo(algorithm, drawAlgorithm(otherName(name), random, 0, 1.5))
+    const run = async ({ admin }: KvClient): Promise<void> => admin.setConsensus?.(otherName(name))
+    commands.push({ atMs: random.below(DURATION_MS / 2), run })
+  }
+  const store = { ...plain.store, algorithm, intervalMs: 100 }
   return { ...plain, store, commands, restoreAtMs: random.below(DURATION_MS), isWatched: true }
 }
 
