@@ -25,8 +25,8 @@ export interface ReshardStep {
   readonly reshard: Reshard
   /** Only those that still have their data. */
   readonly sources: readonly ShardId[]
-  /** Whether a forced recovery has lost other sources. The targets then keep what they have of them. */
-  readonly lacksSources: boolean
+  /** Whether a forced recovery has undone a complete step. The targets may then have the only copies, and delete nothing. */
+  readonly wasComplete: boolean
   /** Only those that are not open yet. */
   readonly targets: readonly ShardId[]
   /** Waits for the move rate. It only counts the bytes if `isUrgent`. Throws once this host no longer leads the map. */

@@ -12,10 +12,11 @@ import type { GroupClient } from './group-client.ts'
 import type { Obstacle } from './stuck-moves.ts'
 
 const CAUSE =
-  'a forced recovery has lost a reshard that had begun, so some keys are unavailable: run the reshard again and check the data, or restore a backup'
+  'a forced recovery has lost a reshard that had begun, and the keys that it had moved: restore a backup, or reshard again to the same number to serve the other keys'
 
 interface Context extends Pick<RebalancerContext, 'store' | 'map'> {
   readonly groups: GroupClient
+  readonly signal: AbortSignal
   /** Whether the cluster has hash shards of keys. */
   readonly hasKeys: boolean
   isSealed(store: string | undefined, shard: ShardId): Promise<boolean>
@@ -82,12 +83,16 @@ export class LostReshards {
   }
 
   async #search(store: string | undefined, { first, shards }: ShardLayout): Promise<void> {
+    const { groups, map, signal } = this.#context
+    const { epoch } = map.replica.consensus()
     const search = this.#searches.get(first) ?? { next: first, isSealed: false }
     this.#searches.set(first, search)
     for (; !search.isSealed && search.next < first + shards; search.next++) {
+      if (signal.aborted) return
+      groups.requireMapLeader(epoch)
       if (!(await this.#context.isSealed(store, search.next))) continue
       // A reshard may have begun meanwhile.
-      await this.#context.groups.mapReadBarrier()
+      await groups.mapReadBarrier()
       if (this.#layouts().get(store)?.first !== first) return
       search.isSealed = true
       const shard = shardName(this.#map, search.next)

@@ -112,7 +112,7 @@ class RecordCopy implements ShardCopy {
   }
 
   async fence(): Promise<void> {
-    const keepsRecords = this.#step.lacksSources || undefined
+    const keepsRecords = this.#step.wasComplete || undefined
     const receive = { type: 'receive', token: this.#token, keepsRecords } as const
     await forEvery(this.#step.targets, (shard) => this.#shards.propose(shard, receive))
   }
@@ -154,7 +154,7 @@ class RecordCopy implements ShardCopy {
     // Records keep their own versions, and the new shard migrates the older ones.
     const [declared] = versions.sort((a, b) => b.version - a.version)
     await forEvery([...this.#pieces], ([shard, pieces]) => {
-      const copy = this.#step.lacksSources ? undefined : { token: this.#token, pieces }
+      const copy = this.#step.wasComplete ? undefined : { token: this.#token, pieces }
       return this.#shards.propose(shard, { type: 'own', copy, declared })
     })
   }

@@ -221,7 +221,7 @@ export class Resharder {
       shards: each,
     }
     const message =
-      'a forced recovery has undone a part of a reshard; the step is repeated, but these shards may have lost writes: check their data, or restore a backup'
+      'a forced recovery has undone a part of a reshard; the step is repeated, but these shards may have lost writes and deletions: check their data, or restore a backup'
     this.#context.store.host.logger.error(fields, message)
   }
 }

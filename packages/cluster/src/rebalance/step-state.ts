@@ -16,8 +16,8 @@ export interface StepState {
   readonly sources: readonly ShardId[]
   /** The new shards that are not open. */
   readonly targets: readonly ShardId[]
-  /** Whether an old shard has been cleared. */
-  readonly lacksSources: boolean
+  /** Whether the step has been complete, so that old shards may have deleted their data. */
+  readonly wasComplete: boolean
   /** Whether a forced recovery has undone a seal or an opening. */
   readonly isUndone: boolean
 }
@@ -30,12 +30,12 @@ export async function stepState(
   const old = shardsIn(reshard.from, reshard, step)
   const added = shardsIn(reshard.to, reshard, step)
   // Another leader may be running the same step. In this order, its progress cannot look like a lost entry.
-  const lacksSources = (await forEvery(old, stageOf)).includes('cleared')
+  const isCleared = (await forEvery(old, stageOf)).includes('cleared')
   const addedStages = await forEvery(added, stageOf)
   const oldStages = await forEvery(old, stageOf)
 
   const targets = added.filter((_, at) => addedStages[at] === 'filling')
-  const wasComplete = lacksSources || step < reshard.floors.length
+  const wasComplete = isCleared || step < reshard.floors.length
   const wasOpened = wasComplete || targets.length < added.length
   const isServing = oldStages.every((stage) => stage === 'serving')
   const hasLostSeal = wasOpened && oldStages.includes('serving')
@@ -44,7 +44,7 @@ export async function stepState(
     phase: wasOpened ? 'opened' : isServing ? 'serving' : 'sealed',
     sources: old.filter((_, at) => oldStages[at] !== 'cleared'),
     targets,
-    lacksSources,
+    wasComplete,
     isUndone: hasLostSeal || hasLostOpening,
   }
 }

@@ -40,8 +40,21 @@ export const mutants: readonly Mutant[] = [
     id: 'recover-reshards-intact-sources-dropped',
     file: 'packages/cluster/src/rebalance/resharder.ts',
     find: '      ...parts,\n',
-    replace: '      ...parts,\n      ...(parts.lacksSources && { sources: [] }),\n',
+    replace: '      ...parts,\n      ...(parts.wasComplete && { sources: [] }),\n',
     breaks: 'A merge that has lost one old shard also loses the others.',
     killedBy: [{ file: TESTS, name: 'a merge whose opening is lost' }],
+  },
+  {
+    id: 'recover-reshards-only-copy-deleted',
+    file: 'packages/kv/src/placement/reshard/key-handovers.ts',
+    find: 'keepsKeys: wasComplete,',
+    replace: 'keepsKeys: wasComplete && false,',
+    breaks: 'A repeated step deletes the keys that a half-cleared old shard lacks.',
+    killedBy: [
+      {
+        file: 'tests/integration/test/simulation/store/reshard-hosts.test.ts',
+        name: 'half-cleared',
+      },
+    ],
   },
 ]

@@ -96,7 +96,7 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
   /**
    * Whether `allow` or `authorize` also runs for each call in a request, with its `name` and `key`.
    *
-   * With `false`, the function runs once per request and never gets a name or key, as in 0.3.0.
+   * With `false`, the function runs once per request and never gets a name or key.
    *
    * @defaultValue `true`
    */

@@ -27,6 +27,8 @@ const SHIFT_VALID_MS = 100_000
 /** Which keys go from where to where. */
 export interface KeyFlow {
   readonly range: RangeJson
+  /** Whether the targets keep the keys that their sources lack, because the sources may have been cleared. */
+  readonly keepsKeys?: boolean
   sourceOf(key: Uint8Array): ShardId
   targetOf(key: Uint8Array): ShardId
   /** The current epoch of a target, which refuses later ones while it receives. */
@@ -167,7 +169,7 @@ export class SourceCopy {
     entries: readonly SentEntry[],
     there: ReadonlyMap<RawKey, SentEntry>,
   ): Promise<number> {
-    const gone = new Map(there)
+    const gone = new Map(this.#flow.keepsKeys === true ? [] : there)
     const wanted = new Set<RawKey>()
     for (const entry of entries) {
       if (this.#receiverOf(entry.key) === undefined) continue

@@ -84,7 +84,7 @@ export class KeyHandovers implements ShardHandovers {
     }
   }
 
-  #plan({ reshard, sources, targets }: ReshardStep): HandoverPlan {
+  #plan({ reshard, sources, targets, wasComplete }: ReshardStep): HandoverPlan {
     const { id, hash, from, to } = reshard
     const [before, after] = [tableOf(hash, from.shards), tableOf(hash, to.shards)]
     return {
@@ -92,6 +92,7 @@ export class KeyHandovers implements ShardHandovers {
       range: rangeJson(ALL_KEYS),
       sources,
       targets,
+      keepsKeys: wasComplete,
       openEpoch: FIRST_EPOCH,
       sourceOf: (key) => from.first + before.shardOf(key),
       targetOf: (key) => to.first + after.shardOf(key),

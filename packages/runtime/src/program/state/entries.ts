@@ -57,7 +57,7 @@ export type HandoverEntry =
   | {
       readonly type: 'receive'
       readonly token: string
-      /** Set if a forced recovery has lost an old shard, whose records may exist only here. */
+      /** Set after a forced recovery, if the records of a cleared shard may exist only here. */
       readonly keepsRecords?: true | undefined
     }
   /** Continues the lines of steps that fill a new shard. Pieces are numbered from 1. */
@@ -65,7 +65,7 @@ export type HandoverEntry =
   /** Opens a new shard. */
   | {
       readonly type: 'own'
-      /** The copy that the shard must have. Absent only if a forced recovery has lost the original. */
+      /** The copy that the shard must have. Absent only if a forced recovery may have lost the original. */
       readonly copy?: { readonly token: string; readonly pieces: number } | undefined
       /** Absent if the old shards were unused. */
       readonly declared?: Pick<Declaration, 'version' | 'initial'> | undefined

@@ -209,3 +209,23 @@ it('old shards retire: idle clients find the new ones, and a token from before i
     await world.reshard(3)
     expect((await reader.get(key))?.text()).toBe('new')
   }))
+
+it('a new shard that has missed its opening keeps the keys that a half-cleared old shard has deleted', () =>
+  inWorld({ members }, async (world) => {
+    const kv = world.kv()
+    await putAll(kv, KEYS, 'v')
+    const stopped = world.stopAt('own', 4)
+    await kv.admin.reshard?.(8)
+    await stopped
+    // As if a forced recovery had kept the map and the old shard from a later moment.
+    const { id } = (await kv.admin.placement()).reshards![0]!
+    const { router, host } = storeOf(kv)
+    const step = { type: 'reshard-step', id, step: 0, floor: 0 }
+    await host.replica('kv-map')!.propose(Buffer.from(JSON.stringify(step)))
+    await router.propose({ type: 'forget', handover: id, max: 8 }, router.routes.route(0), {})
+    world.beforeStep = undefined
+    world.cluster.crash('h1')
+    await world.restart('h1', 4)
+    await world.untilResharded(8)
+    expect(await world.kv().getMany(KEYS)).not.toContain(undefined)
+  }))
