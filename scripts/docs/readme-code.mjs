@@ -1,5 +1,6 @@
 // Compiles every TypeScript block of the documentation, and runs the first one of each README, unless it is
-// marked `ts compiled`, and those marked `ts run`, against the sources. `npm run install-check` runs the first example of each package.
+// marked `ts compiled`, those marked `ts run`, and the complete programs in doc comments, against the sources.
+// `npm run install-check` runs the first example of each package.
 import { spawnSync } from 'node:child_process'
 import {
   existsSync,
@@ -15,6 +16,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { allPackages } from '../packaging/workspace.mjs'
 import { main, root } from '../setup.mjs'
+import { mustRun, pasteProblem } from './comment-examples.mjs'
 
 /** How long an example may take before it counts as one that never ends, in milliseconds. */
 const runTimeoutMs = 30_000
@@ -98,23 +100,25 @@ const commentScope = [
 ].join('; ')
 
 /**
- * The examples in the doc comments of a source file. They are compiled, but not run.
+ * The examples in the doc comments of a source file. Those that need not run may omit their imports.
  * @param {string} file
  * @param {string} text
  * @returns {Example[]}
  */
-function commentExamplesOf(file, text) {
+export function commentExamplesOf(file, text) {
   if (!text.includes('* @example')) return []
   const client = file.startsWith('packages/quorate/') ? 'quorate' : '@quorate/kv'
-  return examplesOf(file, text.replaceAll(/^ *\* ?/gm, '')).map(({ line, code }) => ({
-    file,
-    line,
-    code: /^import /m.test(code)
-      ? code
-      : `${commentScope}; import { connect } from '${client}'; { ${code} }`,
-    isFirst: false,
-    isRun: false,
-  }))
+  return examplesOf(file, text.replaceAll(/^ *\* ?/gm, '')).map(({ line, code }) => {
+    const isRun = mustRun(file, text, line)
+    const scoped = `${commentScope}; import { connect } from '${client}'; { ${code} }`
+    return {
+      file,
+      line,
+      code: isRun || /^import /m.test(code) ? code : scoped,
+      isFirst: false,
+      isRun,
+    }
+  })
 }
 
 /** The source files of all packages. */
@@ -231,6 +235,8 @@ function typecheck(folder) {
  * @returns {Promise<string>} what went wrong, or an empty string
  */
 async function run(entry, code) {
+  const problem = pasteProblem(code)
+  if (problem !== '') return problem
   const outfile = entry.replace(/\.ts$/, '.mjs')
   const alias = Object.fromEntries(
     Object.entries(paths()).map(([name, [file = '']]) => [name, file]),

@@ -2,7 +2,13 @@
 // says it prints, and which Node is too old.
 import { describe, expect, it } from 'vitest'
 import { nodeProblem } from '../check-node.mjs'
-import { examplesOf, expectedOutput, outputProblem } from '../docs/readme-code.mjs'
+import { pasteProblem } from '../docs/comment-examples.mjs'
+import {
+  commentExamplesOf,
+  examplesOf,
+  expectedOutput,
+  outputProblem,
+} from '../docs/readme-code.mjs'
 
 describe('examples in Markdown', () => {
   it('finds fenced TypeScript with its line, and nothing else', () => {
@@ -35,6 +41,28 @@ describe('examples in Markdown', () => {
   it('reports expected output that is missing', () => {
     expect(outputProblem('console.log(a) // → 1', '0\n1\n')).toBe('')
     expect(outputProblem('console.log(a) // → 1', '10\n')).toContain('did not print "1"')
+  })
+})
+
+describe('examples in doc comments', () => {
+  const documented = (name: string): string =>
+    `/**\n * @example\n * \`\`\`ts\n * ${name}()\n * \`\`\`\n */\nexport async function ${name}() {}\n`
+
+  it('runs every example of a part, and adds no imports to it', () => {
+    expect(commentExamplesOf('packages/ring/src/a.ts', documented('jump'))).toMatchObject([
+      { code: 'jump()\n', isRun: true },
+    ])
+  })
+
+  it('runs only the composing functions of other packages', () => {
+    const text = ['offlineGroups', 'createHost', 'replicateAll'].map(documented).join('')
+    const examples = commentExamplesOf('packages/runtime/src/a.ts', text)
+    expect(examples.map(({ isRun }) => isRun)).toEqual([false, true, false])
+  })
+
+  it('refuses a declaration without a value', () => {
+    expect(pasteProblem('const a = 1\ndeclare const host: Host\n')).toContain('without `declare`')
+    expect(pasteProblem('// Hosts declare their zones.\nconst a = 1\n')).toBe('')
   })
 })
 

@@ -69,17 +69,21 @@ export * from './synod.ts'
  * @example
  * ```ts
  * import { paxos } from '@quorate/paxos'
- * import { replicate, type Host } from '@quorate/runtime'
+ * import { createHost, replicate } from '@quorate/runtime'
+ * import { memoryStorage } from '@quorate/storage-memory'
+ * import { memoryNetwork } from '@quorate/transport-memory'
  *
- * declare const host: Host
- *
+ * const transport = memoryNetwork().transport()
+ * const host = await createHost({ id: 'a', storage: memoryStorage(), transport })
  * const counter = await replicate(host, {
  *   group: 'counter',
  *   consensus: paxos({ electionTimeoutMs: 2_000 }),
- *   voters: ['a', 'b', 'c'],
+ *   voters: ['a'], // in a cluster, list every host
  *   initial: { count: 0 },
  *   commands: { add: (state, by: number) => (state.count += by) },
  * })
+ * console.log(await counter.add(2)) // → 2
+ * await host.close()
  * ```
  *
  * @param options Timeouts, quorum sizes and this replica's leadership priority.

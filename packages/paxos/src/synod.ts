@@ -303,11 +303,13 @@ export class WriteOnceRegister<T> {
    *
    * @example
    * ```ts
-   * import type { WriteOnceRegister } from '@quorate/paxos'
+   * import { WriteOnceRegister, answer, newAcceptor } from '@quorate/paxos'
    *
-   * declare const owner: WriteOnceRegister<string>
-   * const chosen = owner.write('worker-1')
-   * console.log(chosen === undefined ? 'unknown: retry' : chosen.value)
+   * // Only acceptor a responds, and one of three is no majority.
+   * const owner = new WriteOnceRegister<string>('p', ['a', 'b', 'c'], (id, ask) =>
+   *   id === 'a' ? answer(newAcceptor, ask).reply : undefined,
+   * )
+   * console.log(owner.write('worker-1')?.value ?? 'retry') // → retry
    * ```
    *
    * @returns The register's value, or `undefined` if too many acceptors did not respond or had

@@ -50,17 +50,21 @@ export type { RaftOptions } from './options.ts'
  * @example
  * ```ts
  * import { raft } from '@quorate/raft'
- * import { replicate, type Host } from '@quorate/runtime'
+ * import { createHost, replicate } from '@quorate/runtime'
+ * import { memoryStorage } from '@quorate/storage-memory'
+ * import { memoryNetwork } from '@quorate/transport-memory'
  *
- * declare const host: Host
- *
+ * const transport = memoryNetwork().transport()
+ * const host = await createHost({ id: 'a', storage: memoryStorage(), transport })
  * const counter = await replicate(host, {
  *   group: 'counter',
  *   consensus: raft({ electionTimeoutMs: 2_000 }),
- *   voters: ['a', 'b', 'c'],
+ *   voters: ['a'], // in a cluster, list every host
  *   initial: { count: 0 },
  *   commands: { add: (state, by: number) => (state.count += by) },
  * })
+ * console.log(await counter.add(2)) // → 2
+ * await host.close()
  * ```
  *
  * @returns A factory that creates one consensus core per replica. Groups can share the factory.

@@ -36,12 +36,11 @@ export interface FsStoragePlatform {
  *
  * @example
  * ```ts
- * import { fsStorageOn, type Fs } from '@quorate/storage-fs/platform'
- *
- * declare const fs: Fs // a simulated file system
+ * import { crashFs } from '@quorate/sim'
+ * import { fsStorageOn } from '@quorate/storage-fs/platform'
  *
  * const platform = {
- *   fs,
+ *   fs: crashFs(), // a simulated file system
  *   pace: () => Promise.resolve(),
  *   newStore: () => crypto.getRandomValues(new Uint8Array(16)),
  * }

@@ -40,8 +40,9 @@ import { workerPipe } from './pipe/worker-pipe.ts'
  * const host = await createHost({
  *   id: 'a',
  *   storage: fsStorage('./data/a'),
- *   transport: webSockets({ listen: 7001 }),
+ *   transport: webSockets({ listen: 0 }), // any free port
  * })
+ * await host.close()
  * ```
  */
 export function fsStorage(directory: string, options: FsStorageOptions = {}): FsStorage {
@@ -90,9 +91,15 @@ export interface LockOptions {
  *
  * @example
  * ```ts
- * import { verifyStore } from '@quorate/storage-fs'
+ * import { createHost } from '@quorate/runtime'
+ * import { fsStorage, verifyStore } from '@quorate/storage-fs'
+ * import { memoryNetwork } from '@quorate/transport-memory'
  *
- * const { findings } = await verifyStore('./data/a')
+ * const storage = fsStorage('./data/demo')
+ * const transport = memoryNetwork().transport()
+ * await (await createHost({ id: 'a', storage, transport })).close()
+ *
+ * const { findings } = await verifyStore('./data/demo')
  * for (const { kind, message } of findings) console.log(kind, message)
  * ```
  */
@@ -111,9 +118,15 @@ export function verifyStore(directory: string, options: LockOptions = {}): Promi
  *
  * @example
  * ```ts
- * import { dumpStore } from '@quorate/storage-fs'
+ * import { createHost } from '@quorate/runtime'
+ * import { dumpStore, fsStorage } from '@quorate/storage-fs'
+ * import { memoryNetwork } from '@quorate/transport-memory'
  *
- * await dumpStore('./data/a', ({ position, type, index }) => {
+ * const storage = fsStorage('./data/demo')
+ * const transport = memoryNetwork().transport()
+ * await (await createHost({ id: 'a', storage, transport })).close()
+ *
+ * await dumpStore('./data/demo', ({ position, type, index }) => {
  *   console.log(position, type, index)
  * })
  * ```
@@ -154,12 +167,18 @@ export async function dumpStore(
  *
  * @example
  * ```ts
- * import { repairStore, verifyStore } from '@quorate/storage-fs'
+ * import { createHost } from '@quorate/runtime'
+ * import { fsStorage, repairStore, verifyStore } from '@quorate/storage-fs'
+ * import { memoryNetwork } from '@quorate/transport-memory'
  *
- * const { findings } = await verifyStore('./data/a')
+ * const storage = fsStorage('./data/demo')
+ * const transport = memoryNetwork().transport()
+ * await (await createHost({ id: 'a', storage, transport })).close()
+ *
+ * const { findings } = await verifyStore('./data/demo')
  * const truncateAt = findings.find(({ kind }) => kind === 'damage')?.position
  * // Loses acknowledged writes. Prefer rebuilding the host from its peers.
- * if (truncateAt !== undefined) await repairStore('./data/a', { truncateAt })
+ * if (truncateAt !== undefined) await repairStore('./data/demo', { truncateAt })
  * ```
  */
 export function repairStore(
@@ -188,9 +207,15 @@ export function repairStore(
  *
  * @example
  * ```ts
- * import { salvageStore } from '@quorate/storage-fs'
+ * import { createHost } from '@quorate/runtime'
+ * import { fsStorage, salvageStore } from '@quorate/storage-fs'
+ * import { memoryNetwork } from '@quorate/transport-memory'
  *
- * const { groups } = await salvageStore('./data/a', { dryRun: true })
+ * const storage = fsStorage('./data/demo')
+ * const transport = memoryNetwork().transport()
+ * await (await createHost({ id: 'a', storage, transport })).close()
+ *
+ * const { groups } = await salvageStore('./data/demo', { dryRun: true })
  * for (const { id, faulty, uncertain } of groups) {
  *   console.log(id, faulty, uncertain)
  * }

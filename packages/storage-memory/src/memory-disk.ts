@@ -27,10 +27,9 @@ export interface MemoryDisk {
    *
    * @example
    * ```ts
-   * import { memoryStorage, type MemoryStorage } from '@quorate/storage-memory'
+   * import { memoryStorage } from '@quorate/storage-memory'
    *
-   * declare const storage: MemoryStorage
-   *
+   * const storage = memoryStorage()
    * storage.disk.crash()
    * const restarted = memoryStorage({ disk: storage.disk })
    * ```
@@ -43,11 +42,12 @@ export interface MemoryDisk {
    *
    * @example
    * ```ts
-   * import type { MemoryDisk } from '@quorate/storage-memory'
+   * import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
    *
-   * declare const disk: MemoryDisk
-   *
+   * const disk = memoryDisk()
+   * // Run a host on `memoryStorage({ disk })` and close the host. Then:
    * disk.damage('orders', { first: 5, last: 7 })
+   * const damaged = memoryStorage({ disk })
    * ```
    */
   damage(group: GroupId, range: IndexRange): void

@@ -78,7 +78,8 @@ const ROOM_CHECK_MS = 10
  * import { webSocketDialer } from '@quorate/transport-ws/browser'
  *
  * const dialer = webSocketDialer()
- * const kv = await connect({ addresses: ['wss://store.example'], dialer })
+ * // In the page: `const kv = await open('wss://store.example')`
+ * export const open = (url: string) => connect({ addresses: [url], dialer })
  * ```
  */
 export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDialer {

@@ -83,10 +83,18 @@ const OPTIONS = [
  * @example
  * ```ts
  * import { connect } from '@quorate/kv'
- * import { webSocketDialer } from '@quorate/transport-ws'
+ * import { webSocketDialer, webSocketListener } from '@quorate/transport-ws'
+ * import { openStore } from 'quorate'
+ *
+ * const clients = webSocketListener({ port: 0 }) // a store to connect to
+ * const store = await openStore({ data: './data/demo-store', clients })
  *
  * const dialer = webSocketDialer({ timeoutMs: 2000 })
- * const kv = await connect({ addresses: ['ws://127.0.0.1:7101'], dialer })
+ * const addresses = [`ws://127.0.0.1:${clients.port}`]
+ * const kv = await connect({ addresses, dialer })
+ * await kv.put('greeting', 'hello')
+ * await kv.close()
+ * await store.close()
  * ```
  */
 export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDialer {

@@ -136,12 +136,14 @@ export interface WebSocketListener extends ClientListener {
    *
    * @example
    * ```ts
+   * import { readFileSync } from 'node:fs'
    * import type { WebSocketListener } from '@quorate/transport-ws'
    *
-   * declare const listener: WebSocketListener
-   * declare const cert: string, key: string // renewed, in PEM format
-   *
-   * listener.reload({ cert, key })
+   * // Call this whenever the certificate has been renewed.
+   * export function reloadCertificate(listener: WebSocketListener): void {
+   *   const cert = readFileSync('host.crt', 'utf8')
+   *   listener.reload({ cert, key: readFileSync('host.key', 'utf8') })
+   * }
    * ```
    */
   reload(tls: TlsOptions): void
@@ -332,13 +334,22 @@ function closedError(): QuorateError {
  *
  * @example
  * ```ts
- * import { serveKv, type HostedKv } from '@quorate/kv'
- * import { webSocketListener } from '@quorate/transport-ws'
+ * import { createKv, serveKv } from '@quorate/kv'
+ * import { raft } from '@quorate/raft'
+ * import { hashRing } from '@quorate/ring'
+ * import { createHost } from '@quorate/runtime'
+ * import { memoryStorage } from '@quorate/storage-memory'
+ * import { webSocketListener, webSockets } from '@quorate/transport-ws'
  *
- * declare const kv: HostedKv
+ * const transport = webSockets({ listen: 0 })
+ * const host = await createHost({ id: 'a', storage: memoryStorage(), transport })
+ * const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
+ * const kv = await createKv({ host, consensus: raft(), partitioner })
  *
- * const listener = webSocketListener({ port: 7101 })
+ * const listener = webSocketListener({ port: 0 }) // any free port
  * const server = await serveKv({ kv, listener })
+ * console.log(`clients connect to ws://127.0.0.1:${listener.port}`)
+ * for (const part of [server, kv, host]) await part.close()
  * ```
  */
 export function webSocketListener(options: WebSocketListenerOptions = {}): WebSocketListener {

@@ -162,16 +162,20 @@ const OPTIONS: OptionNames<ClusterOptions> = {
  * ```ts
  * import { createCluster } from '@quorate/cluster'
  * import { raft } from '@quorate/raft'
- * import type { Host } from '@quorate/runtime'
+ * import { createHost } from '@quorate/runtime'
+ * import { memoryStorage } from '@quorate/storage-memory'
+ * import { memoryNetwork } from '@quorate/transport-memory'
  *
- * declare const host: Host
- *
+ * const transport = memoryNetwork().transport()
+ * const host = await createHost({ id: 'a', storage: memoryStorage(), transport })
  * const cluster = await createCluster({
  *   host,
  *   consensus: raft(),
- *   members: ['a', 'b', 'c'],
+ *   members: ['a'], // in a cluster, list every initial host
  *   bootstrapQuorum: 'all',
  * })
+ * await cluster.close()
+ * await host.close()
  * ```
  */
 export async function createCluster(options: ClusterOptions): Promise<StandaloneCluster> {

@@ -157,17 +157,14 @@ const CLOSE_STEP_MS_MIN = 100
  * import { fsStorage } from '@quorate/storage-fs'
  * import { webSockets } from '@quorate/transport-ws'
  *
- * declare const secret: string
- *
  * const host = await createHost({
  *   id: 'a',
  *   storage: fsStorage('./data/a'),
- *   transport: webSockets({
- *     listen: { host: '10.0.0.1', port: 7001 },
- *     peers: { b: 'ws://10.0.0.2:7001', c: 'ws://10.0.0.3:7001' },
- *     secret,
- *   }),
+ *   // In a cluster, give a fixed port, `peers` and a `secret`.
+ *   transport: webSockets({ listen: 0 }),
  * })
+ * console.log(host.id) // → a
+ * await host.close()
  * ```
  */
 export async function createHost(options: HostOptions): Promise<StartedHost> {

@@ -294,19 +294,22 @@ const RESERVED = ['read', 'with', 'replica', 'status', 'close', 'then']
  * @example
  * ```ts
  * import { raft } from '@quorate/raft'
- * import { replicate, type Host } from '@quorate/runtime'
+ * import { createHost, replicate } from '@quorate/runtime'
+ * import { memoryStorage } from '@quorate/storage-memory'
+ * import { memoryNetwork } from '@quorate/transport-memory'
  *
- * declare const host: Host
- *
+ * const transport = memoryNetwork().transport()
+ * const host = await createHost({ id: 'a', storage: memoryStorage(), transport })
  * const counter = await replicate(host, {
  *   group: 'counter',
  *   consensus: raft(),
- *   voters: ['a', 'b', 'c'],
+ *   voters: ['a'], // in a cluster, list every host
  *   initial: { count: 0 },
  *   commands: { add: (state, by: number) => (state.count += by) },
  * })
  * await counter.add(2)
- * console.log(await counter.read((state) => state.count))
+ * console.log(await counter.read((state) => state.count)) // → 2
+ * await host.close()
  * ```
  */
 export async function replicate<State extends object, Commands extends StateFunctions<State>>(
