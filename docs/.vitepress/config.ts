@@ -4,6 +4,7 @@ import { readCatalog } from './api/catalog.mjs'
 import { nav, sidebars } from './site/navigation.js'
 import { writeRedirects } from './site/redirects.mjs'
 import { searchOptions } from './site/search.js'
+import { searchSummaries } from './site/search-summaries.js'
 import { symbolLinks, symbolResolver } from './site/symbol-links.mjs'
 
 const catalog = readCatalog()
@@ -69,8 +70,11 @@ export default defineConfig({
       staticReference(markdown)
     },
   },
-  // The largest chunk is the search index, which has its limit in check-site.mjs.
-  vite: { build: { chunkSizeWarningLimit: 2_000, reportCompressedSize: false } },
+  vite: {
+    plugins: [searchSummaries],
+    // The largest chunk is the search index, which has its limit in check-site.mjs.
+    build: { chunkSizeWarningLimit: 2_000, reportCompressedSize: false },
+  },
   themeConfig: {
     logo: '/logo.svg',
     search: { provider: 'local', options: searchOptions(catalog.symbols) },

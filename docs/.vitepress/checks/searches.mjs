@@ -9,6 +9,8 @@ export const searches = {
   openStore: '/api/quorate/openStore',
   hashRing: '/api/ring/hashRing',
   raft: '/api/raft/raft',
+  'election timeout': '/api/raft/types/RaftOptions#electiontimeoutms',
+  'heartbeat interval': '/api/raft/types/RaftOptions#heartbeatintervalms',
   backup: '/operate/backup-and-restore',
   'Which node owns a key': '/use-one-package/shard-redis',
   'which keys move when I add a node': '/use-one-package/shard-redis',
@@ -29,3 +31,9 @@ export const searches = {
   k8s: '/operate/deployment',
   RBAC: '/operate/users',
 }
+
+/** Queries, the page that must be the first result, and words of the description that it must show. */
+export const firstHits = [
+  { query: 'Transport', url: '/api/core/types/Transport', summary: 'frames' },
+  { query: 'write my own storage backend', url: '/extend/storage', summary: 'database' },
+]

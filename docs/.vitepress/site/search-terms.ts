@@ -5,7 +5,7 @@
  *
  * A title or a query that is only a name, such as "get" or "kv.get", also has the term `=get`.
  * The ranking favours symbols that match this term, so "get" finds the method first and
- * "get notified of changes" does not.
+ * "get notified of changes" does not. A capitalised name also has the term `^name`, which only types match.
  *
  * The browser receives this function as text, so the function must use nothing outside itself.
  */
@@ -27,7 +27,15 @@ export function termsOf(text: string, field?: string): string[] {
   const terms = words.filter((word) => !stopWords.includes(word)).map(stemOf)
   const isName = words.length === 1 || /^\w+(?:\.\w+)+(?:\(\))?$/.test(text.trim())
   if (isName && (field ?? 'title') === 'title') terms.push(`=${words.at(-1)}`)
-  if (field !== undefined) return terms
+  if (/^[A-Z][a-z\d]+$/.test(text.trim()) && (field ?? 'title') === 'title')
+    terms.push(`^${words[0]}`)
+  // The words of a camel-case name let "election timeout" find `electionTimeoutMs`.
+  if (field !== undefined) {
+    const parts = (text.match(/\w*[a-z][A-Z]\w*/g) ?? []).flatMap((name) =>
+      name.split(/(?<=[a-z\d])(?=[A-Z])/).map((part) => part.toLowerCase()),
+    )
+    return [...terms, ...parts.filter((part) => !stopWords.includes(part)).map(stemOf)]
+  }
   // "hash ring" may mean `hashRing`.
   if (words.length > 1) terms.push(`=${words.join('')}`)
   return [...new Set(terms)]

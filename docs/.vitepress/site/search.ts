@@ -26,12 +26,14 @@ export function searchOptions(symbols: readonly ApiSymbol[]): DefaultTheme.Local
   const frontMatters = new Map<string, Record<string, unknown> | undefined>()
   const options = {
     fields: Object.keys(FIELD_WEIGHTS),
+    storeFields: ['title', 'titles', 'summary'],
     tokenize: termsOf,
     // Only the build calls this. The front matter counts for a page's first section alone, so that
     // the sections of one page do not fill the results.
     extractField(section: Indexed, field: string): string {
-      const page =
-        section.titles.length === 0 ? frontMatters.get(section.id.replace(/#.*/, '')) : undefined
+      const frontMatter = frontMatters.get(section.id.replace(/#.*/, ''))
+      if (field === 'summary') return summaryOf(section, frontMatter) as string
+      const page = section.titles.length === 0 ? frontMatter : undefined
       return (section[field] ?? page?.[field] ?? '') as string
     },
   }
@@ -54,23 +56,35 @@ export function searchOptions(symbols: readonly ApiSymbol[]): DefaultTheme.Local
       options,
       searchOptions: {
         boost: FIELD_WEIGHTS,
-        // Nearly every page is about these stems, so they say little about which page is meant.
-        boostTerm: (term) =>
-          /^(?:quorat|stor|cluster|host|nod|server|key|data)$/.test(term) ? 0.4 : 1,
+        boostTerm: (term, index) => {
+          // Nearly every page is about these stems, so they say little about which page is meant.
+          if (/^(?:quorat|stor|cluster|host|nod|server|key|data)$/.test(term)) return 0.4
+          // Several words that together begin a name are unlikely to do so by chance.
+          return index > 1 && term.startsWith('=') ? 3 : 1
+        },
+        prefix: (term) => !term.startsWith('^'),
         boostDocument: weightOf,
         // With one letter changed, a short word is usually another word: "lock" and "look".
-        fuzzy: (term) => term.length > 4 && !term.startsWith('=') && 0.2,
+        fuzzy: (term) => term.length > 4 && !/^[=^]/.test(term) && 0.2,
       },
     },
   }
+}
+
+/**
+ * What a result shows below its title: the page's description, or the symbol's first sentence. To keep
+ * the index small, a member has a summary only if it is an option or belongs to `quorate`.
+ */
+function summaryOf({ id, text }: Indexed, frontMatter: Record<string, unknown> = {}): unknown {
+  if (!id.startsWith('/api/')) return frontMatter['description']
+  return /^[^#]*$|Options#|^\/api\/quorate\//.test(id) ? text : undefined
 }
 
 function sectionsOf(symbol: ApiSymbol): Section[] {
   const section = ({ name, url, summary, status }: Entry, ...owner: string[]): Section => ({
     anchor: url.split('#')[1] ?? '',
     titles: [symbol.entryPoint + (status === undefined ? '' : ` (${status})`), ...owner, name],
-    // The words of the name let "hash ring" find `hashRing`.
-    text: `${name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' ')} ${summary}`,
+    text: summary,
   })
   // Of plain data, only options are worth a result per field.
   const isOptions = /(?:Options|Limits)$/.test(symbol.name)
@@ -84,6 +98,7 @@ function sectionsOf(symbol: ApiSymbol): Section[] {
 
 /** The browser receives this function as text, so the function must use nothing outside itself. */
 function weightOf(id: string, term: string, fields: Record<string, unknown> = {}): number {
+  if (term.startsWith('^')) return /^\/api\/.*\/types\/\w+$/.test(id) ? 4 : 0
   if (id.startsWith('/adr/')) return 0.4
   if (id.startsWith('/internals/')) return 0.8
   if (id.startsWith('/packages/')) return 1
@@ -97,6 +112,7 @@ function weightOf(id: string, term: string, fields: Record<string, unknown> = {}
   const audience = isForApplications ? 1.5 : isForTests ? 0.5 : 1
   if (!isExact) return 0.4 * audience
   if (id.startsWith('/api/quorate/types/Kv#')) return 2.5
+  if (/Options#/.test(id) && /[A-Z]/.test(String(fields['title']))) return 0.8 * audience
   // Many types have a member of the same name, and together they would hide the guide.
   if (id.includes('#')) return 0.2 * audience
   return (id.includes('/types/') ? 1.2 : 2) * audience
