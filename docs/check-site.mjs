@@ -1,9 +1,10 @@
-// `npm run docs:check`: checks the built site's links, server, search and layout.
+// `npm run docs:check`: checks the built site's links, API reference, server, search and layout.
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { main } from '../scripts/setup.mjs'
 import { browserProblems } from './.vitepress/checks/browser.mjs'
 import { deadLinks, wrongSymbolLinks } from './.vitepress/checks/links.mjs'
+import { referenceProblems } from './.vitepress/checks/reference.mjs'
 import { fileOf, serveSite, sitePath } from './.vitepress/site/server.mjs'
 
 /** The browser loads and parses the whole index when the search opens. */
@@ -32,6 +33,7 @@ await main(async () => {
       .map((path) => `${path} must not be served`),
     ...deadLinks(),
     ...wrongSymbolLinks(),
+    ...referenceProblems(),
     ...indexProblems(),
     ...(await browserProblems(origin)),
   ]

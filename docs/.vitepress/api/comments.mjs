@@ -1,5 +1,6 @@
 // Turns doc comments into Markdown. Functions that return arrays return one block per element.
 import { Reflection } from 'typedoc'
+import { errorUrl } from './error-codes.mjs'
 import { urlOf } from './symbols.mjs'
 
 /** @import { Comment, CommentDisplayPart } from 'typedoc' */
@@ -49,7 +50,10 @@ export function introduction(comment) {
 
 /** @param {CommentDisplayPart} part */
 function partText(part) {
-  if (part.kind === 'code') return part.text
+  if (part.kind === 'code') {
+    const url = errorUrl(part.text.slice(1, -1))
+    return url === undefined ? part.text : `[${part.text}](${url})`
+  }
   // Markdown would read these as HTML tags and attribute lists.
   if (part.kind !== 'inline-tag') return part.text.replaceAll(/[<{}]/g, '\\$&')
   const { target, text } = part

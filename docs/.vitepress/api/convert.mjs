@@ -3,6 +3,7 @@
 import { fileURLToPath } from 'node:url'
 import { Application, CommentTag, ReflectionKind, TypeDocReader } from 'typedoc'
 import ts from 'typescript'
+import { orderOverloads } from './overloads.mjs'
 import { packages } from './packages.mjs'
 
 /** A symbol is documented in the first entry point that exports it, so `quorate` comes last. */
@@ -34,6 +35,7 @@ export async function convert() {
         comment?.blockTags.push(new CommentTag('@deprecated', [{ kind: 'text', text }]))
     }
   }
+  orderOverloads(project)
   return { app, project }
 }
 

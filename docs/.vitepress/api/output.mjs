@@ -1,16 +1,20 @@
 // Writes TypeDoc's model as pages of the site, and the catalog that describes those pages.
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { symbolResolver } from '../site/symbol-links.mjs'
 import { generatedPath } from './catalog.mjs'
 import { sentenceOf } from './comments.mjs'
+import { contractsOf } from './contracts.mjs'
+import { guidesBySymbol, readGuides } from './guides.mjs'
 import { entryPointPage, indexPage, sidebarOf } from './overview-pages.mjs'
 import { packagePage } from './package-page.mjs'
 import { packages } from './packages.mjs'
+import { relatedBlocks } from './related.mjs'
 import { symbolPage } from './symbol-page.mjs'
 import { commentOf, exportsOf, signaturesOf, statusOf, urlOf } from './symbols.mjs'
 
 /** @import { DeclarationReflection as Declaration, ProjectReflection } from 'typedoc' */
-/** @import { Catalog, Entry } from './catalog.mjs' */
+/** @import { ApiSymbol, Catalog, Entry } from './catalog.mjs' */
 
 const FRONT_MATTER = '---\npageClass: api\nprev: false\nnext: false\n---'
 
@@ -22,28 +26,48 @@ export function writeOutput(project) {
   rmSync(generatedPath, { recursive: true, force: true })
   const exported = new Map(project.children?.map((one) => [one, exportsOf(one)]))
   const entryPoints = [...exported.keys()].toSorted((a, b) => a.name.length - b.name.length)
+  const symbols = [...exported].flatMap(([entryPoint, all]) =>
+    all.filter(({ parent }) => parent === entryPoint),
+  )
   /** @type {Catalog} */
-  const catalog = { symbols: [], sidebars: {} }
-  writePage('/api/', indexPage())
+  const catalog = { symbols: symbols.map(catalogSymbol), sidebars: {} }
+  const manual = readGuides()
+  const contracts = contractsOf(project, manual)
+  const guides = guidesBySymbol(manual, symbolResolver(catalog.symbols), (from, name) => {
+    // `quorate/ring` has the exports of `@quorate/ring`.
+    const symbol = [...exported]
+      .find(([entryPoint]) => [from, `@${from}`].includes(entryPoint.name))?.[1]
+      .find((one) => one.name === name)
+    return symbol && urlOf(symbol)
+  })
+  writePage('/api/', indexPage(contracts))
   for (const owner of packages) write(`packages/${owner.folder}.md`, packagePage(owner))
-  for (const [entryPoint, symbols] of exported) {
+  for (const entryPoint of exported.keys()) {
     const owner = packages.find(({ name }) => `${entryPoint.name}/`.startsWith(`${name}/`))
     if (owner === undefined) throw new Error(`${entryPoint.name} belongs to no package`)
     writePage(urlOf(entryPoint), entryPointPage(entryPoint, owner))
     catalog.sidebars[urlOf(entryPoint)] = sidebarOf(entryPoint, owner)
-    for (const symbol of symbols.filter(({ parent }) => parent === entryPoint)) {
-      const exporters = entryPoints.filter((one) => exported.get(one)?.includes(symbol))
-      writePage(urlOf(symbol), symbolPage(symbol, exporters))
-      const members = (symbol.children ?? []).map((member) => ({
-        ...entryOf(member),
-        status: member.isDeprecated() ? statusOf(member) : statusOf(symbol),
-        isInherited: member.inheritedFrom !== undefined,
-      }))
-      catalog.symbols.push({ ...entryOf(symbol), entryPoint: entryPoint.name, members })
-    }
+  }
+  for (const symbol of symbols) {
+    const exporters = entryPoints.filter((one) => exported.get(one)?.includes(symbol))
+    const related = relatedBlocks(symbol, { symbols, contracts, guides })
+    writePage(urlOf(symbol), symbolPage(symbol, exporters, related))
   }
   write('catalog.json', JSON.stringify(catalog))
   return catalog
+}
+
+/**
+ * @param {Declaration} symbol
+ * @returns {ApiSymbol}
+ */
+function catalogSymbol(symbol) {
+  const members = (symbol.children ?? []).map((member) => ({
+    ...entryOf(member),
+    status: member.isDeprecated() ? statusOf(member) : statusOf(symbol),
+    isInherited: member.inheritedFrom !== undefined,
+  }))
+  return { ...entryOf(symbol), entryPoint: symbol.parent?.name ?? '', members }
 }
 
 /**

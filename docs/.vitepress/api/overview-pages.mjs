@@ -1,8 +1,9 @@
 // The pages that list symbols and packages, and the sidebar of each entry point.
 import { readFileSync } from 'node:fs'
 import { introduction, sentenceOf } from './comments.mjs'
+import { contractsPicture } from './contracts-picture.mjs'
+import { section, summaryList } from './markup.mjs'
 import { sections, unscoped } from './packages.mjs'
-import { section } from './symbol-page.mjs'
 import { commentOf, exportsOf, isFunction, isMethod, isType, statusOf, urlOf } from './symbols.mjs'
 
 /** @import { DeclarationReflection as Declaration } from 'typedoc' */
@@ -36,10 +37,14 @@ const startHere = {
 /** The other groups appear only on the overview, because every page contains its sidebar. */
 const sidebarGroups = ['Start here', 'Functions', 'Interfaces and classes']
 
-/** The index of the reference: an introduction, then every package. */
-export function indexPage() {
+/**
+ * The index of the reference: an introduction, the contracts, then every package.
+ * @param {import('./contracts.mjs').Contract[]} contracts
+ */
+export function indexPage(contracts) {
   return [
     readFileSync(new URL('introduction.md', import.meta.url), 'utf8'),
+    contractsPicture(contracts),
     ...sections.flatMap(({ title, members }) =>
       section(
         title,
@@ -134,10 +139,4 @@ function groupOf(symbol) {
   if (isFunction(symbol)) return 'Functions'
   if (!isType(symbol)) return 'Constants'
   return symbol.children?.some(isMethod) ? 'Interfaces and classes' : 'Types'
-}
-
-/** @param {[name: string, url: string, summary: string][]} rows */
-function summaryList(rows) {
-  const items = rows.map(([name, url, summary]) => `- [${name}](${url}) <span>${summary}</span>`)
-  return ['<div class="api-list">', items.join('\n'), '</div>']
 }

@@ -2,22 +2,14 @@
 // example, signature, parameters, result, errors, type parameters.
 import { ReflectionKind, ReflectionType } from 'typedoc'
 import { introduction, markdownOf, tagged } from './comments.mjs'
+import { link, section } from './markup.mjs'
 import { anchorOf, commentOf, documentedBy, isFunction, isMethod } from './symbols.mjs'
-import { signaturesOf, statusOf, urlOf } from './symbols.mjs'
+import { signaturesOf, statusOf } from './symbols.mjs'
 import { definitionText, fieldsOf, signatureText, typeHtml, typeText } from './types.mjs'
 
 /** @import { DeclarationReflection as Declaration, ParameterReflection as Parameter } from 'typedoc' */
-/** @import { Comment, Reflection, SignatureReflection as Signature, SomeType } from 'typedoc' */
-/** @typedef {(title: string, blocks: string[]) => string[]} Section */
-
-/**
- * A section with a heading, or nothing if there are no blocks.
- * @type {Section}
- */
-export const section = (title, blocks) =>
-  blocks.length === 0
-    ? []
-    : [`## ${title} {#section-${title.toLowerCase().replaceAll(' ', '-')}}`, ...blocks]
+/** @import { Comment, SignatureReflection as Signature, SomeType } from 'typedoc' */
+/** @import { Section } from './markup.mjs' */
 
 /**
  * A part of a method, which stays out of the page's outline.
@@ -29,17 +21,20 @@ const labelled = (title, blocks) =>
 /**
  * @param {Declaration} symbol
  * @param {Declaration[]} entryPoints those that export the symbol
+ * @param {string[]} related the blocks that follow the introduction
  */
-export function symbolPage(symbol, entryPoints) {
+export function symbolPage(symbol, entryPoints, related) {
   const kind = isFunction(symbol) ? 'Function' : ReflectionKind.singularString(symbol.kind)
   const status = statusOf(symbol)
+  const body = isFunction(symbol) ? overloads(symbol, section) : typeBlocks(symbol)
+  const firstSection = body.findIndex((block) => block.startsWith('## '))
   return [
     `<p class="api-origin">${kind} in ${entryPoints.map(link).join(', ')}${badge(status)}</p>`,
     `# ${symbol.name} {#page-title}`,
     status === 'internal'
       ? '::: info Internal\nExported for other Quorate packages and tools.\n:::'
       : '',
-    ...(isFunction(symbol) ? overloads(symbol, section) : typeBlocks(symbol)),
+    ...body.toSpliced(firstSection === -1 ? body.length : firstSection, 0, ...related),
   ]
 }
 
@@ -53,7 +48,7 @@ function typeBlocks(symbol) {
       field(one, anchorOf(one)),
     ),
     ...(type?.type === 'intersection'
-      ? fieldsOf(type).flatMap((one) => field(one))
+      ? ordered(fieldsOf(type)).flatMap((one) => field(one))
       : inlineFields(type)),
   ]
   const calls = (symbol.signatures ?? []).flatMap((one) => [
@@ -68,13 +63,8 @@ function typeBlocks(symbol) {
     ...(methods.length > 4 ? linkList(ordered(methods)) : []),
     ...section('Definition', type === undefined ? [...calls, ...indexes] : definition(symbol)),
     ...section('Properties', properties),
-    ...section(
-      'Methods',
-      ordered(methods).flatMap((one) => [
-        `### ${one.name} {#${anchorOf(one)}}`,
-        ...overloads(one, labelled),
-      ]),
-    ),
+    ...section('Methods', methodBlocks(methods.filter(({ flags }) => !flags.isOptional))),
+    ...section('Optional methods', methodBlocks(methods.filter(({ flags }) => flags.isOptional))),
     ...section('Inherited methods', linkList(inherited)),
     ...section(
       'Extends',
@@ -82,6 +72,14 @@ function typeBlocks(symbol) {
     ),
     ...typeParameters(symbol),
   ]
+}
+
+/** @param {Declaration[]} methods */
+function methodBlocks(methods) {
+  return ordered(methods).flatMap((one) => [
+    `### ${one.name} {#${anchorOf(one)}}`,
+    ...overloads(one, labelled),
+  ])
 }
 
 /** @param {Declaration} symbol a type alias or a constant */
@@ -173,7 +171,7 @@ function inlineFields(type) {
   if (type?.type === 'array') return inlineFields(type.elementType)
   if (type?.type === 'typeOperator') return inlineFields(type.target)
   if (type?.type !== 'reflection') return []
-  return fieldsOf(type).flatMap((one) => (commentOf(one) === undefined ? [] : field(one)))
+  return ordered(fieldsOf(type)).flatMap((one) => (commentOf(one) === undefined ? [] : field(one)))
 }
 
 /**
@@ -224,13 +222,18 @@ function typeParameters(owner) {
 }
 
 /**
- * Members in the order of the source, then the options that every call has, then deprecated members.
+ * Required members, then optional ones: the type's own, the inherited, and those that every call
+ * has. Deprecated members end each half. Otherwise the order is that of the source.
  * @param {Declaration[]} members
  */
 function ordered(members) {
   /** @type {(member: Declaration) => number} */
-  const rank = (member) =>
-    member.isDeprecated() ? 2 : Number(['signal', 'timeoutMs'].includes(member.name))
+  const rank = (member) => {
+    if (!member.flags.isOptional) return Number(member.isDeprecated())
+    if (member.isDeprecated()) return 5
+    if (['signal', 'timeoutMs'].includes(member.name)) return 4
+    return member.inheritedFrom === undefined ? 2 : 3
+  }
   return members.toSorted((a, b) => rank(a) - rank(b))
 }
 
@@ -247,11 +250,6 @@ function entry(head, blocks, anchor) {
 /** @param {Declaration[]} members */
 function linkList(members) {
   return members.length === 0 ? [] : [`<p class="api-links">${members.map(link).join(' ')}</p>`]
-}
-
-/** @param {Reflection} target */
-function link(target) {
-  return `<a href="${urlOf(target)}">${target.name}</a>`
 }
 
 /** @param {string | undefined} status */

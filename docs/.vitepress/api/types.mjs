@@ -1,5 +1,6 @@
 // Prints types and signatures, and finds the fields of an options type.
 import { makeRecursiveVisitor, ReflectionKind } from 'typedoc'
+import { errorUrl } from './error-codes.mjs'
 import { urlOf } from './symbols.mjs'
 
 /** @import { DeclarationReflection as Declaration, SignatureReflection as Signature } from 'typedoc' */
@@ -41,7 +42,7 @@ export function typeText(type, context = 'none') {
 }
 
 /**
- * A type as inline code, in which documented names are links.
+ * A type as inline code, in which documented names and error codes are links.
  * @param {SomeType | undefined} type
  */
 export function typeHtml(type) {
@@ -57,23 +58,25 @@ export function typeHtml(type) {
   const html = typeText(type)
     .replaceAll('&', '&amp;')
     .replaceAll('<', '&lt;')
-    .replaceAll(/\w+/g, (word) =>
-      urls.has(word) ? `<a href="${urls.get(word)}">${word}</a>` : word,
-    )
+    .replaceAll(/\w+/g, (word) => {
+      const url = urls.get(word) ?? errorUrl(word)
+      return url === undefined ? word : `<a href="${url}">${word}</a>`
+    })
   return `<code class="api-type">${html}</code>`
 }
 
 /**
- * A signature without the declarations of its type parameters.
+ * A signature. Its type parameters have only their names, because their bounds can be long.
  * @param {string} name
  * @param {Signature} signature
  */
 export function signatureText(name, signature) {
   const parameters = parameterTexts(signature)
   const result = typeText(signature.type)
-  const line = `${name}(${parameters.join(', ')}): ${result}`
+  const head = name + angled(signature.typeParameters?.map((one) => one.name) ?? [])
+  const line = `${head}(${parameters.join(', ')}): ${result}`
   if (line.length <= LINE_LENGTH_MAX || parameters.length === 0) return line
-  return `${name}(\n${parameters.map((one) => `  ${one},\n`).join('')}): ${result}`
+  return `${head}(\n${parameters.map((one) => `  ${one},\n`).join('')}): ${result}`
 }
 
 /** @param {Declaration} symbol a type alias or a constant */

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { chromium } from 'playwright-core'
 import { CHROMIUM_TEST_FLAGS } from '../../../scripts/system/chromium-flags.mjs'
 import { wideCodeBlocks } from './code-width.mjs'
-import { searches } from './searches.mjs'
+import { firstHits, searches } from './searches.mjs'
 
 /** @import { Page } from 'playwright-core' */
 
@@ -15,6 +15,7 @@ const mainPages = [
   '/reference/configuration',
   '/packages/ring',
   '/api/',
+  '/api/core/types/LogStorage',
   '/api/kv/',
   '/api/quorate/openStore',
   '/api/quorate/types/Kv',
@@ -49,6 +50,7 @@ export async function browserProblems(origin) {
       const width = Number(await page.evaluate('document.documentElement.scrollWidth'))
       if (width > 390) problems.push(`${path} is ${width} px wide on a screen of 390 px`)
     }
+    await followContractLinks(page)
     await open(page, '/get-started/embed-a-store')
     await page.locator('a.symbol[href="/api/quorate/openStore"]').first().click()
     await page.locator('.api h1 + p + .language-ts').waitFor()
@@ -58,11 +60,30 @@ export async function browserProblems(origin) {
       if (!found.some((url) => url === expected || url?.startsWith(`${expected}#`)))
         problems.push(`a search for "${query}" must find ${expected}, got ${found.join(', ')}`)
     }
+    for (const { query, url, summary } of firstHits) {
+      const [first] = await firstResults(page, query)
+      if (first?.split('#')[0] !== url)
+        problems.push(`a search for "${query}" must find ${url} first, got ${first}`)
+      const shown = await page.locator('a.result[data-index="0"] .search-summary').allInnerTexts()
+      if (!shown.join().includes(summary))
+        problems.push(`the first result for "${query}" must have a description with "${summary}"`)
+    }
     problems.push(...(await wideCodeBlocks(browser, origin)))
   } finally {
     await browser.close()
   }
   return problems
+}
+
+/**
+ * Clicks from the picture of the contracts to `LogStorage`, and on to the test of a custom storage.
+ * @param {Page} page
+ */
+async function followContractLinks(page) {
+  await open(page, '/api/')
+  await page.locator('.api-contracts a', { hasText: 'LogStorage' }).click()
+  await page.locator('.api-related a[href="/extend/storage"]').click()
+  await page.locator('.language-ts', { hasText: 'storageConformance(' }).first().waitFor()
 }
 
 /**

@@ -2,3 +2,4 @@
 export { default } from 'vitepress/theme'
 import './site.css'
 import './api.css'
+import './contracts.css'
