@@ -37,7 +37,7 @@ test.skipIf(!hasReleases()).each([
     const data = await mkdtemp(join(tmpdir(), 'quorate-reshard-'))
     const [a, b, clients] = await freePorts(3)
     const url = `ws://127.0.0.1:${clients}`
-    const open = (release: typeof current, id: string): Promise<current.Store> =>
+    const open = (release: typeof current, id: string): Promise<current.RunningStore> =>
       release.openStore({
         id,
         data,
