@@ -34,6 +34,11 @@ it('lists the guide with the most uses first, and internals last', () => {
   expect(guides).toEqual(['/twice', '/once', '/internals/raft'])
 })
 
+it('lists a guide that opens with the symbol before those that only use it', () => {
+  const guides = guidesOfRaft({ '/user': '## Use\n`raft()` `raft()`', '/subject': '`raft()`' })
+  expect(guides).toEqual(['/subject', '/user'])
+})
+
 it('lists a bounded number of guides', () => {
   const pages = Array.from({ length: GUIDES_MAX + 1 }, (_, index) => [`/${index}`, '`raft()`'])
   expect(guidesOfRaft(Object.fromEntries(pages))).toHaveLength(GUIDES_MAX)

@@ -8,6 +8,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 /** A symbol's page lists at most this many guides. */
 export const GUIDES_MAX = 5
 
+/** A symbol that a guide names before its first section or example is a subject of that guide. */
+const INTRODUCTION_WEIGHT = 10
+
 const CODE_BLOCK = /^ *```.*?^ *```/gms
 
 /**
@@ -39,9 +42,12 @@ export function guidesBySymbol(guides, resolve, resolveImport) {
   /** @type {Map<string, Map<Guide, number>>} */
   const uses = new Map()
   for (const guide of guides) {
+    const introduction = { ...guide, text: guide.text.split(/^(?:## |```)/m)[0] ?? '' }
+    const subjects = new Set(usesIn(introduction, resolve, resolveImport))
     for (const url of usesIn(guide, resolve, resolveImport)) {
       const counts = uses.get(url) ?? new Map()
-      uses.set(url, counts.set(guide, (counts.get(guide) ?? 0) + 1))
+      const first = subjects.has(url) ? INTRODUCTION_WEIGHT : 0
+      uses.set(url, counts.set(guide, (counts.get(guide) ?? first) + 1))
     }
   }
   /** @type {(guide: Guide) => number} */

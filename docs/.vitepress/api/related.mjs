@@ -1,8 +1,8 @@
 // The links that lead on from a symbol's page: its contract, its guides and its implementations.
 import { sentenceOf } from './comments.mjs'
-import { hasBehaviour, interfacesOf, isImplementation } from './implementations.mjs'
+import { hasBehaviour, interfacesOf, isImplementation, namedTypes } from './implementations.mjs'
 import { link, section, summaryList, textLink } from './markup.mjs'
-import { commentOf, urlOf } from './symbols.mjs'
+import { commentOf, signaturesOf, urlOf } from './symbols.mjs'
 
 /** @import { DeclarationReflection as Declaration } from 'typedoc' */
 /** @import { Contract } from './contracts.mjs' */
@@ -21,7 +21,7 @@ import { commentOf, urlOf } from './symbols.mjs'
  * @returns {string[]} Markdown blocks
  */
 export function relatedBlocks(symbol, relations) {
-  const rows = implementationsOf(symbol, relations).map(implementationRow)
+  const rows = implementationsOf(symbol, relations).map((one) => implementationRow(one, symbol))
   return [linkTable(symbol, relations), ...section('Implementations', summaryList(rows))]
 }
 
@@ -62,10 +62,16 @@ function implementationsOf(type, { symbols, contracts }) {
 }
 
 /**
+ * Describes a function by the overload that returns the type.
  * @param {Declaration} symbol
+ * @param {Declaration} type
  * @returns {[name: string, url: string, summary: string]}
  */
-function implementationRow(symbol) {
+function implementationRow(symbol, type) {
+  const overload = signaturesOf(symbol).find((one) =>
+    namedTypes(one.type).flatMap(interfacesOf).includes(type),
+  )
+  const comment = overload?.comment?.summary.length ? overload.comment : commentOf(symbol)
   const origin = `<span class="api-from">${symbol.parent?.name}</span>`
-  return [symbol.name, urlOf(symbol), `${sentenceOf(commentOf(symbol))} ${origin}`]
+  return [symbol.name, urlOf(symbol), `${sentenceOf(comment)} ${origin}`]
 }

@@ -32,6 +32,7 @@ const expectedTexts = {
     '### send ',
     '## Optional methods',
   ],
+  '/api/core/types/QuorateError': ['<dt>Guides', '/reference/errors"'],
   '/api/ring/rendezvous': ['/Placement"', '/placementConformance"', '/extend/partitioner"'],
   '/api/quorate/openStore': ['<dt>Guides', '/get-started/embed-a-store"', '## Signature'],
   '/api/ring/hashRing': ['options: HashRingOptions', '>members<', '>strictOptions?<', 'Overload 2'],

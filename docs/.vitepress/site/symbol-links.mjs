@@ -12,7 +12,7 @@ const receivers = new Map([
   ['tx', ['kv/types/KvTransaction']],
   ['lease', ['kv/types/Lease']],
   ['lock', ['kv/types/Lock']],
-  ['store', ['quorate/types/Store']],
+  ['store', ['quorate/types/Store', 'quorate/types/RunningStore']],
   ['host', ['runtime/types/Host']],
   ['store.host', ['runtime/types/Host']],
   ['replica', ['core/types/Replica']],
@@ -34,7 +34,7 @@ const kvMethods = new Set([
 ])
 
 /** Exports of one word that are unmistakable without parentheses. */
-const plainWords = new Set(['replicate', 'Partitioner', 'Transport'])
+const plainWords = new Set(['replicate', 'simulate', 'Partitioner', 'Transport'])
 
 /** Entry points whose functions have everyday names, such as `set()` and `encode()`. */
 const everydayNames = /\/(?:core|linearizability|sim)\b/
@@ -64,9 +64,11 @@ export function symbolResolver(symbols) {
   const memberUrl = (receiver, name, page) => {
     // Outside the application guides, `store` may be a custom store or an adapter.
     if (receiver === 'store' && /^(?:api|packages|extend)\//.test(page)) return undefined
+    // The guides to custom stores call the result of `openStore` a host.
+    const variable = receiver === 'host' && page.startsWith('custom-stores/') ? 'store' : receiver
     const owners = /^[A-Z]/.test(receiver)
       ? [exportNamed(receiver, page)]
-      : (receivers.get(receiver) ?? []).map((path) =>
+      : (receivers.get(variable) ?? []).map((path) =>
           symbols.find(({ url }) => url === `/api/${path}`),
         )
     const member = owners.flatMap((owner) => owner?.members ?? []).find((one) => one.name === name)

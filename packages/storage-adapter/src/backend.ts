@@ -7,6 +7,8 @@ export type Awaitable<T> = T | Promise<T>
 /**
  * The database of one host.
  *
+ * {@link backendStorage} turns it into a storage, which `storageConformance` can test.
+ *
  * It holds two tables of opaque, non-empty byte strings: log entries by group and index, and states
  * by key. Groups and keys are case-sensitive, and have 1 to 64 characters of `A-Z a-z 0-9 _ - .`.
  *

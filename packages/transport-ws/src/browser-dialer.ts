@@ -78,8 +78,8 @@ const ROOM_CHECK_MS = 10
  * import { webSocketDialer } from '@quorate/transport-ws/browser'
  *
  * const dialer = webSocketDialer()
- * // In the page: `const kv = await open('wss://store.example')`
- * export const open = (url: string) => connect({ addresses: [url], dialer })
+ * // In the page: `const kv = await dial('wss://store.example')`
+ * export const dial = (url: string) => connect({ addresses: [url], dialer })
  * ```
  */
 export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDialer {
