@@ -22,7 +22,7 @@ it('counts imports, inline code and members as uses, but no words, strings or na
     '/word': "A raft.\n\n```ts\nconst key = 'raft.name' // raft.name\n```",
     '/namesake': "```ts\nimport { raft } from 'boats'\n```",
   })
-  expect(guides).toEqual(['/imported', '/inline', '/member'])
+  expect(guides?.toSorted()).toEqual(['/imported', '/inline', '/member'])
 })
 
 it('lists the guide with the most uses first, and internals last', () => {
