@@ -235,8 +235,6 @@ function typecheck(folder) {
  * @returns {Promise<string>} what went wrong, or an empty string
  */
 async function run(entry, code) {
-  const problem = pasteProblem(code)
-  if (problem !== '') return problem
   const outfile = entry.replace(/\.ts$/, '.mjs')
   const alias = Object.fromEntries(
     Object.entries(paths()).map(([name, [file = '']]) => [name, file]),
@@ -306,9 +304,10 @@ async function checkAll() {
       if (!example.isRun || /from '(?:vitest|node:test)'/.test(example.code)) continue
       if (example.isFirst && example.file.startsWith('packages/')) continue
       ran++
-      const problem = await run(join(folder, `${name}.ts`), example.code).catch((error) =>
-        String(error),
-      )
+      // A guide may declare a function that the reader supplies.
+      const problem =
+        (example.file.endsWith('.md') ? '' : pasteProblem(example.code)) ||
+        (await run(join(folder, `${name}.ts`), example.code).catch(String))
       if (problem !== '') failures.push(`${example.file}:${example.line} ${problem}`)
     }
     if (failures.length > 0) throw new Error(failures.join('\n'))
