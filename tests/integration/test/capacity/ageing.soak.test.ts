@@ -18,10 +18,14 @@ const SEED = Number(process.env['SOAK_SEED'] ?? 1)
 const SAMPLES = 2 * Math.ceil(CALLS / 100_000)
 const IDS = ['a', 'b', 'c']
 const MIB = 1_048_576
-/** Most objects of a call die before a young generation of this size is full. Helper threads only wait on busy cores. */
+/**
+ * Most objects of a call die before a young generation of this size is full. Helper threads only wait on busy cores.
+ *
+ * Set no minimum size. It would also apply to the log's writer threads, which allocate so little that they would never
+ * collect garbage, and their garbage would look like a leak.
+ */
 const NODE_FLAGS = [
   '--expose-gc',
-  '--min-semi-space-size=32',
   '--max-semi-space-size=32',
   '--single-threaded-gc',
   '--no-flush-bytecode',
