@@ -7,6 +7,10 @@ it.each(['title', 'text'])('a camel-case name in a %s matches each of its words'
   expect(termsOf('electionTimeoutMs', field)).toEqual(expect.arrayContaining(words))
 })
 
+it('a word of a camel-case name may end in a digit', () => {
+  expect(termsOf('md5Ketama', 'title')).toEqual(expect.arrayContaining(['md5', 'ketama']))
+})
+
 it('a query for a camel-case name does not match its single words', () => {
   expect(termsOf('hashRing')).not.toContain('hash')
 })

@@ -78,7 +78,9 @@ function entryOf(symbol) {
   return {
     name: symbol.name,
     url: urlOf(symbol),
-    summary: sentenceOf(commentOf(symbol)).replaceAll(/\]\([^)]*\)|[`[\\]/g, ''),
+    summary: sentenceOf(commentOf(symbol))
+      .replaceAll(/\[([^[\]]*)\]\([^)]*\)/g, '$1')
+      .replaceAll(/[`\\]/g, ''),
     isCallable: signaturesOf(symbol).length > 0,
     status: statusOf(symbol),
   }

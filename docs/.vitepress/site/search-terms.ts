@@ -31,7 +31,7 @@ export function termsOf(text: string, field?: string): string[] {
     terms.push(`^${words[0]}`)
   // The words of a camel-case name let "election timeout" find `electionTimeoutMs`.
   if (field !== undefined) {
-    const parts = (text.match(/\w*[a-z][A-Z]\w*/g) ?? []).flatMap((name) =>
+    const parts = (text.match(/\w*[a-z]\d*[A-Z]\w*/g) ?? []).flatMap((name) =>
       name.split(/(?<=[a-z\d])(?=[A-Z])/).map((part) => part.toLowerCase()),
     )
     return [...terms, ...parts.filter((part) => !stopWords.includes(part)).map(stemOf)]
