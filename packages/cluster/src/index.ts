@@ -88,3 +88,7 @@ export type {
   Unchecked,
 } from './store/typing/values.ts'
 export type { StoreCallOptions } from './store/command-options.ts'
+export * from './exports/operate.ts'
+export * from './exports/recover.ts'
+export * from './exports/remote.ts'
+export * from './exports/admin.ts'

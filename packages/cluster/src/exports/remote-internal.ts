@@ -1,0 +1,2 @@
+// Exports for other packages.
+export {}
