@@ -33,6 +33,8 @@ export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'
   readonly hasLostData: boolean
   /** Whether the whole storage was empty when this host started. */
   readonly isNewDisk: boolean
+  /** Whether the disk is new, and running peers have not yet had time to dial this host. */
+  readonly mayBeDialed: boolean
 }
 
 export type GroupDecision =
@@ -179,7 +181,8 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
 
 /** The initial voters may all have lost their disks after the group grew. Its later members need time to connect. */
 function awaitFormerPeers(facts: GroupFacts): GroupDecision | undefined {
-  if (facts.hasLostData && facts.voters.length === 1) return wait('its former peers to connect')
+  if ((facts.hasLostData || facts.mayBeDialed) && facts.voters.length === 1)
+    return wait('its former peers to connect')
   const heard = new Set([facts.own.host, ...hostsOf(facts.reports)])
   const missing = facts.expected.filter((host) => !heard.has(host))
   return facts.isNewDisk && missing.length > 0 ? waitForHosts(missing) : undefined

@@ -15,6 +15,7 @@ import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { ignore } from '../time/waiting.ts'
 import { GroupReports } from './group-reports.ts'
 import type { ReportsContext } from './group-reports.ts'
+import { bootstrapDelayOf } from './redial-wait.ts'
 import { ReportRequests } from './report-requests.ts'
 import type { Asker, RequestsContext } from './report-requests.ts'
 import { isSecondGroup, isUnawareOf, onSecondGroup } from './second-groups.ts'
@@ -250,6 +251,7 @@ export class GroupStarts implements Asker {
     const waiting = this.#waiting.get(replica)
     if (waiting === undefined) return
     const { core, reports, sinceMs } = waiting
+    const mayBeDialed = bootstrapDelayOf({ clock }) > 0
     const decision = decideGroup({
       own: this.reports.own,
       voters: core.initial.voters,
@@ -258,7 +260,8 @@ export class GroupStarts implements Asker {
       silent: [...peers].filter((peer) => !reports.has(peer) && !this.#isFrozen(peer)),
       expected: [...(options.transport.configuredPeers?.() ?? []), ...this.#connecting],
       unlistedBy: [...this.#unlistedBy],
-      hasWaited: clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
+      mayBeDialed,
+      hasWaited: !mayBeDialed && clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       mayBootstrap: options.bootstrap !== false,
       bootstrapQuorum: options.bootstrapQuorum,
