@@ -5,6 +5,7 @@
  * @packageDocumentation
  */
 export type { BackoffOptions } from './backoff.ts'
+export { bearerTokens } from './bearer-tokens.ts'
 export type { ListenOptions } from './listening.ts'
 export type { PeerTlsOptions, WebSocketsOptions } from './options.ts'
 export { webSockets, type WebSocketTransport } from './transport.ts'

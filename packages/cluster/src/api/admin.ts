@@ -132,7 +132,7 @@ export interface HostAdmin {
    *
    * Hosts of `openStore` and `quorate serve` can change between `'raft'` and `'paxos'`. With
    * `createKv` or `createCluster`, pass `switchable(raft(), paxos())` as `consensus`. The method is
-   * optional only for other implementations of this interface.
+   * optional only for other implementations of this interface; see {@link Reconfigurable}.
    *
    * @throws `NOT_SUPPORTED` if a host cannot run the algorithm, or is down before the first change to
    *   that algorithm. The message names the host, and nothing has changed.
@@ -140,7 +140,7 @@ export interface HostAdmin {
    *
    * @example
    * ```ts
-   * await cluster.admin.setConsensus?.('paxos')
+   * await cluster.admin.setConsensus('paxos')
    * console.log((await cluster.status()).consensus)
    * ```
    */
@@ -150,7 +150,7 @@ export interface HostAdmin {
    *
    * The promise resolves once the shard map has recorded the reshard. The data then moves in the
    * background, and the status shows its progress. Hosts restart with the old or the new `shards`.
-   * The method is optional only for other implementations of this interface.
+   * The method is optional only for other implementations of this interface; see {@link Reconfigurable}.
    *
    * @param shards The new number of shards, from 1 to 4,096.
    * @throws `NOT_SUPPORTED` if the store has `initial` or a custom partitioner, or a host is down or
@@ -162,7 +162,7 @@ export interface HostAdmin {
    *
    * @example
    * ```ts
-   * await cluster.admin.reshard?.(64, { store: 'orders' })
+   * await cluster.admin.reshard(64, { store: 'orders' })
    * const { sets } = await cluster.status()
    * console.log(sets.find(({ name }) => name === 'orders')?.reshard)
    * ```
@@ -221,3 +221,14 @@ export interface SetAdmin {
 
 /** The commands of `cluster.admin`. */
 export interface ClusterAdmin extends HostAdmin, SetAdmin {}
+
+/**
+ * A cluster, store or client with all admin commands, such as `reshard`. Every one that this library returns has them.
+ *
+ * Types such as `Cluster` and `KvClient` leave the newer commands optional, for other implementations. To require them in a
+ * parameter, write `Cluster & Reconfigurable`.
+ */
+export interface Reconfigurable {
+  /** The commands that other implementations may lack. */
+  readonly admin: Required<Pick<ClusterAdmin, 'reshard' | 'setConsensus' | 'verify' | 'forget'>>
+}

@@ -115,6 +115,10 @@ export class BareStore implements PlacedStore {
     return this.#time.isAgreed
   }
 
+  get clockOffsetMs(): number | undefined {
+    return this.#time.deviationMs
+  }
+
   hooks({ mapReplica }: ReconcilerTools): ReconcilerHooks {
     return {
       installed: ({ version, hosts }) => {

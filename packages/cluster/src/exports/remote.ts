@@ -1,2 +1,3 @@
 // Public exports.
-export {}
+export type { Reconfigurable } from '../api/admin.ts'
+export type { ClusterAction } from '../store/remote/cluster-requests.ts'

@@ -38,6 +38,8 @@ export interface PlacedStore {
   awayFor(ms: number): ReadonlySet<NodeId>
   timeMs(): number
   isTimeAgreed(): boolean
+  /** How far this host's clock is ahead, if known. A store with keys reports that itself. */
+  readonly clockOffsetMs?: number | undefined
   group(shard: ShardId): GroupId
   /** The running replica of one of its own shards. */
   replica(shard: ShardId): { readonly replica: Replica } | undefined

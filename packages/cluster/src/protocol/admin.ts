@@ -97,8 +97,8 @@ export type SetRequest =
     }
   | { readonly op: 'forget'; readonly name: string }
   | { readonly op: 'verify'; readonly name: string; readonly restore: boolean }
-  /** To any host. */
-  | { readonly op: 'set-report' }
+  /** To any host. `withFacts` also requests what the status shows about the host itself. */
+  | { readonly op: 'set-report'; readonly withFacts?: boolean | undefined }
   | KindRequest
 
 /** A request that one host answers for a whole kind or service; with `null` if it does not run it. */

@@ -11,6 +11,8 @@ import { shardName } from '../map/shards.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { KindRequest, PlacementRequest, SetRequest } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
+import { healthFacts } from '../sets/host-status.ts'
+import type { HostFacts } from '../sets/host-status.ts'
 import { askKind, runsNowhere, setReport } from '../sets/status.ts'
 import type { SetReport } from '../sets/status.ts'
 import type { ConsensusChanger } from './consensus-changer.ts'
@@ -18,6 +20,7 @@ import type { ReconcilerContext } from './context.ts'
 import { changeGroup, groupView, notLeader } from './group-leader.ts'
 import type { MapFollower } from './map-follower.ts'
 import type { MapReplica } from './map-replica.ts'
+import { jobReport } from './replica-progress.ts'
 
 /** The share of a request's time that a forwarded request gets, so that its failure can still be reported. */
 const FORWARDED_SHARE = 0.9
@@ -58,6 +61,7 @@ export class SetRequests {
           ),
           leaderZone: this.#context.leaderZone,
           consensus: this.#changer.report(),
+          facts: request.withFacts === true ? this.#facts() : undefined,
         })
       default:
         return encodeAnswerJson(await this.#answerForKind(request, timeoutMs))
@@ -109,6 +113,14 @@ export class SetRequests {
       .filter((service) => !kinds.some(({ name }) => name === service.name))
       .map((service) => service.leaveObjection(host, { timeoutMs }))
     return (await Promise.all(answers)).flatMap((objection) => objection ?? [])
+  }
+
+  #facts(): HostFacts {
+    const { store, sets } = this.#context
+    const { spaceLow, progress } = healthFacts(store.host)
+    const jobs = jobReport(this.#context, this.#follower.placement)
+    const { clockOffsetMs } = store
+    return { spaceLow, progress, jobs, clockOffsetMs, stores: sets.quota.usage() }
   }
 
   async #answerForKind(request: KindRequest, timeoutMs: number): Promise<unknown> {

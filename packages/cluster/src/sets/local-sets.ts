@@ -48,7 +48,7 @@ export class LocalSets {
   call!: (shard: ShardId, payload: Uint8Array, options: ShardCallOptions) => Promise<Uint8Array>
   readonly quota: StoreQuota
   readonly events: Emitter<{ change: undefined }>
-  readonly #store: PlacedStore
+  readonly store: PlacedStore
   readonly #routes = new Map<ShardId, GroupRoute>()
   #monitor: SetMonitor | undefined
   #placement: ShardMap = { version: 0, shards: [], hosts: {}, paused: false }
@@ -56,7 +56,7 @@ export class LocalSets {
 
   constructor(store: PlacedStore, quota: StoreQuotaOptions = {}) {
     this.quota = new StoreQuota(store, quota)
-    this.#store = store
+    this.store = store
     this.events = createEmitter(store.host.logger)
   }
 
@@ -74,7 +74,7 @@ export class LocalSets {
    * A host that is not known to have a feature, preferably one of an older release; asks none.
    */
   hostWithout(feature: string): HostWithout | undefined {
-    const { features, host: local } = this.#store
+    const { features, host: local } = this.store
     const { hosts, version } = this.#placement
     if (version === 0) return { host: local.id, isSilent: true }
     const without = Object.keys(hosts)
@@ -85,7 +85,7 @@ export class LocalSets {
 
   /** Asks the hosts for a feature now, and returns a function that tells whether all had it when they were last seen. */
   followFeature(feature: string): () => boolean {
-    const { features } = this.#store
+    const { features } = this.store
     const hosts = (): readonly string[] => Object.keys(this.#placement.hosts)
     features.without(feature, hosts()).catch(() => {})
     return () => features.allHad(feature, hosts())
@@ -150,7 +150,7 @@ export class LocalSets {
 
   /** Updates the metrics of sets. `failed`: the shards that this host should serve and cannot. */
   measure(failed: readonly ShardId[]): void {
-    this.#monitor ??= new SetMonitor(this.#store)
+    this.#monitor ??= new SetMonitor(this.store)
     this.#monitor.update(this, failed)
     for (const store of this.stores) store.measure()
     this.quota.tick()

@@ -14,6 +14,7 @@ import type { HostZones } from '../plan/zones.ts'
 import type { ConsensusReport, KindRequest } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { consensusProgress } from './consensus-progress.ts'
+import type { HostFacts } from './host-status.ts'
 import type { LocalSets } from './local-sets.ts'
 import { shownSets } from './resharded-sets.ts'
 import type { ShownSet } from './resharded-sets.ts'
@@ -22,7 +23,8 @@ import { isStoreSet } from './store-report.ts'
 import type { StoreReport } from './store-report.ts'
 import { withStoreStatus } from './store-status.ts'
 
-const REPORT_TIMEOUT_MS = 1_000
+/** How long the status waits for a host. */
+export const REPORT_TIMEOUT_MS = 1_000
 const SERVICE_TIMEOUT_MS = 2_000
 
 /** What one host runs. */
@@ -37,6 +39,8 @@ export interface SetReport extends QuotaReport {
   /** Its option `leaderZone`. */
   readonly leaderZone?: string | undefined
   readonly consensus?: ConsensusReport | undefined
+  /** Present if requested; releases up to 0.6.0 omit it. */
+  readonly facts?: HostFacts | undefined
 }
 
 interface IndexedReport extends Omit<SetReport, 'voters' | 'leads'> {

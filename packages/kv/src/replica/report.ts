@@ -1,7 +1,7 @@
 // The report of one host about its replicas, and the status that is built from the reports of all
 // hosts. Reports are JSON, for readers and dashboards.
-import { firstGroups } from '@quorate/cluster/internal'
-import type { JobReport } from '@quorate/cluster/internal'
+import { firstGroups, mapVoters, shownHost } from '@quorate/cluster/internal'
+import type { HostFacts } from '@quorate/cluster/internal'
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { dataBytes } from '../machine/growth.ts'
@@ -35,29 +35,17 @@ export interface ReplicaReport extends ShardReplicaStatus {
 }
 
 /** The state of one host. */
-export interface HostReport {
+export interface HostReport extends HostFacts {
   readonly host: NodeId
   /** Where clients connect to it. */
   readonly address: string | undefined
   /** Where other clients connect to it, by what they are of. */
   readonly services?: Readonly<Record<string, string>> | undefined
   readonly replicas: readonly ReplicaReport[]
-  /** Whether it has a working replica of the map that is a voter; absent from release 0.1.0. */
-  readonly votesInMap?: boolean | undefined
-  /** Its quota; absent if it has none. */
-  readonly quotaBytes?: number | undefined
-  readonly stores?: HostStatus['stores']
   readonly omittedGroups?: KvStatus['omittedGroups']
-  readonly notStarted?: HostStatus['notStarted']
-  readonly jobs?: JobReport | undefined
   /** Set if it keeps its keys on disk. */
   readonly onDisk?: boolean | undefined
-  /** How far its clock is ahead of the median of all hosts, in milliseconds, if known. */
-  readonly clockOffsetMs?: number | undefined
-  /** Whether its disk is full or nearly full. */
-  readonly spaceLow?: boolean | undefined
   readonly certificateExpiresMs?: HostStatus['certificateExpiresMs']
-  readonly progress?: HostStatus['progress']
 }
 
 interface ReportedReplica {
@@ -141,39 +129,32 @@ export function statusOf(parts: StatusParts): KvStatus {
   const { name, cluster, mapVersion } = parts
   const hosts = parts.hosts.map((id): HostStatus => {
     const report = parts.reports.find(({ host }) => host === id)
-    const version = parts.versionOf?.(id)
-    return {
+    const replicas = report?.replicas ?? []
+    const standing = {
       id,
-      ...(version !== undefined && { version }),
-      reachable: report !== undefined,
+      version: parts.versionOf?.(id),
       suspect: parts.suspects.has(id),
-      ...(parts.hasNeverJoined?.(id) === true && { neverJoined: true }),
-      ...(report?.notStarted !== undefined && { notStarted: report.notStarted }),
+      neverJoined: parts.hasNeverJoined?.(id) === true,
       address: report?.address,
       leads: shards.filter(({ leader }) => leader === id).length,
-      replicas: report?.replicas.length ?? 0,
-      ...(report?.quotaBytes !== undefined && {
-        quotaBytes: report.quotaBytes,
-        usedBytes: report.replicas.reduce(
-          (sum, replica) => sum + dataBytes(replica),
-          report.stores?.bytes ?? 0,
-        ),
-      }),
-      ...(report?.stores && { stores: report.stores }),
+      replicas: replicas.length,
+    }
+    const keyBytes = replicas.reduce((sum, replica) => sum + dataBytes(replica), 0)
+    return {
+      ...shownHost(standing, report, keyBytes),
       ...(report?.services === undefined ? {} : { services: report.services }),
-      ...(report?.clockOffsetMs === undefined ? {} : { clockOffsetMs: report.clockOffsetMs }),
-      ...(report?.spaceLow === true && { spaceLow: true }),
       ...(report?.certificateExpiresMs !== undefined && {
         certificateExpiresMs: report.certificateExpiresMs,
       }),
-      ...(report?.progress && { progress: report.progress }),
       ...(report?.onDisk === true && { onDisk: true }),
     }
   })
   const stalled = new Set(
     hosts.flatMap(({ id, progress }) => (progress?.verdict === 'stalled' ? id : [])),
   )
-  const map = mapStatus(parts)
+  const map =
+    parts.mapVoters &&
+    mapVoters(parts.mapVoters, (id) => parts.reports.find(({ host }) => host === id))
   let failuresTolerated = map === undefined ? hosts.length : spareVotes(map)
   for (const { shard, voters } of shards) {
     // A replica on a replaced disk may have the log and still wait for its admission.
@@ -187,12 +168,6 @@ export function statusOf(parts: StatusParts): KvStatus {
   const omittedGroups = firstGroups(parts.reports.flatMap((report) => report.omittedGroups ?? []))
   const omitted = omittedGroups.length > 0 && { omittedGroups }
   return { name, cluster, mapVersion, hosts, shards, ...redundancy, ...omitted }
-}
-
-function mapStatus({ mapVoters: voters, reports }: StatusParts): MapStatus | undefined {
-  const votes = (id: NodeId): boolean =>
-    reports.some(({ host, votesInMap }) => host === id && votesInMap !== false)
-  return voters && { voters, available: voters.filter(votes) }
 }
 
 /** The available voters beyond a majority; -1 without a majority. */

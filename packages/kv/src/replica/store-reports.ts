@@ -1,5 +1,10 @@
 // Describes a store to clients and peers: this host's report, the cluster status, and the shard map.
-import { jobsOf, localOmittedGroups, zoneStatus } from '@quorate/cluster/internal'
+import {
+  healthFacts,
+  localOmittedGroups,
+  placementStatus,
+  zoneStatus,
+} from '@quorate/cluster/internal'
 import type { Administration, ClusterTime, PlacedStore } from '@quorate/cluster/internal'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type { KvStatus } from '../kv.ts'
@@ -53,18 +58,14 @@ export class StoreReports {
     const address = this.addresses.known.get(this.#store.host.id)
     const services =
       this.#store.services.size === 0 ? undefined : Object.fromEntries(this.#store.services)
-    const { reasons, progress } = this.#store.host.health()
+    const { notStarted, spaceLow, progress } = healthFacts(this.#store.host)
     const votesInMap = progress?.verdict !== 'stalled' && this.#context.administration.votesInMap
-    const spaceLow = reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
     const omitted = localOmittedGroups(this.#store.host)
     const quotaBytes = this.#store.quota.bytes === Infinity ? undefined : this.#store.quota.bytes
     return {
       host: this.#store.host.id,
       votesInMap,
-      notStarted:
-        replicas.length === 0
-          ? reasons.find(({ code }) => code === 'NOT_OPEN')?.message
-          : undefined,
+      notStarted: replicas.length === 0 ? notStarted : undefined,
       jobs: this.#context.administration.jobReport?.(),
       address,
       quotaBytes,
@@ -96,19 +97,13 @@ export class StoreReports {
     const own = this.#statusOf(reports)
     const byHost = new Map(reports.map((report) => [report.host, report.jobs]))
     const facts = { reports: byHost, shards: own.shards, services: others?.services }
-    const jobs = placement === undefined ? [] : jobsOf(placement, facts)
-    const cordoned = Object.entries(placement?.hosts ?? {}).flatMap(([id, state]) =>
-      state === 'cordoned' ? id : [],
-    )
     const leaderZone = this.#context.administration.leaderZone?.(byHost)
     const consensus = this.#context.administration.consensus?.(byHost)
     const keys = {
       ...own,
       ...(consensus && { consensus }),
       ...(leaderZone && { leaderZone }),
-      ...(jobs.length > 0 && { jobs }),
-      ...(placement?.paused === true && { paused: true }),
-      ...(cordoned.length > 0 && { cordoned }),
+      ...(placement && placementStatus(placement, facts)),
     }
     if (others === undefined) return { ...keys, ...zoneStatus(placement) }
     const failuresTolerated = Math.min(keys.failuresTolerated ?? Infinity, others.failuresTolerated)

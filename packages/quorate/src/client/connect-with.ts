@@ -1,6 +1,11 @@
 // The part of `connect` and `connectStore` that Node and browsers share: addresses and credentials.
 import { connectStore } from '@quorate/cluster'
-import type { RemoteStore, RemoteStoreOptions, StoreDefinition } from '@quorate/cluster'
+import type {
+  Reconfigurable,
+  RemoteStore,
+  RemoteStoreOptions,
+  StoreDefinition,
+} from '@quorate/cluster'
 import { QuorateError, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ClientDialer, ConnectionObserver, Logger } from '@quorate/core'
 import { checkOptionNames } from '@quorate/core/internal'
@@ -77,7 +82,7 @@ export async function connectKeysWith(
   given: Addresses,
   options: ConnectStoreOptions,
   dialerOf: DialerOf,
-): Promise<KvClient> {
+): Promise<KvClient & Reconfigurable> {
   const parts = prepare('connect', given, options, dialerOf)
   const dialer = withProxyPath(parts.dialer, parts.addresses, '/client')
   return connect({ ...parts, dialer }).catch(withSignInRemedy)

@@ -5,6 +5,7 @@ import type {
   PerKeyDefinition,
   PublicCommands,
   PublicQueries,
+  Reconfigurable,
   RemoteClientOf,
   RemoteStore,
   StoreDefinition,
@@ -40,7 +41,7 @@ import type * as Clients from './node-clients.ts'
 export function connect(
   addresses: string | readonly string[],
   options: ConnectStoreOptions = {},
-): Promise<KvClient> {
+): Promise<KvClient & Reconfigurable> {
   const [hosts, given] = [[addresses].flat(), copyOptions(options)]
   return loadClients().then(({ connectKeysWith, keysDialerOf }) =>
     connectKeysWith(hosts, given, keysDialerOf),

@@ -1,5 +1,6 @@
 // A store in one call: checks the options, starts the host, and returns the application's handle of it.
 import { abortError } from '@quorate/core'
+import type { ReconfigurableKv } from '@quorate/kv'
 import { loadClients } from '../client/connect.ts'
 import { copyOptions, onDemand } from '../process/on-demand.ts'
 import { checkStoreOptions } from './checks.ts'
@@ -46,9 +47,11 @@ import type { OpenOptions, OpenedStore, ServingStore } from './store-handle.ts'
  */
 export function openStore<const Blobs = undefined, const Topics = undefined>(
   options: OpenOptions<Blobs, Topics>,
-): Promise<OpenedStore<Blobs, Topics> & ServingStore>
+): Promise<OpenedStore<Blobs, Topics> & ServingStore & { readonly kv: ReconfigurableKv }>
 /** Opens a store whose options are known only at run time. */
-export function openStore(options: StoreOptions): Promise<ServingStore>
+export function openStore(
+  options: StoreOptions,
+): Promise<ServingStore & { readonly kv: ReconfigurableKv }>
 export async function openStore(given: StoreOptions): Promise<ServingStore> {
   const options = copyOptions(given)
   checkStoreOptions(options)

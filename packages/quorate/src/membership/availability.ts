@@ -47,3 +47,13 @@ export function awaitedStart({ hosts }: KvStatus): string | undefined {
 export function shardList(shards: readonly number[]): string {
   return `${shards.length === 1 ? 'shard' : 'shards'} ${shards.join(', ')}`
 }
+
+/** Whether at least half of the voters of the shard map are unavailable. */
+export function mapLacksQuorum({ map }: Pick<KvStatus, 'map'>): boolean {
+  return map !== undefined && map.available.length * 2 <= map.voters.length
+}
+
+/** Whether the status is that of a composed store, all of whose shards belong to sets. */
+export function isKeyless({ shards }: KvStatus): boolean {
+  return shards.length === 0
+}

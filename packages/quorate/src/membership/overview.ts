@@ -121,7 +121,7 @@ export function shardsLeft(placement: ShardMap | undefined, host: string): reado
 
 /** Requests both at once; if no quorum returns the map, the status remains. */
 export async function readOverview(
-  store: Pick<KvClient, 'status' | 'admin'>,
+  store: Pick<KvClient, 'status'> & { readonly admin: Pick<KvClient['admin'], 'placement'> },
   timeoutMs: number,
 ): Promise<{ readonly status: KvStatus; readonly overview: ClusterOverview }> {
   let mapError: string | undefined

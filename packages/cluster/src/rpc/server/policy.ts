@@ -16,11 +16,11 @@ type Policy<Action> = (action: Action, connection: Connection) => unknown
 export function policyCheck<Action extends { readonly operation: string }>(
   of: string,
   options: object,
-  [name, oldName]: readonly [name: string, deprecatedName: string],
+  [name, oldName]: readonly [name: string, deprecatedName?: string],
   logger: Logger,
 ): PolicyCheck<Action> | undefined {
   const [allow, authorize] = [name, oldName].map((option) => {
-    const given: unknown = Reflect.get(options, option)
+    const given: unknown = option && Reflect.get(options, option)
     if (given === undefined || typeof given === 'function')
       return given as Policy<Action> | undefined
     const message = `${option} of ${of} must be a function, got ${typeof given}`
@@ -33,7 +33,11 @@ export function policyCheck<Action extends { readonly operation: string }>(
   if (allow !== undefined)
     return judged(allow, (result, { operation }) => {
       if (result === true) return
-      const hint = result ? `: ${name} must return true to allow it, got a ${typeof result}` : ''
+      // The messages of the older policies are released, and their callers may be strangers.
+      const refusal = oldName === undefined ? `: see ${name} of ${of}` : ''
+      const hint = result
+        ? `: ${name} must return true to allow it, got a ${typeof result}`
+        : refusal
       throw new QuorateError(
         'UNAUTHORIZED',
         `the server does not allow this ${operation} request${hint}`,

@@ -46,6 +46,7 @@ import type {
 import { checkSize } from './protocol.ts'
 import type { StoreDescription, StoreWelcome } from './protocol.ts'
 import { RemoteHosts } from './remote-hosts.ts'
+import type { RemoteContext } from './remote-hosts.ts'
 import { RemoteSubscriptions } from './remote-subscriptions.ts'
 import { withToken } from './token-dialer.ts'
 import { markedForm, protocolOf } from '../form-protocol.ts'
@@ -288,10 +289,12 @@ class RemoteCalls extends ShardCalls {
   }
 }
 
-function remoteHosts(
+/** Checks the options of a client, and prepares its connections. */
+export function remoteHosts(
   given: string | readonly string[],
   options: RemoteStoreOptions,
   store?: string,
+  objectionTo?: RemoteContext['objectionTo'],
 ): RemoteHosts {
   checkOptionNames('connectStore', options, OPTIONS)
   checkTimeout(options.timeoutMs)
@@ -316,6 +319,7 @@ function remoteHosts(
     logger,
     onConnectionChange,
     store,
+    objectionTo,
   })
 }
 

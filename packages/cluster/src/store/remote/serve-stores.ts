@@ -16,11 +16,14 @@ import { ConnectionServer } from '../../rpc/server/connection-server.ts'
 import { policyCheck } from '../../rpc/server/policy.ts'
 import type { PolicyCheck } from '../../rpc/server/policy.ts'
 import type { ServerLimits } from '../../rpc/server/session.ts'
+import { isKeyless } from '../../sets/operator-status.ts'
 import { StreamServer } from '../../streams/stream-server.ts'
 import type { HostedStore } from '../hosted-store.ts'
 import type { StoreRecordAction } from '../records/record-requests.ts'
 import type { StoreClient } from '../store-client.ts'
 import type { PerKeyClient } from '../typing/clients.ts'
+import { clusterActionOf, parseClusterRequest, runClusterRequest } from './cluster-requests.ts'
+import type { ClusterAction } from './cluster-requests.ts'
 import { gatewayOf } from './gateway.ts'
 import type { HostAddresses } from './protocol.ts'
 import { StoreSession } from './store-session.ts'
@@ -83,6 +86,25 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
     | ((action: StoreRecordAction, connection: Connection) => MaybePromise<boolean>)
     | undefined
   /**
+   * Decides on an operator's request about the cluster, as by `quorate status`, `members`, `drain` or `reshard`.
+   *
+   * Only `true` allows the request. These requests can remove hosts and data, so check `connection.identity`, which the
+   * listener's `authenticate` sets. The cluster must come from `createCluster`; a key-value store takes them through `serveKv`.
+   *
+   * @defaultValue These requests are refused.
+   *
+   * @example
+   * ```ts
+   * import type { ServeStoresOptions } from '@quorate/cluster'
+   *
+   * const allowCluster: ServeStoresOptions['allowCluster'] = ({ isReadOnly }, { identity }) =>
+   *   isReadOnly || identity === 'operator'
+   * ```
+   */
+  readonly allowCluster?:
+    | ((action: ClusterAction, connection: Connection) => MaybePromise<boolean>)
+    | undefined
+  /**
    * Authorizes each request, then each call in it with its `name` and `key`, and each subscription result before it is sent.
    *
    * To refuse, throw a `QuorateError` with the code `UNAUTHORIZED`.
@@ -133,6 +155,7 @@ const OPTIONS: OptionNames<ServeStoresOptions> = {
   allow: true,
   allowAdmin: true,
   allowRecords: true,
+  allowCluster: true,
   authorize: true,
   authorizeCalls: true,
   authorizeAdmin: true,
@@ -165,8 +188,8 @@ export async function serveStores(
   options: ServeStoresOptions<StoreClient<unknown, unknown> | PerKeyClient<unknown, unknown>>,
 ): Promise<Closeable> {
   checkOptionNames('serveStores', options, OPTIONS)
-  const context = contextOf('serveStores', options)
   const { listener, advertise, cluster } = options
+  const context = { ...contextOf('serveStores', options), ...operatorContextOf(options) }
   const { host } = context
   const stopAdvertising =
     advertise === undefined
@@ -236,6 +259,7 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
     host,
     authorizeAdmin: checkOf('allowAdmin', 'authorizeAdmin') ?? refuseAdmin,
     authorizeRecords: checkOf('allowRecords', 'authorizeRecords') ?? refuseRecords,
+    operate: refuseCluster,
     authorize: (action, connection) =>
       authorizeCalls || action.name === undefined ? check?.(action, connection) : undefined,
     gateways: new Map(stores.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
@@ -248,6 +272,33 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
     }),
     addresses: addressBook(cluster),
     clusterIds: () => cluster.clusterIds(),
+  }
+}
+
+/** Call it after {@link contextOf}, which checks the cluster. */
+function operatorContextOf(
+  options: ServeStoresOptions<unknown>,
+): Pick<ServerContext, 'operate' | 'hasKeys'> {
+  const cluster = options.cluster as Cluster
+  const check = policyCheck<ClusterAction>(
+    'serveStores',
+    options,
+    ['allowCluster'],
+    cluster.host.logger,
+  )
+  if (check === undefined) return { operate: refuseCluster, hasKeys: !isKeyless(cluster) }
+  if (!isKeyless(cluster)) {
+    const message =
+      'serveStores: allowCluster needs the result of createCluster; the command line operates a key-value store through serveKv'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  return {
+    hasKeys: false,
+    async operate(payload, connection, within) {
+      const request = parseClusterRequest(payload)
+      await check(clusterActionOf(request), connection)
+      return runClusterRequest(cluster, request, within)
+    },
   }
 }
 
@@ -284,5 +335,10 @@ function refuseAdmin(): never {
 
 function refuseRecords(): never {
   const message = 'this server gives no access to records: pass allowRecords to serveStores'
+  throw new QuorateError('UNAUTHORIZED', message)
+}
+
+function refuseCluster(): never {
+  const message = 'this server takes no commands for the cluster: pass allowCluster to serveStores'
   throw new QuorateError('UNAUTHORIZED', message)
 }

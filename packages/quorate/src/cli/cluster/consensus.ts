@@ -3,13 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ConsensusProgress } from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
-import type { KvClient } from '@quorate/kv'
 import type { Command } from 'commander'
 import { consensusText } from '../../membership/consensus.ts'
 import { createProgress } from '../../output/progress.ts'
 import { printResult } from '../../output/report.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { withClient, withConnection } from '../options/options.ts'
+import { withClient, withCluster } from '../options/options.ts'
+import type { OperatorClient } from '../options/options.ts'
 import type { WaitOptions } from './wait.ts'
 import { withWait } from './wait.ts'
 
@@ -21,9 +21,9 @@ export function addConsensus(program: Command): void {
   ).argument('[name]', 'the new algorithm, such as raft or paxos')
   withWait(command, 'every group runs that algorithm').action(
     (name: string | undefined, options: WaitOptions) =>
-      withConnection(options, async (client) => {
+      withCluster(options, async (client) => {
         const within = { timeoutMs: options.timeout }
-        if (name !== undefined) await client.admin.setConsensus?.(name, within)
+        if (name !== undefined) await client.admin.setConsensus(name, within)
         const first = await readProgress(client, within)
         const last =
           options.wait === true
@@ -34,7 +34,10 @@ export function addConsensus(program: Command): void {
   )
 }
 
-async function readProgress(client: KvClient, within: CallOptions): Promise<ConsensusProgress> {
+async function readProgress(
+  client: OperatorClient,
+  within: CallOptions,
+): Promise<ConsensusProgress> {
   const [map, { consensus }] = await Promise.all([
     client.admin.placement(within),
     client.status(within),
@@ -52,7 +55,7 @@ async function readProgress(client: KvClient, within: CallOptions): Promise<Cons
 }
 
 async function untilChanged(
-  client: KvClient,
+  client: OperatorClient,
   name: string,
   first: ConsensusProgress,
   { json, timeout, deadline = Infinity }: WaitOptions,

@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { liveSets, registrationOf } from '@quorate/cluster/internal'
 import type { Command } from 'commander'
-import type { KvClient, KvStatus, ShardMap, ShardPlacement } from '@quorate/kv'
-import { shardList } from '../../membership/availability.ts'
+import type { KvStatus, ShardMap, ShardPlacement } from '@quorate/kv'
+import { isKeyless, shardList } from '../../membership/availability.ts'
 import { clientAddresses, removeFromClusterFile } from '../options/cluster-file.ts'
 import { answers, isListed, tellOfLeaving } from '../../membership/join.ts'
 import type { ClusterOverview } from '../../membership/overview-types.ts'
@@ -12,14 +12,18 @@ import { serviceDataLeft, setName, setReplicasLeft, someOf } from '../../members
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { counted, printResult, table } from '../../output/report.ts'
 import type { Lines } from '../../output/report.ts'
-import type { ClientOptions } from '../options/options.ts'
-import { credentialsOf, refuseUnknown, withClient, withConnection } from '../options/options.ts'
+import type { ClientOptions, OperatorClient } from '../options/options.ts'
+import { credentialsOf, refuseUnknown, withClient, withCluster } from '../options/options.ts'
 import { redundancyLines, replicationLine, setLines } from './status.ts'
 import type { Pending, WaitOptions } from './wait.ts'
 import { blockedMoves, untilMoved, withWait } from './wait.ts'
 
 const REGISTER_POLL_MS = 250
 const REGISTER_POLLS = 20
+
+interface AddOptions extends ClientOptions {
+  readonly address?: string
+}
 
 export function addMembers(program: Command): void {
   const members = withClient(
@@ -35,9 +39,12 @@ export function addMembers(program: Command): void {
     })
   const change = (name: string, text: string): Command =>
     withClient(members.command(name).description(text)).argument('<host>')
-  change('add', 'let a running host get replicas; "node --join" does this automatically').action(
-    (host: string, options: ClientOptions) => activate(host, options, false),
-  )
+  change('add', 'let a running host get replicas; "node --join" does this automatically')
+    .option(
+      '--address <url>',
+      'the peer address of a host of createCluster, such as ws://10.0.0.4:7001',
+    )
+    .action((host: string, options: AddOptions) => activate(host, options, false))
   change('cordon', 'give a host no new replicas').action(cordon)
   change('uncordon', 'let a host get replicas again; also ends a drain').action(
     (host: string, options: ClientOptions) => activate(host, options, true),
@@ -68,10 +75,12 @@ export function addMembers(program: Command): void {
 }
 
 async function list(options: ClientOptions): Promise<void> {
-  const { overview, status } = await withConnection(options, (client) =>
+  const { overview, status } = await withCluster(options, (client) =>
     readOverview(client, options.timeout),
   )
-  printResult(options, overview, () => textOf(overview, status))
+  // The overview counts only the shards of keys.
+  const result = isKeyless(status) ? { ...overview, sets: status.sets } : overview
+  printResult(options, result, () => textOf(overview, status))
 }
 
 function textOf(overview: ClusterOverview, status: KvStatus): Lines {
@@ -85,11 +94,9 @@ function textOf(overview: ClusterOverview, status: KvStatus): Lines {
     String(shards.filter((shard) => underReplicated.includes(shard)).length),
     address ?? '',
   ])
+  const header = ['host', 'state', 'answers', 'replicas', 'leads', 'under-replicated', 'clients']
   const lines = [
-    ...table([
-      ['host', 'state', 'answers', 'replicas', 'leads', 'under-replicated', 'clients'],
-      ...rows,
-    ]),
+    ...table(isKeyless(status) ? keylessRows(overview, status) : [header, ...rows]),
     '',
     replicationLine(status, underReplicated.length === 0 ? undefined : shardList(underReplicated)),
     ...redundancyLines(status),
@@ -102,25 +109,38 @@ function textOf(overview: ClusterOverview, status: KvStatus): Lines {
   return [...lines, ...setLines(status)]
 }
 
+function keylessRows({ hosts }: ClusterOverview, status: KvStatus): string[][] {
+  const rows = hosts.map((host) => {
+    const { replicas = 0, leads = 0 } = status.hosts.find(({ id }) => id === host.id) ?? {}
+    return [host.id, host.state, answersOf(host), String(replicas), String(leads)]
+  })
+  return [['host', 'state', 'answers', 'replicas', 'leads'], ...rows]
+}
+
 function answersOf({ reachable, suspect }: { reachable: boolean; suspect: boolean }): string {
   if (reachable) return 'yes'
   return suspect ? 'suspect' : 'no'
 }
 
-async function activate(host: string, options: ClientOptions, known: boolean): Promise<void> {
-  await withConnection(options, async (client) => {
-    const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
-    if (hosts[host] === undefined) {
-      if (known) throw unknownHost(host, Object.keys(hosts))
-      await checkRuns(host, options)
+async function activate(host: string, options: AddOptions, known: boolean): Promise<void> {
+  const { address } = options
+  await withCluster(options, async (client, keys) => {
+    if (address !== undefined && keys !== undefined) {
+      const message = `--address is for a store of createCluster; start this host with "quorate serve --id ${host} --join"`
+      throw new CommandEnd('usage', message)
     }
-    await client.admin.join(host, { timeoutMs: options.timeout })
+    const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
+    if (hosts[host] === undefined && address === undefined) {
+      if (known) throw unknownHost(host, Object.keys(hosts))
+      await checkRuns(host, options, keys !== undefined)
+    }
+    await client.admin.join(host, { address, timeoutMs: options.timeout })
   })
   printResult(options, { host, state: 'active' }, () => `${host} gets replicas`)
 }
 
 async function cordon(host: string, options: ClientOptions): Promise<void> {
-  await withConnection(options, async (client) => {
+  await withCluster(options, async (client) => {
     await knownHost(client, host, options)
     await client.admin.cordon(host, { timeoutMs: options.timeout })
   })
@@ -132,7 +152,13 @@ async function cordon(host: string, options: ClientOptions): Promise<void> {
 }
 
 async function leave(host: string, options: ClientOptions): Promise<void> {
-  const told = await withConnection(options, async (client) => {
+  const told = await withCluster(options, async (client, keys) => {
+    // The hosts of a composed store have no address table besides the shard map.
+    if (keys === undefined) {
+      await knownHost(client, host, options)
+      await client.admin.leave(host, { timeoutMs: options.timeout })
+      return true
+    }
     const addresses = await clientAddresses(options.connect, options.data)
     const credentials = await credentialsOf(options)
     const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
@@ -153,7 +179,7 @@ async function leave(host: string, options: ClientOptions): Promise<void> {
 }
 
 async function forget(name: string, options: ClientOptions): Promise<void> {
-  await withConnection(options, async (client) => {
+  await withCluster(options, async (client) => {
     const { kinds = [] } = await client.admin.placement({ timeoutMs: options.timeout })
     const names = kinds.map((kind) => kind.name)
     if (!names.includes(name)) {
@@ -162,7 +188,7 @@ async function forget(name: string, options: ClientOptions): Promise<void> {
         `the cluster has no kind or service ${JSON.stringify(name)}; it has ${names.join(', ') || 'none'}`,
       )
     }
-    await client.admin.forget?.(name, { timeoutMs: options.timeout })
+    await client.admin.forget(name, { timeoutMs: options.timeout })
   })
   printResult(options, { name, forgotten: true }, () => `${name} is no longer part of the cluster`)
 }
@@ -173,10 +199,10 @@ async function replace(
 ): Promise<void> {
   const { with: next } = options
   if (next === host) throw new CommandEnd('usage', 'the new host must differ from the old one')
-  await withConnection(options, async (client) => {
+  await withCluster(options, async (client, keys) => {
     await knownHost(client, host, options)
     const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
-    if (hosts[next] === undefined) await checkRuns(next, options)
+    if (hosts[next] === undefined) await checkRuns(next, options, keys !== undefined)
     await client.admin.join(next, { timeoutMs: options.timeout })
     await client.admin.drain(host, { timeoutMs: options.timeout })
     await tellOfDrain(client, host, options)
@@ -187,7 +213,7 @@ async function drain(
   host: string,
   options: WaitOptions & { readonly force?: true },
 ): Promise<void> {
-  await withConnection(options, async (client) => {
+  await withCluster(options, async (client) => {
     await knownHost(client, host, options)
     if (options.force !== true) await checkDrain(client, host, options)
     await client.admin.drain(host, { timeoutMs: options.timeout })
@@ -217,22 +243,33 @@ function stuckData(placement: ShardMap, host: string): readonly string[] {
 }
 
 /** Refuses a drain that could not finish. A host that has just joined gets time to register its kinds. */
-async function checkDrain(client: KvClient, host: string, options: ClientOptions): Promise<void> {
+async function checkDrain(
+  client: OperatorClient,
+  host: string,
+  options: ClientOptions,
+): Promise<void> {
   for (let attempt = 1; ; attempt++, await sleep(REGISTER_POLL_MS)) {
     const placement = await client.admin.placement({ timeoutMs: options.timeout })
     const stuck = stuckData(placement, host)
     if (stuck.length === 0) return
     const isOnlySets = stuckData({ ...placement, sets: [] }, host).length === 0
     if (isOnlySets && attempt < REGISTER_POLLS) continue
-    const remedy = isOnlySets
-      ? 'enable them on another host, as with --topics'
-      : 'start one with "quorate node --id NAME --join", or lower the replication factor with "quorate replicas N"'
+    const remedy =
+      placement.shards.length === 0
+        ? 'add a host that runs the same stores with "quorate members add", or lower the replication factor with "quorate replicas N"'
+        : isOnlySets
+          ? 'enable them on another host, as with --topics'
+          : 'start one with "quorate node --id NAME --join", or lower the replication factor with "quorate replicas N"'
     throw new CommandEnd('conflict', `no other host can take over ${someOf(stuck)}: ${remedy}`)
   }
 }
 
 /** Prints the remaining replicas of a draining host, and waits for the end with `--wait`. */
-async function tellOfDrain(client: KvClient, host: string, options: WaitOptions): Promise<void> {
+async function tellOfDrain(
+  client: OperatorClient,
+  host: string,
+  options: WaitOptions,
+): Promise<void> {
   const pending = async (): Promise<Pending & { readonly replicas: number }> => {
     const within = { timeoutMs: options.timeout }
     const placement = await client.admin.placement(within)
@@ -259,13 +296,21 @@ async function tellOfDrain(client: KvClient, host: string, options: WaitOptions)
   })
 }
 
-async function knownHost(client: KvClient, host: string, options: ClientOptions): Promise<void> {
+async function knownHost(
+  client: OperatorClient,
+  host: string,
+  options: ClientOptions,
+): Promise<void> {
   const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
   if (hosts[host] === undefined) throw unknownHost(host, Object.keys(hosts))
 }
 
 /** An unknown name would get replicas that no host has. */
-async function checkRuns(host: string, options: ClientOptions): Promise<void> {
+async function checkRuns(host: string, options: ClientOptions, hasKeys: boolean): Promise<void> {
+  if (!hasKeys) {
+    const message = `host ${host} is not a member: start it, and run "quorate members add ${host} --address URL" with its peer address`
+    throw new CommandEnd('usage', message)
+  }
   const addresses = await clientAddresses(options.connect, options.data)
   if (await answers(addresses, host, await credentialsOf(options))) return
   throw new CommandEnd(

@@ -6,7 +6,13 @@ import { readOverview } from '../../membership/overview.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { printResult, table } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
-import { integer, refuseUnknown, withClient, withConnection } from '../options/options.ts'
+import {
+  integer,
+  refuseUnknown,
+  withClient,
+  withCluster,
+  withConnection,
+} from '../options/options.ts'
 import { jobLines } from './status.ts'
 import type { Pending, WaitOptions } from './wait.ts'
 import { untilMoved, withWait } from './wait.ts'
@@ -122,10 +128,10 @@ async function pendingMove(
 }
 
 async function show(options: ClientOptions): Promise<void> {
-  const [{ overview }, planned, placement] = await withConnection(options, (client) =>
+  const [{ overview }, planned, placement] = await withCluster(options, (client, keys) =>
     Promise.all([
       readOverview(client, options.timeout),
-      client.admin.plan({ timeoutMs: options.timeout }),
+      keys?.admin.plan({ timeoutMs: options.timeout }) ?? [],
       client.admin.placement({ timeoutMs: options.timeout }),
     ]),
   )
@@ -168,7 +174,7 @@ function planRow({ shard, to, reason, class: kind }: PlannedMove): string[] {
 }
 
 async function pause(options: ClientOptions, paused: boolean): Promise<void> {
-  await withConnection(options, (client) =>
+  await withCluster(options, (client) =>
     paused
       ? client.admin.pause({ timeoutMs: options.timeout })
       : client.admin.resume({ timeoutMs: options.timeout }),

@@ -1,9 +1,10 @@
 // `quorate replicas`: shows or changes the replication factor of a running cluster.
 import { liveSets } from '@quorate/cluster/internal'
-import type { KvClient, ShardPlacement } from '@quorate/kv'
+import type { ShardPlacement } from '@quorate/kv'
 import type { Command } from 'commander'
 import { counted, printResult } from '../../output/report.ts'
-import { integer, withClient, withConnection } from '../options/options.ts'
+import { integer, withClient, withCluster } from '../options/options.ts'
+import type { OperatorClient } from '../options/options.ts'
 import type { Pending, WaitOptions } from './wait.ts'
 import { untilMoved, withWait } from './wait.ts'
 
@@ -13,12 +14,12 @@ export function addReplicas(program: Command): void {
   ).argument('[count]', 'the new number of replicas of each shard', integer(1, 1_000))
   withWait(command, 'every shard has that many replicas').action(
     (count: number | undefined, options: WaitOptions) =>
-      withConnection(options, (client) => run(client, count, options)),
+      withCluster(options, (client) => run(client, count, options)),
   )
 }
 
 async function run(
-  client: KvClient,
+  client: OperatorClient,
   count: number | undefined,
   options: WaitOptions,
 ): Promise<void> {

@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Reshard } from '@quorate/cluster'
 import { RESHARD_SHARDS_MAX, reshardsOf, subjectOf } from '@quorate/cluster/internal'
-import type { KvClient } from '@quorate/kv'
 import type { Command } from 'commander'
 import { createProgress } from '../../output/progress.ts'
 import { printResult } from '../../output/report.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { integer, withClient, withConnection } from '../options/options.ts'
+import { integer, withClient, withCluster } from '../options/options.ts'
+import type { OperatorClient } from '../options/options.ts'
 import type { WaitOptions } from './wait.ts'
 import { withWait } from './wait.ts'
 
@@ -35,9 +35,9 @@ export function addReshard(program: Command): void {
     .option('--store <name>', 'reshard this custom store with perKey, instead of the keys')
     .option('--force', 'begin although clients of an earlier release are connected, and will fail')
   withWait(command, 'all data is in the new shards').action((shards: number, flags: ReshardFlags) =>
-    withConnection(flags, async (client) => {
+    withCluster(flags, async (client) => {
       const { store, force, timeout: timeoutMs } = flags
-      await client.admin.reshard?.(shards, { store, force, timeoutMs })
+      await client.admin.reshard(shards, { store, force, timeoutMs })
       const result = await (flags.wait === true ? untilComplete : readResult)(client, shards, flags)
       printResult(flags, result, () => textOf(result))
     }),
@@ -45,7 +45,7 @@ export function addReshard(program: Command): void {
 }
 
 async function readResult(
-  client: KvClient,
+  client: OperatorClient,
   shards: number,
   { store, timeout }: ReshardFlags,
 ): Promise<Result> {
@@ -62,7 +62,7 @@ async function readResult(
 }
 
 async function untilComplete(
-  client: KvClient,
+  client: OperatorClient,
   shards: number,
   flags: ReshardFlags,
 ): Promise<Result> {

@@ -3,7 +3,9 @@ import type { Command } from 'commander'
 import type { KvStatus } from '@quorate/kv'
 import {
   awaitedStart,
+  isKeyless,
   lacksQuorum,
+  mapLacksQuorum,
   missingQuorums,
   votersOf,
 } from '../../membership/availability.ts'
@@ -22,7 +24,7 @@ import { CommandEnd } from '../../process/exit-codes.ts'
 import { shownRange } from '../../output/keys.ts'
 import { counted, printResult, table } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
-import { withClient, withConnection } from '../options/options.ts'
+import { withClient, withCluster } from '../options/options.ts'
 
 /** Hosts log a warning from the same offset on. */
 const CLOCK_OFFSET_MS = 1_000
@@ -39,7 +41,7 @@ export function addStatus(program: Command): void {
         'show hosts and shards; exit code 6 if a shard has no leader, quorum, disk space or quota',
       ),
   ).action(async (options: ClientOptions) => {
-    const status = await withConnection(options, (client) =>
+    const status = await withCluster(options, (client) =>
       client.status({ timeoutMs: options.timeout }),
     )
     printResult(options, status, () => statusLines(status))
@@ -48,6 +50,7 @@ export function addStatus(program: Command): void {
       missingLeaders(status) ??
       missingQuorums(status) ??
       unavailableSets(status) ??
+      missingMap(status) ??
       missingSpace(status) ??
       exceededQuotas(status) ??
       exceededStoreLimits(status)
@@ -67,9 +70,17 @@ export function missingLeaders({ hosts, shards }: KvStatus): string | undefined 
     : `no leader is known of ${count} of ${shards.length} shards: ${silent.join(', ')} did not answer`
 }
 
+/** A composed store has no shards before its first call, so only the map may show an outage. */
+function missingMap(status: KvStatus): string | undefined {
+  return isKeyless(status) && mapLacksQuorum(status) ? 'the shard map has no quorum' : undefined
+}
+
 /** How many shards have a voter that is low on disk space; `undefined` if none has. */
-function missingSpace({ hosts, shards }: KvStatus): string | undefined {
+function missingSpace(status: KvStatus): string | undefined {
+  const { hosts, shards } = status
   const low = hosts.filter(({ spaceLow }) => spaceLow).map(({ id }) => id)
+  if (isKeyless(status) && hosts.some(({ spaceLow, replicas }) => spaceLow && replicas > 0))
+    return `disk space is low on ${low.join(', ')}; delete data or enlarge the volumes`
   const refusing = shards.filter((shard) => votersOf(shard).some((id) => low.includes(id)))
   if (refusing.length === 0) return undefined
   return `${refusing.length} of ${shards.length} shards refuse puts: disk space is low on ${low.join(', ')}; delete data or enlarge the volumes`
@@ -295,8 +306,13 @@ export function statusLines(status: KvStatus): string[] {
   )
   const keys = status.shards.reduce((sum, shard) => sum + shard.keys, 0)
   const bound = status.shards.some(({ replicas }) => replicas.length === 0) ? 'at least ' : ''
+  const contents = isKeyless(status)
+    ? counted(storesOf(status).length, 'custom store')
+    : `${counted(status.shards.length, 'shard')}, ${bound}${counted(keys, 'key')}`
+  const header = ['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied', ...range]
+  const jobs = jobLines('jobs', status.jobs)
   return [
-    `cluster ${status.cluster}, ${counted(status.shards.length, 'shard')}, ${bound}${counted(keys, 'key')}`,
+    `cluster ${status.cluster}, ${contents}`,
     '',
     ...table(hosts),
     '',
@@ -314,12 +330,10 @@ export function statusLines(status: KvStatus): string[] {
     ...(status.paused === true
       ? ['paused: no move, repair or split begins before "plan resume"']
       : []),
-    '',
-    ...jobLines('jobs', status.jobs),
-    ...table([
-      ['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied', ...range],
-      ...shards,
-    ]),
+    // The table of jobs ends with an empty line, and the table of sets begins with one.
+    ...(isKeyless(status)
+      ? ['', ...jobs].slice(0, -1)
+      : ['', ...jobs, ...table([header, ...shards])]),
     ...setLines(status),
     ...storeLines(status),
     ...omittedGroupLines(status),

@@ -2,12 +2,12 @@
 import type { Command } from 'commander'
 import type { Verification } from '@quorate/cluster'
 import type { KvClient, KvStatus, ShardComparison } from '@quorate/kv'
-import { missingQuorums, votersOf } from '../../membership/availability.ts'
+import { mapLacksQuorum, missingQuorums, votersOf } from '../../membership/availability.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { printResult, table } from '../../output/report.ts'
 import type { Lines } from '../../output/report.ts'
-import type { ClientOptions } from '../options/options.ts'
-import { integer, withClient, withConnection } from '../options/options.ts'
+import type { ClientOptions, OperatorClient } from '../options/options.ts'
+import { integer, withClient, withCluster } from '../options/options.ts'
 import { omittedGroupLines } from './status.ts'
 
 interface VerifyOptions extends ClientOptions {
@@ -33,17 +33,19 @@ export function addVerify(program: Command): void {
 }
 
 async function verify(options: VerifyOptions): Promise<void> {
-  const { shards, sets, omittedGroups } = await withConnection(options, async (client) => {
+  const { shards, sets, omittedGroups } = await withCluster(options, async (client, keys) => {
+    if (keys === undefined && options.shard !== undefined)
+      throw new CommandEnd('usage', '--shard names a shard of keys, and this cluster has no keys')
     const status = await client.status({ timeoutMs: options.timeout })
     return {
-      shards: await compare(client, status, options),
+      shards: keys === undefined ? [] : await compare(keys, status, options),
       omittedGroups: status.omittedGroups,
       sets: await verifySets(client, status, options),
     }
   })
   const others = sets ?? []
   printResult(options, { shards, sets, omittedGroups }, () => [
-    summary(shards),
+    shards.length > 0 ? summary(shards) : others.length > 0 ? [] : 'there is no data to verify',
     ...others.map(setSummary),
     omittedGroupLines({ omittedGroups }),
   ])
@@ -102,13 +104,12 @@ function summary(shards: readonly ShardComparison[]): Lines {
 }
 
 async function verifySets(
-  client: KvClient,
+  client: OperatorClient,
   { sets, map }: KvStatus,
   { shard, restore, timeout }: VerifyOptions,
 ): Promise<readonly Verification[] | undefined> {
   if (sets === undefined || shard !== undefined) return undefined
-  if (map === undefined || map.available.length * 2 > map.voters.length)
-    return client.admin.verify?.({ restore, timeoutMs: timeout })
+  if (!mapLacksQuorum({ map })) return client.admin.verify({ restore, timeoutMs: timeout })
   return [
     {
       name: 'sets',

@@ -2,12 +2,11 @@
 // --timeout has passed.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import type { KvClient } from '@quorate/kv'
 import { missingQuorums } from '../../membership/availability.ts'
 import { unavailableSets } from '../../membership/sets.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { createProgress } from '../../output/progress.ts'
-import type { ClientOptions } from '../options/options.ts'
+import type { ClientOptions, OperatorClient } from '../options/options.ts'
 
 const LOOK_MS = 500
 /** How long the hosts may take to report their shards. */
@@ -43,7 +42,7 @@ export function withWait(command: Command, until: string): Command {
 
 /** Which of the shards cannot move for lack of a quorum; `undefined` if none is known. */
 export async function blockedMoves(
-  client: KvClient,
+  client: OperatorClient,
   shards: readonly number[],
   withSets: boolean = false,
 ): Promise<string | undefined> {
@@ -61,7 +60,7 @@ export async function blockedMoves(
  * @throws CommandEnd at the deadline: `unavailable` if a pending shard has no quorum, else `unknown`
  */
 export async function untilMoved(
-  client: KvClient,
+  client: OperatorClient,
   { json, timeout, deadline = Infinity }: WaitOptions,
   pending: () => Promise<Pending>,
 ): Promise<void> {

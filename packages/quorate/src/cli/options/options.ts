@@ -6,11 +6,8 @@ import type { ClientDialer } from '@quorate/core'
 import { isQuorateError, QuorateError } from '@quorate/core'
 import { nearestName } from '@quorate/core/internal'
 import { webSocketDialer } from '@quorate/transport-ws'
-import type { KvClient } from '@quorate/kv'
-import { connect } from '@quorate/kv'
 import { clientAddresses, DEFAULT_DATA } from './cluster-file.ts'
-import { isTurnedAway, withPlainPath } from '../../client/plain-path.ts'
-import { withProxyPath } from '../../client/proxy-path.ts'
+import { isTurnedAway } from '../../client/plain-path.ts'
 import { exitOf } from '../../process/exit-codes.ts'
 import type { OutputOptions } from '../../output/report.ts'
 import type { CertificateFiles } from '../../tls/credentials.ts'
@@ -18,6 +15,9 @@ import { readCertificates } from '../../tls/credentials.ts'
 import type { HostCredentials } from '../../membership/ask-host.ts'
 import type { SignInOptions } from './authorization.ts'
 import { authorizationOf, preferCredentialFlags } from './authorization.ts'
+import { notOnComposedStore } from './composed-store.ts'
+import { reach } from './reach.ts'
+import type { KeysClient, Reached } from './reach.ts'
 
 /** Options of commands that connect to a cluster. */
 export interface ClientOptions extends OutputOptions, CertificateFiles, SignInOptions {
@@ -27,7 +27,12 @@ export interface ClientOptions extends OutputOptions, CertificateFiles, SignInOp
   readonly data: string
   /** How long to try, in milliseconds. */
   readonly timeout: number
+  /** The first word of the command. */
+  readonly command?: string | undefined
 }
+
+/** What the commands for operators use of a client. */
+export type OperatorClient = Reached['client']
 
 /** Adds the options of {@link OutputOptions}. */
 export function withOutput(command: Command): Command {
@@ -72,6 +77,11 @@ export function withClient(command: Command, timeoutMs = 10_000): Command {
       ).env('QUORATE_TOKEN_FILE'),
     )
     .hook('preAction', preferCredentialFlags)
+    .hook('preAction', (self) => void self.setOptionValue('command', firstWord(self)))
+}
+
+function firstWord(command: Command): string {
+  return command.parent?.parent ? firstWord(command.parent) : command.name()
 }
 
 /** What hosts may want to see; a password is asked for once. */
@@ -88,20 +98,26 @@ export function credentialsOf(options: ClientOptions): Promise<HostCredentials> 
 
 const shownTo = new WeakMap<ClientOptions, Promise<HostCredentials>>()
 
-/** Runs a job with a client, which is closed afterwards. */
-export async function withConnection<T>(
+/** Runs a job with a client of the key-value store, which is closed afterwards. */
+export function withConnection<T>(
   options: ClientOptions,
-  job: (client: KvClient) => Promise<T>,
+  job: (client: KeysClient) => Promise<T>,
 ): Promise<T> {
-  const client = await connected(options, (addresses, dialer) =>
-    connect({
-      addresses,
-      dialer: withProxyPath(withPlainPath(dialer), addresses, '/client'),
-      timeoutMs: options.timeout,
-    }),
+  return withCluster(options, (_, keys) =>
+    keys === undefined ? Promise.reject(notOnComposedStore(options.command ?? '')) : job(keys),
+  )
+}
+
+/** Like {@link withConnection}, but also for a composed store. `keys` is the same client, unless the store is composed. */
+export async function withCluster<T>(
+  options: ClientOptions,
+  job: (client: OperatorClient, keys: KeysClient | undefined) => Promise<T>,
+): Promise<T> {
+  const { client, hasKeys } = await connected(options, (addresses, dialer) =>
+    reach(addresses, dialer, options.timeout),
   )
   try {
-    return await job(client)
+    return await job(client, hasKeys ? client : undefined)
   } finally {
     await client.close()
   }

@@ -1,0 +1,126 @@
+// An operator's requests about the whole cluster: their format, their permission, and the admin call that each stands for.
+import { QuorateError, checkId, decodeUtf8, isId } from '@quorate/core'
+import type { CallOptions, NodeId } from '@quorate/core'
+import { operatorStatus } from '../../sets/operator-status.ts'
+import type { KeylessCluster } from '../../sets/operator-status.ts'
+import { checkSize } from './protocol.ts'
+import { malformed } from './untrusted.ts'
+
+const REQUEST_BYTES_MAX = 4_096
+const VERIFY_MS_MAX = 3_600_000
+
+/** An operator's request about the cluster, as passed to `allowCluster`. */
+export interface ClusterAction {
+  /** `status`, or the method of `cluster.admin` that the request calls. Later releases may add operations. */
+  readonly operation:
+    | 'status'
+    | 'placement'
+    | 'verify'
+    | 'join'
+    | 'cordon'
+    | 'drain'
+    | 'leave'
+    | 'pause'
+    | 'resume'
+    | 'setReplicas'
+    | 'setConsensus'
+    | 'reshard'
+    | 'forget'
+  /** Whether the request changes nothing: `status`, `placement`, and `verify` without a restore. */
+  readonly isReadOnly: boolean
+  /** The host that is added, cordoned, drained or removed. */
+  readonly host?: NodeId | undefined
+}
+
+/** The arguments of an operation. Each operation uses only its own, and its admin call validates them. */
+export interface ClusterRequest extends Pick<ClusterAction, 'operation' | 'host'> {
+  /** The idempotency key, so that the client can retry a change at another host. */
+  readonly key?: string | undefined
+  readonly address?: string | undefined
+  /** The number of replicas or shards. */
+  readonly count?: number | undefined
+  /** The algorithm, store or kind. */
+  readonly name?: string | undefined
+  readonly force?: boolean | undefined
+  readonly restore?: boolean | undefined
+  /** The timeout for verifying one store, which may exceed that of any request. */
+  readonly verifyMs?: number | undefined
+}
+
+type Run = (
+  cluster: KeylessCluster,
+  request: ClusterRequest,
+  options: CallOptions & { readonly operation: string | undefined },
+) => Promise<unknown>
+
+const hostIn = ({ host }: ClusterRequest): NodeId => checkId(host as string, "a host's id")
+
+const OPERATIONS: Readonly<Record<ClusterAction['operation'], Run>> = {
+  status: (cluster, _, options) => operatorStatus(cluster, options),
+  placement: ({ admin }, _, options) => admin.placement(options),
+  verify: ({ admin }, { restore, verifyMs }, { signal, timeoutMs }) =>
+    admin.verify({
+      restore: restore === true,
+      timeoutMs: verifyMs === undefined ? timeoutMs : Math.min(verifyMs, VERIFY_MS_MAX),
+      signal,
+    }),
+  join: ({ admin }, request, options) =>
+    admin.join(hostIn(request), { ...options, address: request.address }),
+  cordon: ({ admin }, request, options) => admin.cordon(hostIn(request), options),
+  drain: ({ admin }, request, options) => admin.drain(hostIn(request), options),
+  leave: ({ admin }, request, options) => admin.leave(hostIn(request), options),
+  pause: ({ admin }, _, options) => admin.pause(options),
+  resume: ({ admin }, _, options) => admin.resume(options),
+  setReplicas: ({ admin }, { count }, options) => admin.setReplicas(count as number, options),
+  setConsensus: ({ admin }, { name }, options) => admin.setConsensus(name as string, options),
+  reshard: ({ admin }, { count, name, force }, options) =>
+    admin.reshard(count as number, { ...options, store: name, force }),
+  forget: ({ admin }, { name }, options) => admin.forget(name as string, options),
+}
+
+const FIELD_TYPES = {
+  host: 'string',
+  key: 'string',
+  address: 'string',
+  count: 'number',
+  name: 'string',
+  force: 'boolean',
+  restore: 'boolean',
+  verifyMs: 'number',
+} as const
+
+/** @throws QuorateError `LIMIT_EXCEEDED`, `MALFORMED`, or `NOT_SUPPORTED` for an operation of a later release */
+export function parseClusterRequest(payload: Uint8Array): ClusterRequest {
+  checkSize(payload.length, REQUEST_BYTES_MAX)
+  let fields: Partial<Record<string, unknown>> | null
+  try {
+    fields = JSON.parse(decodeUtf8(payload)) as typeof fields
+  } catch {
+    throw malformed('a cluster request must be JSON')
+  }
+  const operation = fields?.['operation']
+  if (fields === null || !isId(operation)) throw malformed('a cluster request needs an operation')
+  if (!Object.hasOwn(OPERATIONS, operation))
+    throw new QuorateError('NOT_SUPPORTED', `this host has no operation ${operation}: upgrade it`)
+  for (const [name, type] of Object.entries(FIELD_TYPES))
+    if (fields[name] !== undefined && typeof fields[name] !== type)
+      throw malformed(`${name} must be a ${type}`)
+  return fields as unknown as ClusterRequest
+}
+
+export function clusterActionOf({ operation, host, restore }: ClusterRequest): ClusterAction {
+  const isReadOnly =
+    operation === 'status' ||
+    operation === 'placement' ||
+    (operation === 'verify' && restore !== true)
+  const isAboutHost = ['join', 'cordon', 'drain', 'leave'].includes(operation)
+  return { operation, isReadOnly, ...(isAboutHost && { host }) }
+}
+
+export function runClusterRequest(
+  cluster: KeylessCluster,
+  request: ClusterRequest,
+  options: CallOptions,
+): Promise<unknown> {
+  return OPERATIONS[request.operation](cluster, request, { ...options, operation: request.key })
+}

@@ -1,0 +1,71 @@
+// The client with which the command line operates a cluster of `createCluster`, through `serveStores`.
+import { QuorateError } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
+import type { ClusterAdmin, OrderOptions, Reconfigurable } from '../../api/admin.ts'
+import { operationNames } from '../../compose/admin.ts'
+import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
+import type { OperatorStatus } from '../../sets/operator-status.ts'
+import type { ClusterRequest } from './cluster-requests.ts'
+import { remoteHosts } from './connect-store.ts'
+import type { RemoteStoreOptions } from './connect-store.ts'
+import type { StoreWelcome } from './protocol.ts'
+
+/** A cluster without keys, from outside. */
+export interface RemoteCluster {
+  readonly admin: ClusterAdmin & Reconfigurable['admin']
+  status(options?: CallOptions): Promise<OperatorStatus>
+  close(): Promise<void>
+}
+
+/**
+ * Connects to the hosts that take cluster requests, and skips other hosts.
+ *
+ * @throws QuorateError `NOT_SUPPORTED` if no given host takes them; `details.isOldHost` is set if an upgrade helps
+ */
+export async function connectCluster(
+  addresses: readonly string[],
+  options: RemoteStoreOptions,
+): Promise<RemoteCluster> {
+  const hosts = remoteHosts(addresses, options, undefined, objectionTo)
+  await hosts.connect(options)
+  const newKey = operationNames(hosts.clock, hosts.context.random.fork('orders'))
+  const ask = <T>(request: ClusterRequest, { timeoutMs, signal }: CallOptions = {}): Promise<T> =>
+    hosts.callJson('cluster', request, { timeoutMs, signal })
+  const change = async (request: ClusterRequest, within?: OrderOptions): Promise<void> => {
+    await ask({ ...request, key: within?.operation ?? newKey() }, within)
+  }
+  const admin: RemoteCluster['admin'] = {
+    placement: (within) => ask({ operation: 'placement' }, within),
+    join: (host, within) => change({ operation: 'join', host, address: within?.address }, within),
+    cordon: (host, within) => change({ operation: 'cordon', host }, within),
+    drain: (host, within) => change({ operation: 'drain', host }, within),
+    leave: (host, within) => change({ operation: 'leave', host }, within),
+    pause: (within) => change({ operation: 'pause' }, within),
+    resume: (within) => change({ operation: 'resume' }, within),
+    setReplicas: (count, within) => change({ operation: 'setReplicas', count }, within),
+    setConsensus: (name, within) => change({ operation: 'setConsensus', name }, within),
+    reshard: (count, within) =>
+      change({ operation: 'reshard', count, name: within?.store, force: within?.force }, within),
+    forget: (name, within) => change({ operation: 'forget', name }, within),
+    async verify({ restore = true, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = {}) {
+      // The timeout applies to each store, and to reading the shard map.
+      const { kinds = [] } = await admin.placement({ timeoutMs, signal })
+      const within = { timeoutMs: (kinds.length + 1) * timeoutMs, signal }
+      return ask({ operation: 'verify', restore, verifyMs: timeoutMs }, within)
+    },
+  }
+  return {
+    admin,
+    status: (within) => ask({ operation: 'status' }, within),
+    close: () => hosts.close(),
+  }
+}
+
+function objectionTo({ hasKeys }: StoreWelcome, address: string): QuorateError | undefined {
+  if (hasKeys === false) return undefined
+  const isOldHost = hasKeys === undefined
+  const message = isOldHost
+    ? `${address} serves only the commands "quorate stores …", since its host runs release 0.6.0 or earlier: upgrade the host, and pass allowCluster to serveStores`
+    : `${address} serves only the custom stores of a key-value store: connect to its client port`
+  return new QuorateError('NOT_SUPPORTED', message, { details: { isOldHost } })
+}

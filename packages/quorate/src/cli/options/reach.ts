@@ -1,0 +1,107 @@
+// Finds out what a command has connected to: a key-value store, or a cluster of `createCluster` behind `serveStores`.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Reconfigurable } from '@quorate/cluster'
+import { connectCluster } from '@quorate/cluster/internal'
+import type { RemoteCluster } from '@quorate/cluster/internal'
+import { isQuorateError } from '@quorate/core'
+import type { ClientDialer } from '@quorate/core'
+import { connect } from '@quorate/kv'
+import type { KvClient } from '@quorate/kv'
+import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
+import { withPlainPath } from '../../client/plain-path.ts'
+import { withProxyPath } from '../../client/proxy-path.ts'
+
+/** How long one protocol is tried before the other begins, or before the other's refusal counts. */
+const GRACE_MS = 1_000
+
+/** The client of a key-value store. */
+export type KeysClient = KvClient & Reconfigurable
+
+/** The client of one of the two kinds of stores. */
+export type Reached =
+  | { readonly hasKeys: true; readonly client: KeysClient }
+  | { readonly hasKeys: false; readonly client: RemoteCluster }
+
+/**
+ * Connects to the key-value store. Once a host turns out to serve none, it also tries the addresses of `quorate stores`.
+ *
+ * Addresses that end in `/stores` are tried in the opposite order, because hosts log a warning for each wrong attempt.
+ */
+export async function reach(
+  addresses: readonly string[],
+  dialer: ClientDialer,
+  timeoutMs: number,
+): Promise<Reached> {
+  const ended = new AbortController()
+  const { signal } = ended
+  let composed: Promise<RemoteCluster | undefined> | undefined
+  let refusal: unknown
+  const tryComposed = (): void => {
+    if (signal.aborted) return
+    composed ??= connectComposed(addresses, dialer, timeoutMs, signal).then(
+      (client) => (ended.abort(), client),
+      (error: unknown) => {
+        if (!isRefusal(error)) return undefined
+        refusal = error
+        setTimeout(() => ended.abort(), GRACE_MS).unref()
+        return undefined
+      },
+    )
+  }
+  const connectKeys = async (): Promise<KeysClient> => {
+    if (addresses.every((address) => address.endsWith(STORES_PATH))) {
+      tryComposed()
+      await sleep(GRACE_MS, undefined, { signal })
+    }
+    const keys = withProxyPath(withPlainPath(dialer), addresses, '/client')
+    return connect({ addresses, dialer: noticingNoKeys(keys, tryComposed), timeoutMs, signal })
+  }
+  const [keys] = await Promise.allSettled([connectKeys()])
+  ended.abort()
+  const client = await composed
+  if (keys.status === 'fulfilled') {
+    await client?.close()
+    return { hasKeys: true, client: keys.value }
+  }
+  if (client === undefined) throw refusal ?? keys.reason
+  return { hasKeys: false, client }
+}
+
+function connectComposed(
+  addresses: readonly string[],
+  dialer: ClientDialer,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<RemoteCluster> {
+  return connectCluster(addresses.map(storesAddress), {
+    dialer: withProxyPath(dialer, addresses, STORES_PATH),
+    timeoutMs,
+    signal,
+  })
+}
+
+/** Whether a server of custom stores has responded. */
+function isRefusal(error: unknown): boolean {
+  return isQuorateError(error) && (error.code === 'UNAUTHORIZED' || 'isOldHost' in error.details)
+}
+
+/** A server of custom stores has no path for keys, or closes the connection of a key client without a response. */
+function noticingNoKeys(dialer: ClientDialer, onNoKeys: () => void): ClientDialer {
+  return {
+    dial(address, handlers, options) {
+      let hasResponded = false
+      const onFrame = (frame: Uint8Array): void => {
+        hasResponded = true
+        handlers.onFrame(frame)
+      }
+      const onClose = (reason: string): void => {
+        if (!hasResponded) onNoKeys()
+        handlers.onClose(reason)
+      }
+      return dialer.dial(address, { onFrame, onClose }, options).catch((error: unknown) => {
+        if (isQuorateError(error) && error.details['status'] === 404) onNoKeys()
+        throw error
+      })
+    },
+  }
+}

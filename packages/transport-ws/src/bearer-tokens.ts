@@ -1,0 +1,56 @@
+// Authenticates the clients of a listener by fixed tokens.
+import { createHash, timingSafeEqual } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { QuorateError } from '@quorate/core'
+
+const TOKEN = /^[!-~]{16,}$/
+
+/**
+ * An `authenticate` function for {@link webSocketListener} that accepts the header `Authorization: Bearer TOKEN`.
+ *
+ * The command line sends this header with `QUORATE_TOKEN` or `--token-file`. Other clients get status 401. Without TLS,
+ * anyone who can read the traffic learns the token.
+ *
+ * @param tokens The token of each identity: at least 16 printable ASCII characters, such as the output of
+ *   `openssl rand -hex 32`. Surrounding whitespace is ignored. Policies read the identity as `connection.identity`.
+ * @throws `INVALID_OPTIONS` if a token is missing or too short, or two identities share one.
+ *
+ * @example
+ * ```ts
+ * import { randomBytes } from 'node:crypto'
+ * import { bearerTokens, webSocketListener } from '@quorate/transport-ws'
+ *
+ * const token = process.env['QUORATE_TOKEN'] ?? randomBytes(32).toString('hex')
+ * const authenticate = bearerTokens({ operator: token })
+ * const listener = webSocketListener({ port: 7401, path: '/stores', authenticate })
+ * ```
+ */
+export function bearerTokens(
+  tokens: Readonly<Record<string, string | undefined>>,
+): (request: IncomingMessage) => string | undefined {
+  const entries = typeof tokens === 'object' && tokens !== null ? Object.entries(tokens) : []
+  if (entries.length === 0)
+    throw invalid('pass the token of each identity, as in { operator: token }')
+  const known = entries.map(([identity, token]) => {
+    if (typeof token === 'string' && TOKEN.test(token.trim()))
+      return { identity, digest: digestOf(token.trim()) }
+    const unset = token === undefined ? ', got undefined' : ''
+    const rule = `must have at least 16 printable ASCII characters and no spaces${unset}`
+    throw invalid(`the token of "${identity}" ${rule}; create one with "openssl rand -hex 32"`)
+  })
+  if (new Set(known.map(({ digest }) => digest.toString('hex'))).size < known.length)
+    throw invalid('each identity must have its own token')
+  return ({ headers }) => {
+    const given = digestOf(/^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1] ?? '')
+    return known.find(({ digest }) => timingSafeEqual(digest, given))?.identity
+  }
+}
+
+/** Digests have equal lengths, so the comparison reveals nothing about a token. */
+function digestOf(token: string): Buffer {
+  return createHash('sha256').update(token).digest()
+}
+
+function invalid(rule: string): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `bearerTokens: ${rule}`)
+}
