@@ -19,8 +19,13 @@ export function admissionOf(
   // A replica that is catching up passes through memberships from before it was added.
   const reported = joined?.holder.voters
   const lacksLeader = leader === undefined && reported?.includes(id) === true
+  const keeper = joined?.holder.host
+  // Joining is permanent, so this replica must be dropped as well.
+  const ifDropped = reported?.includes(keeper ?? id)
+    ? ''
+    : `; if they have dropped the group, call dropReplica on its former member ${keeper}, and then on this host`
   const advice = lacksLeader
-    ? `if no leader is elected, ${joined?.mayBeFirstStart ? FIRST_START_REMEDY : `start the other voters that host ${joined?.holder.host} lists: ${reported.filter((voter) => voter !== id).join(', ')}`}`
+    ? `if no leader is elected, ${joined?.mayBeFirstStart ? FIRST_START_REMEDY : `start the other voters that host ${joined?.holder.host} lists: ${reported.filter((voter) => voter !== id).join(', ')}`}${ifDropped}`
     : undefined
   if (isMember(membership, id)) {
     // An algorithm need not admit a learner, which has no vote anyway.

@@ -96,7 +96,7 @@ function decideChanged(
   if (running.length > 0) return join(facts, running, false)
   const firstHand = reports.find(({ isRelayed }) => isRelayed !== true)
   const { host } = firstHand ?? (reports[0] as PeerReport)
-  const awaited = `a member to connect and open its replica, since host ${host} knows that group; if this host was removed, call addMember('${facts.own.host}', address) on a member`
+  const awaited = `a member to connect and open its replica, since host ${host} knows that group; if this host was removed, call addMember('${facts.own.host}', address) on a member; if the members have dropped the group, call dropReplica on ${firstHand ? `host ${host}` : 'its former members'} too`
   return { action: 'wait', awaited, history: firstHand?.history ?? [] }
 }
 
