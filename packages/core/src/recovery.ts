@@ -29,7 +29,7 @@ export interface ForcedCommit {
 
 /** A log that another algorithm has written, and whose entries are all committed. */
 export interface CommittedLog {
-  /** Index of the last entry, which may be in a snapshot. */
+  /** Index of the last committed entry, which may be in a snapshot. Further entries follow only if the replica `isJoining` after a repair. */
   readonly index: LogIndex
   /** The epoch at which the replica starts; at least that of the last entry. */
   readonly epoch: Epoch

@@ -53,7 +53,7 @@ import { resolveOptions } from './options.ts'
 import type { RecoveredLog, RecoveryContext, RecoveryReport } from './recovery/recovery.ts'
 import { recoverLog, refuseFaults, refuseFaultsOf } from './recovery/recovery.ts'
 import type { FaultyRange, ScrubFinding } from './scrub/scrubber.ts'
-import { isRepaired } from './format/repair-mark.ts'
+import { RolledBackList, isRepaired } from './format/repair-mark.ts'
 import { Scrubber } from './scrub/scrubber.ts'
 import { LostSnapshots } from './log/lost-snapshots.ts'
 import type { DamagedSnapshot, SnapshotFallback } from './snapshots/snapshot-sweep.ts'
@@ -111,6 +111,10 @@ class DirectoryStorage implements FsStorage {
   readonly directory: string
   readonly supports: StorageSupports
   readonly space: StorageSpace
+  readonly rolledBack: HostStorage['rolledBack'] = {
+    has: (id) => this.#rolledBack?.has(this.#images.get(id)?.number ?? 0) ?? false,
+    delete: (id) => this.#rolledBack?.delete(this.#images.get(id)?.number ?? 0) ?? false,
+  }
   readonly #options: ResolvedOptions
   readonly #sizes: SegmentSizes
   readonly #platform: FsPlatform
@@ -132,6 +136,7 @@ class DirectoryStorage implements FsStorage {
   #recovery: RecoveryReport | undefined
   #fallbacks: readonly SnapshotFallback[] = []
   #isRepaired = false
+  #rolledBack: RolledBackList | undefined
   #clock: Clock | undefined
   #partsCheckedAt = 0
 
@@ -252,6 +257,7 @@ class DirectoryStorage implements FsStorage {
       this.#store = log.store
       this.#recovery = log.report
       this.#isRepaired = isRepaired(fs, directory)
+      this.#rolledBack = new RolledBackList(fs, directory, new Set(log.groups.byNumber.keys()))
       this.#fallbacks = checkSnapshots(fs, this.directory, log.store, log.groups.byNumber.values())
       // A group that has fallen back to its older snapshot needs earlier entries, which recovery has not checked.
       if (onDamage === 'halt') refuseFaults(log.groups)

@@ -157,6 +157,7 @@ export async function dumpStore(
  * Truncates the log of a stopped host, and keeps the original files under other names.
  *
  * **This is a last resort.** The host loses everything that it acknowledged after the position.
+ * In groups of three or more voters, it then has no vote until a leader has readmitted it.
  *
  * @param options `truncateAt` is a log position, such as that of a finding of {@link verifyStore}.
  * @throws `STORAGE_LOCKED` if the directory is in use.
@@ -194,8 +195,8 @@ export function repairStore(
  * The original log is kept, and lost entries are marked as faulty. Open the storage with
  * `onDamage: 'repair'`, so that the consensus algorithm fetches those entries from peers.
  *
- * **This is a last resort.** If {@link SalvagedGroup.uncertain} is set and the host has peers,
- * rebuild the host from its peers instead.
+ * **This is a last resort.** If {@link SalvagedGroup.uncertain} is set for a group of three or more
+ * voters, the host has no vote in it until a leader has readmitted it.
  *
  * @param options `dryRun` only reports what would be kept and lost. `cluster` and `host` name the
  *   owner of the data, and are needed only if no segment header is readable.

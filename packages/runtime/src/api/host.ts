@@ -530,6 +530,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   /**
    * Adds a peer, changes its address or removes it, as {@link Transport.setPeer} does.
    *
+   * After this host has refused a peer's replaced disk, the call also lets the peer return with that disk.
+   *
    * @param address The peer's address, or `undefined` to remove the peer.
    * @throws `CLOSED` if the host is closed.
    *

@@ -52,7 +52,7 @@ import { Liveness } from '../health/liveness.ts'
 import { PeerFaults } from '../health/peer-faults.ts'
 import { ProgressMonitor } from '../health/progress-monitor.ts'
 import { slowRequestLog } from '../health/slow-requests.ts'
-import { HISTORY_GROUP, historyRecord, HostRecords } from './record-storage.ts'
+import { disksRecord, historyRecord, HostRecords, UNLISTED_GROUPS } from './record-storage.ts'
 import { Guards } from './guards.ts'
 import {
   healthOf,
@@ -79,6 +79,7 @@ import { createMeters } from '../metrics/metrics.ts'
 import { ON_OPEN } from '../replica/companion.ts'
 import type { OpenHook } from '../replica/companion.ts'
 import { openLog, openReplica } from '../replica/open-replica.ts'
+import { withdrawVote } from '../replica/withdraw-vote.ts'
 import { messageSender } from './message-sender.ts'
 import { connectNotices, noticesOf } from '../rpc/notices.ts'
 import type { Outbox } from '../rpc/outbox.ts'
@@ -207,7 +208,7 @@ class RunningHost implements StartedHost {
   readonly #replicas = new Map<GroupId, HostedReplica>()
   /** The groups that are being opened or dropped, each with the promise of that work. */
   readonly #busy = new Map<GroupId, Promise<unknown>>()
-  readonly #peerDisks = new PeerDisks()
+  readonly #peerDisks: PeerDisks
   readonly #reachable = new Set<NodeId>()
   readonly #receivedBytes = new Map<NodeId, number>()
   /** How many replicas have been opened. */
@@ -290,6 +291,8 @@ class RunningHost implements StartedHost {
     const storeHosts = (): readonly NodeId[] => this.#guards.hosts()
     this.#addresses = new AddressBook({ ...forMembers, storeHosts })
     this.#history = new MemberHistory({ logger, ...historyRecord(storage) })
+    const isNeeded = (): boolean => !this.#guards.verifiesDisks && this.#starts.hasGroups
+    this.#peerDisks = new PeerDisks({ logger, isNeeded, ...disksRecord(storage) })
     this.#starts = new GroupStarts({
       ...forMembers,
       options,
@@ -374,6 +377,7 @@ class RunningHost implements StartedHost {
     await storage.open({ cluster, host: this.id, clock, logger, metrics, reportFailure })
     guards.storageOpened()
     await this.#addresses.load()
+    await this.#peerDisks.load()
     await this.#history.load(new Set(this.stored()))
     this.#calls.serve(
       SNAPSHOT_SERVICE,
@@ -492,7 +496,9 @@ class RunningHost implements StartedHost {
   }
 
   stored(): readonly GroupId[] {
-    return this.#options.storage.groups().flatMap(({ id }) => (id === HISTORY_GROUP ? [] : id))
+    return this.#options.storage
+      .groups()
+      .flatMap(({ id }) => (UNLISTED_GROUPS.includes(id) ? [] : id))
   }
 
   async dropReplica(group: GroupId): Promise<void> {
@@ -531,7 +537,8 @@ class RunningHost implements StartedHost {
 
   setPeer(peer: NodeId, address: string | undefined): void {
     this.#checkOpen()
-    if (address === undefined || !this.reachable(peer)) this.#peerDisks.allowAny(peer)
+    if (address === undefined) this.#peerDisks.forget(peer)
+    else if (!this.reachable(peer)) this.#peerDisks.allowAny(peer)
     this.#options.transport.setPeer(peer, address)
     this.#addresses.onSetPeer(peer, address)
     if (address === undefined) this.#faults.onRemoved(peer)
@@ -673,6 +680,7 @@ class RunningHost implements StartedHost {
     await step('snapshots', () => this.#snapshots.close())
     await step('the transport', () => transport.close(options))
     await step('the member history', () => this.#history.close())
+    await step('the record of disks', () => this.#peerDisks.close())
     await step('the storage', () => storage.close(options))
     if (failures.length === 1) throw failures[0]
     if (failures.length > 1)
@@ -700,7 +708,13 @@ class RunningHost implements StartedHost {
   }
 
   async #openReplica(group: GroupId, options: ReplicaOptions): Promise<HostedReplica> {
-    const log = openLog(this.#options.storage, options)
+    const { storage } = this.#options
+    if (storage.rolledBack?.has(group) === true) {
+      const stored = openLog(storage, options)
+      await withdrawVote(this.#context, options, stored).finally(() => stored.close())
+      storage.rolledBack.delete(group)
+    }
+    const log = openLog(storage, options)
     let replica: HostedReplica
     try {
       replica = await openReplica(this.#context, options, log, this.#guards.ownerOf(group))
@@ -714,6 +728,7 @@ class RunningHost implements StartedHost {
     }
     this.#replicas.set(group, replica)
     this.#starts.add(replica, options)
+    this.#peerDisks.save()
     this.#faults.onOpened(replica)
     this.#addresses.onMembers(replica)
     const onOpen = Reflect.get(options.stateMachine, ON_OPEN) as OpenHook | undefined

@@ -39,6 +39,8 @@ interface Waiting {
 
 export class GroupStarts implements Asker {
   readonly reports: GroupReports
+  /** Whether a replica has opened whose members no store or simulator manages. */
+  hasGroups = false
   readonly #context: StartsContext
   readonly #requests: ReportRequests
   /** The replicas whose members no store or simulator manages. */
@@ -74,6 +76,7 @@ export class GroupStarts implements Asker {
     const isGuarded = this.#context.guards.ownerOf(group) !== undefined
     if (core === undefined && (isGuarded || SUPERVISED in options)) return
     this.#followed.add(replica)
+    this.hasGroups = true
     const sinceMs = this.#context.clock.now()
     if (core !== undefined) this.#waiting.set(replica, { core, sinceMs, reports: new Map() })
     const claimant = this.#earlyClaims.get(group)

@@ -3,6 +3,7 @@ import { QuorateError, membersOf, membershipOf } from '@quorate/core'
 import type { GroupId, NodeId, Random } from '@quorate/core'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
 import type { HealthReason, HostOptions, ReplicaOptions } from '../api/host.ts'
+import { DISKS_GROUP } from './record-storage.ts'
 import type { HostRecords } from './record-storage.ts'
 
 /** The guards of one host. */
@@ -61,7 +62,7 @@ export class Guards {
   }
 
   storageOpened(): void {
-    this.#wasEmpty = this.#options.storage.groups().length === 0
+    this.#wasEmpty = this.#options.storage.groups().every(({ id }) => id === DISKS_GROUP)
   }
 
   record(name: string): Pick<GuardHandle, 'read' | 'write'> {

@@ -1,8 +1,17 @@
 // Stores a host record as the hard state of a group without a log, which every storage writes atomically.
-import type { GroupAlgorithm, GroupId, HostStorage, LogStorage } from '@quorate/core'
+import type {
+  GroupAlgorithm,
+  GroupId,
+  HostStorage,
+  LogIndex,
+  LogStorage,
+  WriteBatch,
+} from '@quorate/core'
+import type { GuardHandle } from '../api/guard.ts'
 import { MEMBER_HISTORY } from '../members/member-history.ts'
 import type { HistoryContext } from '../members/member-history.ts'
 import { Exclusive } from '../time/exclusive.ts'
+import { PEER_DISKS } from './peer-disks.ts'
 
 const ALGORITHM: GroupAlgorithm = { name: 'host-record', format: 1 }
 
@@ -31,17 +40,39 @@ export function writeHostRecord(
   })
 }
 
-/** The group that stores the member history. Programs never asked for it, so `Host.stored` omits it. */
-export const HISTORY_GROUP: GroupId = groupOf(MEMBER_HISTORY)
+/** The group that stores the disks of peers. It says nothing about this host's own past, so a disk with only it is empty. */
+export const DISKS_GROUP: GroupId = groupOf(PEER_DISKS)
 
-/** The record of the member history. Unlike {@link HostRecords}, it starts no periodic probes of the disk. */
-export function historyRecord(storage: HostStorage): Pick<HistoryContext, 'read' | 'write'> {
+/** Programs never asked for these groups, so `Host.stored` omits them. */
+export const UNLISTED_GROUPS: readonly GroupId[] = [groupOf(MEMBER_HISTORY), DISKS_GROUP]
+
+/** The record of the disks of peers. Unlike {@link HostRecords}, it starts no periodic probes of the disk. */
+export function disksRecord(storage: HostStorage): Pick<GuardHandle, 'read' | 'write'> {
   return {
-    read: () => readHostRecord(storage, MEMBER_HISTORY),
-    write: (record) =>
-      record === undefined
-        ? storage.drop(HISTORY_GROUP)
-        : writeHostRecord(storage, MEMBER_HISTORY, record),
+    read: () => readHostRecord(storage, PEER_DISKS),
+    write: (record) => writeHostRecord(storage, PEER_DISKS, record),
+  }
+}
+
+/** The record of the member history, with its later changes as log entries. It starts no probes either. */
+export function historyRecord(storage: HostStorage): Omit<HistoryContext, 'logger'> {
+  const write = (batchOf: (lastIndex: LogIndex) => Omit<WriteBatch, 'seq'>): Promise<void> =>
+    withLog(storage, MEMBER_HISTORY, async (log) => {
+      const { lastIndex } = await log.load({ tailBytesMax: 0 })
+      await log.write({ seq: 1, ...batchOf(lastIndex) })
+    })
+  return {
+    async read() {
+      if (!storage.groups().some(({ id }) => id === groupOf(MEMBER_HISTORY))) return []
+      const { hardState, tail } = await withLog(storage, MEMBER_HISTORY, (log) => log.load())
+      return hardState === undefined ? [] : [hardState, ...tail.map(({ payload }) => payload)]
+    },
+    append: (payload) =>
+      write((last) => ({ append: [{ index: last + 1, epoch: 1, kind: 'command', payload }] })),
+    replace: (hardState) =>
+      hardState === undefined
+        ? storage.drop(groupOf(MEMBER_HISTORY))
+        : write((last) => ({ truncateFrom: last > 0 ? 1 : undefined, hardState, append: [] })),
   }
 }
 

@@ -22,6 +22,7 @@ import {
   createRandom,
 } from '@quorate/core'
 import { unwrapCommand, wrapCommand } from '../lanes/envelope.ts'
+import { isInEveryQuorum } from '../replica/withdraw-vote.ts'
 import { isCheckpoint } from '../snapshot/checkpoint.ts'
 import type { SurvivingReplica } from './survivors.ts'
 
@@ -136,9 +137,19 @@ export function offlineGroups(
   return {
     host,
     storage,
-    inspect: (group) => withLog(group, (opened) => inspect(opened, recovery)),
+    async inspect(group) {
+      const replica = await withLog(group, (opened) => inspect(opened, recovery))
+      // The host withdraws the vote of a rolled-back replica at its next start.
+      if (replica === undefined || storage.rolledBack?.has(group) !== true) return replica
+      return isInEveryQuorum(host, replica.memberships[1])
+        ? replica
+        : { ...replica, isJoining: true }
+    },
     replay: (group, machine) => withLog(group, (opened) => replay(opened, machine)),
-    force: (group, options = {}) => withLog(group, (opened) => force(opened, recovery, options)),
+    async force(group, options = {}) {
+      await withLog(group, (opened) => force(opened, recovery, options))
+      storage.rolledBack?.delete(group)
+    },
     async reset(group) {
       await storage.drop(group)
       await withLog(group, (opened) => storeJoining(opened, consensus))

@@ -1,11 +1,31 @@
 // Recovery from quorum loss for a group that may have changed its algorithm.
-import type { ConsensusRecovery } from '@quorate/core'
+import type { CommittedLog, ConsensusRecovery, DurableState } from '@quorate/core'
 import { algorithmOf } from './era.ts'
 import type { Algorithms } from './era.ts'
 import { decodeHardState, encodeHardState } from './hard-state.ts'
 
-export function recoveryOf(algorithms: Algorithms): ConsensusRecovery {
+interface SwitchableRecovery extends ConsensusRecovery {
+  /** As `takeOver`, for the replica's own log. It keeps the era of `state`. */
+  takeOverOwn(state: DurableState, log: CommittedLog): Uint8Array
+}
+
+/** The hard state that continues a replica's own log; `undefined` if its algorithm has none. */
+export function takeOverIn(
+  recovery: Partial<SwitchableRecovery> | undefined,
+  state: DurableState,
+  log: CommittedLog,
+): Uint8Array | undefined {
+  return recovery?.takeOverOwn?.(state, log) ?? recovery?.takeOver?.(log)
+}
+
+export function recoveryOf(algorithms: Algorithms): SwitchableRecovery {
   return {
+    takeOverOwn(state, log) {
+      const { era, seal, target } = decodeHardState(algorithms, state.hardState)
+      const kept = { era, seal, target: target && { ...target, committed: log } }
+      const inner = algorithmOf(algorithms, era.algorithm).recovery.takeOver(log)
+      return encodeHardState(algorithms, kept, inner)
+    },
     inspect(id, state) {
       const { era, target, inner } = decodeHardState(algorithms, state.hardState)
       const status = algorithmOf(algorithms, era.algorithm).recovery.inspect(id, {

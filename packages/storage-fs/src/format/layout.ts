@@ -70,6 +70,8 @@ export const BALLAST_FILE = 'ballast'
 export const SMALL_BALLAST_FILE = 'ballast-small.tmp'
 /** A file that says that a repair may have dropped groups, and lists the uncertain ones. */
 export const REPAIRED_FILE = 'repaired'
+/** Lists the groups that a repair has rolled back. */
+export const ROLLED_BACK_FILE = 'rolled-back'
 export const LOCK_FILE = 'LOCK'
 
 /** A segment's file name: its number in ten digits, so that names sort as numbers do. */

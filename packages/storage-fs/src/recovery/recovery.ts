@@ -548,6 +548,6 @@ export function refuseFaultsOf({ table, first, last, identity }: GroupImage): vo
   if (fault === undefined) return
   throw damaged(
     table.position(fault.first),
-    `entries ${fault.first} to ${fault.last} of group "${identity?.id}" cannot be read`,
+    `entries ${fault.first} to ${fault.last} of group "${identity?.id}" cannot be read; if peers have them, set onDamage: 'repair' (--on-damage repair) to fetch them`,
   )
 }

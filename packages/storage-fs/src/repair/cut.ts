@@ -14,7 +14,7 @@ import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentReader, walkFrames } from '../format/segment.ts'
 import { openSegments } from '../allocation/segment-files.ts'
 import { Groups, applyRecord } from '../recovery/replay.ts'
-import { markRepaired } from '../format/repair-mark.ts'
+import { markCut } from '../format/repair-mark.ts'
 
 /** The result of {@link repairStore}. */
 export interface RepairReport {
@@ -28,8 +28,8 @@ export interface RepairReport {
 
 /**
  * Truncates an unused log at a position, the start of the frame that contains it. This host loses
- * everything from there on, perhaps a vote or an entry that it acknowledged, so it must not take
- * part again under the same id unless its peers can restore the lost data.
+ * everything from there on, perhaps a vote or an entry that it acknowledged, so its groups are
+ * marked as rolled back.
  */
 export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): RepairReport {
   const folder = `${directory}/${LOG_DIRECTORY}`
@@ -45,7 +45,7 @@ export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): Re
     const last = defined(segments.at(-1), 'a log has a segment')
     const removedBytes = positionAt(last.header, last.file.size()) - position
     refuseGaps(segments, position)
-    markRepaired(fs, directory)
+    markCut(fs, directory)
     const kept = [copyAside(fs, folder, target)]
     // The last one first, so that the log never has a gap after an interruption.
     for (const { header, path } of segments.toReversed()) {

@@ -238,9 +238,36 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await startOn('new')
       await ready('b')
       await world.stop(['a', 'c'])
+      world.wipe(['c'])
       await world.start(['c'])
       await startOn('old')
       await expect(add('b')).rejects.toThrow('another storage than before')
+    })
+
+    test('is refused on the replaced disk by a restarted peer, until setPeer responds to that', async () => {
+      await startOn('new')
+      await ready('b')
+      await world.stop(VOTERS)
+      await world.start(['c'])
+      world.hosts['c']!.setPeer('b', 'memory:b')
+      await startOn('old')
+      await expect(add('b')).rejects.toThrow('its disk was replaced')
+      world.hosts['c']!.setPeer('b', 'memory:b')
+      await world.stop(['c'])
+      await world.start(['c'])
+      expect(await add('b')).toBe(2)
+    })
+
+    test('is refused on the replaced disk by a peer that was down during the replacement', async () => {
+      await world.stop(['c'])
+      await startOn('new')
+      await world.start(['c'])
+      await ready('b')
+      await world.stop(VOTERS)
+      await world.start(['c'])
+      await startOn('old')
+      await expect(add('b')).rejects.toThrow('its disk was replaced')
+      expect(world.hosts['c']!.stored()).toEqual(['g'])
     })
 
     test('returns to the replaced disk after setPeer', async () => {
@@ -322,6 +349,42 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     for (const id of ['b', 'c']) world.hosts['a']!.setPeer(id, `memory:${id}`)
     await ready('a')
     expect([await add('a'), await add('b')]).toEqual([2, 3])
+  })
+
+  test('a sole voter waits to be dialed only once, and only on an empty disk', async () => {
+    const start = (): Promise<void> => {
+      const transport = memoryNetwork({ clock: world.clock }).transport()
+      world.options = { transport: Object.assign(transport, { redialMs: 3_000 }) }
+      return world.start(['a'], ['a'])
+    }
+    const isWaiting = async (group: string): Promise<boolean> => {
+      await world.run(replicate(world.hosts['a']!, { group, consensus, voters: ['a'], ...counter }))
+      return pending('a') !== undefined
+    }
+    await start()
+    const first = world.counters['a']!.add(1)
+    await world.clock.advance(2_700)
+    expect(pending('a')?.message).toContain('its former peers')
+    expect(await world.run(first)).toBe(1)
+    expect(await isWaiting('later')).toBe(false)
+    await world.stop(['a'])
+    await start()
+    expect(await isWaiting('after-restart')).toBe(false)
+  })
+
+  test('a former member that keeps a dropped group from being created is named', async () => {
+    await world.start(VOTERS)
+    await world.run(world.counters['b']!.removeMember('a'))
+    await world.clock.advance(500)
+    await world.run(world.counters['a']!.close())
+    for (const id of ['b', 'c']) await world.run(world.hosts[id]!.dropReplica('g'))
+    for (const id of ['b', 'c']) {
+      const options = { group: 'g', consensus, voters: ['b', 'c'], ...counter }
+      world.counters[id] = await world.run(replicate(world.hosts[id]!, options))
+    }
+    await expect(add('b')).rejects.toThrow('call dropReplica on host a')
+    await world.run(world.hosts['a']!.dropReplica('g'))
+    expect(await add('b')).toBe(1)
   })
 
   test('a dropped replica joins again, and a group that all hosts have dropped is new', async () => {

@@ -42,8 +42,8 @@ export function addStore(program: Command): void {
       `
 Lost entries are marked as faulty; after a restart the host fetches them from the other hosts of the group
 (not with --on-damage halt). If a group is uncertain, a vote or an acknowledged write may be lost without a
-trace, and after a truncation it is: empty the directory and start the host with "node --rejoin" instead,
-unless the group has no other replica.`,
+trace, and after a truncation it is. In a group of three or more voters, the host then has no vote until a
+leader has readmitted it, so repair one host at a time.`,
     )
     .action(repair)
 }
