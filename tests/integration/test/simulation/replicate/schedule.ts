@@ -12,6 +12,8 @@ const ROUNDS = 14
 const HEALING_MS = 60_000
 /** Longer than the grace period of an empty replica. */
 const SLOW_OPEN_MS = 6_000
+/** As `webSockets` declares by default. */
+const REDIAL_MS = 2_000
 const SPARES: readonly string[] = ['x', 'y', 'z']
 /** A smaller group does not survive every lost disk. */
 const MEMBERS_MIN = 3
@@ -60,11 +62,13 @@ export class Schedule {
   /** Throws if an invariant of the simulator is violated, or if the healed group makes no progress. */
   async run(): Promise<Outcome> {
     const isPaxos = this.#consensus.name === 'paxos'
+    // The first host of a grown group need not list the later members, and then relies on their dials.
+    const peers = this.#seed % 10 === 1 ? this.#initial : this.#hosts
     this.#sim = await simCluster({
       seed: this.#seed,
       hosts: this.#hosts,
       wrapTransport: (transport) =>
-        Object.assign(transport, { configuredPeers: () => this.#hosts }),
+        Object.assign(transport, { configuredPeers: () => peers, redialMs: REDIAL_MS }),
       promises: isPaxos ? { leaderPerEpoch: false, epochsAgree: false } : {},
       program: (host) => this.#open(host),
     })
