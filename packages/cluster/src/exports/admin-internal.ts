@@ -1,2 +1,7 @@
 // Exports for other packages.
-export {}
+export {
+  areEqual,
+  comparisonInterval,
+  reportDifferences,
+  scheduleComparisons,
+} from '../sets/comparisons.ts'

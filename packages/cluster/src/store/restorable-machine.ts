@@ -32,7 +32,7 @@ interface Hooks {
   /** Whether a reshard has sealed the shard, or is still filling it. */
   isResharded?(): boolean
   /** Returns the result of a mark. */
-  onMark(index: LogIndex): Uint8Array
+  onMark(index: LogIndex, token: Uint8Array): Uint8Array
 }
 
 /** Wraps a state machine whose `restore` is atomic, and leaves the state unchanged if it throws. */
@@ -64,7 +64,8 @@ export class RestorableMachine implements StateMachine {
     const results: Uint8Array[] = []
     for (const { index, payload } of commands) {
       if (payload[0] === TAGS.command) results.push(...(await this.apply([{ index, payload }])))
-      else if (payload[0] === TAGS.mark) results.push(this.#hooks.onMark(index))
+      else if (payload[0] === TAGS.mark)
+        results.push(this.#hooks.onMark(index, payload.subarray(1)))
       else if (payload[0] === TAGS.backup) {
         const step = decodeWithData(payload.subarray(1)) as RestoreStep
         results.push(toJson(await this.#step(step, index)))

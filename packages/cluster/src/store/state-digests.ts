@@ -1,4 +1,4 @@
-// The digests of a state that every replica computes at the log entries called marks, for `verify`.
+// The digests of a state that every replica computes at the log entries called marks, for comparisons of replicas.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { Clock, LogIndex, StateMachine } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
@@ -11,6 +11,7 @@ export class StateDigests {
   readonly #machine: StateMachine
   readonly #clock: Clock
   readonly #digests = new Map<LogIndex, Promise<number>>()
+  #expected = ''
 
   constructor(machine: StateMachine, clock: Clock) {
     this.#machine = machine
@@ -28,14 +29,21 @@ export class StateDigests {
     this.#digests.clear()
   }
 
-  /** Later entries are applied while the digest is computed. */
-  mark(index: LogIndex): Uint8Array {
+  /** Announces the token of the next periodic comparison. */
+  expect(token: string): void {
+    this.#expected = token
+  }
+
+  /** Later entries are applied while the digest is computed. A mark with an unexpected token is old, and gets no digest. */
+  mark(index: LogIndex, token: string): Uint8Array {
+    const result = encodeUtf8(String(index))
+    if (token !== '' && token !== this.#expected) return result
     const digest = this.#digest(index)
     // `digestAt` reports it.
     digest.catch(() => {})
     this.#digests.set(index, digest)
     if (this.#digests.size > DIGESTS_MAX) this.#digests.delete(Math.min(...this.#digests.keys()))
-    return encodeUtf8(String(index))
+    return result
   }
 
   async #digest(index: LogIndex): Promise<number> {

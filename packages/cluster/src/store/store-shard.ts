@@ -14,6 +14,7 @@ import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { logWindowBytes } from '../hosts/memory-limits.ts'
+import { VERSION } from '../version.ts'
 import type { KeyRange } from './keys/key-range.ts'
 import { ShardKeys } from './keys/shard-keys.ts'
 import { StateDigests } from './state-digests.ts'
@@ -29,6 +30,9 @@ import { protocolOf } from './form-protocol.ts'
 import { tableOf } from '../routing/layouts.ts'
 import type { HostRoutes } from './reshard/host-routes.ts'
 import { ShardHandover } from './reshard/shard-handover.ts'
+
+/** A replica that lags for longer is not compared: the shards after this one wait meanwhile. */
+const LAG_MAX_MS = 15_000
 
 /** What the shards of a store share on one host. */
 export interface StoreContext {
@@ -65,7 +69,7 @@ export async function openStoreShard(
   const stateMachine = new RestorableMachine(machine, {
     onRestored: (index) => machine.revise(index),
     isResharded: () => machine.handover !== undefined,
-    onMark: (index) => digests.mark(index),
+    onMark: (index, token) => digests.mark(index, decodeUtf8(token)),
   })
   const snapshots = snapshotPolicyOf(machine, spec.snapshots)
   const environment = { ...environmentOf(context, opening), ...monitor.hooks(opening) }
@@ -127,10 +131,13 @@ export async function openStoreShard(
           return whileServing(listShardTimers(replica, program, body, within))
         case TAGS.cancelTimer:
           return cancelShardTimer(program, body, within)
+        case TAGS.expectMark:
+          digests.expect(decodeUtf8(body))
+          return encodeUtf8(VERSION)
         case TAGS.mark:
           return replica.propose(request, within)
         case TAGS.digest:
-          await replica.readBarrier('quorum', within)
+          await replica.readBarrier('quorum', { timeoutMs: Math.min(timeoutMs, LAG_MAX_MS) })
           return encodeUtf8(await digests.digestAt(Number(decodeUtf8(body))))
         case TAGS.refetch:
           await handle().refetch(opening.set.id, opening.shard, within)

@@ -14,6 +14,7 @@ export const TAGS = {
   refetch: 4,
   commands: 5,
   program: 6,
+  expectMark: 7,
   records: 15,
   queries: 16,
   revision: 17,

@@ -1,95 +1,212 @@
-// Compares the replicas of a custom store at one log position per shard, and restores those that differ from the majority.
-import { decodeUtf8 } from '@quorate/core'
-import type { NodeId } from '@quorate/core'
+// Compares the replicas of a custom store at one log position per shard, and restores those that differ from the majority:
+// on request for all shards, and periodically for those that this host leads.
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { NodeId, ShardId, Unsubscribe } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
 import type { VerifyOptions, VerifyProblem, VerifyResult } from '../api/status.ts'
-import { placementOf } from '../map/shards.ts'
+import { indexInSet, placementOf } from '../map/shards.ts'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
+import {
+  areEqual,
+  differingReplicas,
+  reportDifferences,
+  scheduleComparisons,
+} from '../sets/comparisons.ts'
+import type { Comparison } from '../sets/comparisons.ts'
+import { VERSION } from '../version.ts'
 import type { HostRoutes } from './reshard/host-routes.ts'
 import type { StoreHandle } from './shard-leaders.ts'
+import type { StoreShard } from './store-shard.ts'
 import { TAGS, tagged } from './tags.ts'
 
-/** Verifies all shards within `timeoutMs`. */
-export async function verifyStore(
-  handle: StoreHandle,
-  routes: HostRoutes,
-  options: VerifyOptions,
-): Promise<VerifyResult> {
-  const { restore = true, timeoutMs = DEFAULT_TIMEOUT_MS } = options
-  const { clock } = routes
-  const untilMs = clock.now() + timeoutMs
-  const shards =
-    routes.layouts()?.serving ??
-    Array.from({ length: handle.sets()[0]?.shards ?? 0 }, (_, at) => at)
-  const problems: VerifyProblem[] = []
-  for (const [at, shard] of shards.entries()) {
-    const [item, number] = [`shard ${at}`, routes.numberOf(shard)]
-    // A shard without a quorum must leave time for the others.
-    const call: ShardCall = (request, host) =>
-      handle.send(number, request, {
-        host,
-        timeoutMs: Math.max(1, (untilMs - clock.now()) / Math.min(8, shards.length - at + 2)),
-      })
-    try {
-      const found = await verifyShard(call, placementOf(routes.map, number)?.voters ?? [], restore)
-      problems.push(...found.map((problem) => ({ item, ...problem })))
-    } catch (error) {
-      problems.push({ item, result: 'unknown', error: (error as Error).message })
-    }
-  }
-  return { checked: shards.length, problems }
+/** Announcing a mark takes no work, whatever the size of the shard. */
+const ANNOUNCE_MAX_MS = 5_000
+
+interface VerifierContext {
+  readonly name: string
+  readonly host: Host
+  readonly routes: HostRoutes
+  readonly compareEveryMs: number
+  handle(): StoreHandle
 }
 
-type ShardCall = (request: Uint8Array, host?: NodeId) => Promise<Uint8Array>
-type Finding = Omit<VerifyProblem, 'item'>
+type ShardCall = (request: Uint8Array, host?: NodeId, timeoutMs?: number) => Promise<Uint8Array>
+type Found = Omit<Comparison, 'shard'>
+type Finding = Found['replicas'][number]
+
+/** The log entry at which the replicas take their digests, and why some will take none. */
+interface Mark {
+  readonly index: Uint8Array
+  readonly absent: readonly Finding[]
+}
+
+export class StoreVerifier {
+  readonly #context: VerifierContext
+  /** The local replicas, with their numbers in the shard map. */
+  readonly #locals = new Map<StoreShard, ShardId>()
+  #stop: Unsubscribe | undefined
+
+  constructor(context: VerifierContext) {
+    this.#context = context
+    differingReplicas(context)
+  }
+
+  /** Includes a local replica in the periodic comparison. The timer ends with the last replica, so closing the cluster ends it too. */
+  watch(local: StoreShard, number: ShardId): Unsubscribe {
+    this.#locals.set(local, number)
+    this.#stop ??= scheduleComparisons(this.#context, this.#context.compareEveryMs, {
+      locals: () => this.#locals.keys(),
+      revisionOf,
+      compare: (led, timeoutMs) => this.#compareLed(led, timeoutMs),
+    })
+    return () => {
+      this.#locals.delete(local)
+      if (this.#locals.size > 0) return
+      this.#stop?.()
+      this.#stop = undefined
+    }
+  }
+
+  /** Verifies all shards within `timeoutMs`. */
+  async verify(options: VerifyOptions): Promise<VerifyResult> {
+    const { restore = true, timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    const { routes, handle } = this.#context
+    const { clock } = routes
+    const untilMs = clock.now() + timeoutMs
+    const shards =
+      routes.layouts()?.serving ??
+      Array.from({ length: handle().sets()[0]?.shards ?? 0 }, (_, at) => at)
+    const problems: VerifyProblem[] = []
+    for (const [at, shard] of shards.entries()) {
+      const [item, number] = [`shard ${at}`, routes.numberOf(shard)]
+      // A shard without a quorum must leave time for the others.
+      const call: ShardCall = (request, host) =>
+        handle().send(number, request, {
+          host,
+          timeoutMs: Math.max(1, (untilMs - clock.now()) / Math.min(8, shards.length - at + 2)),
+        })
+      const mark = async (): Promise<Mark> => ({ index: await call(tagged(TAGS.mark)), absent: [] })
+      try {
+        const found = await verifyShard(call, mark, this.#votersOf(number), restore)
+        reportDifferences(this.#context, { ...found, shard: at })
+        for (const { result, ...rest } of found.replicas)
+          if (result !== 'equal') problems.push({ item, result, ...rest })
+      } catch (error) {
+        problems.push({ item, result: 'unknown', error: (error as Error).message })
+      }
+    }
+    return { checked: shards.length, problems }
+  }
+
+  async #compareLed(led: StoreShard, timeoutMs: number): Promise<number | undefined> {
+    const { host, routes, handle } = this.#context
+    const [number, revision] = [this.#locals.get(led) as ShardId, revisionOf(led)]
+    const voters = this.#votersOf(number)
+    if (voters.length < 2) return undefined
+    const call: ShardCall = (request, to, withinMs = timeoutMs) =>
+      handle().send(number, request, { host: to, timeoutMs: withinMs })
+    const mark = (): Promise<Mark> => announcedMark(call, voters, `${host.id} ${host.clock.now()}`)
+    const found = await verifyShard(call, mark, voters, true)
+    const position = routes.layouts()?.serving.findIndex((one) => routes.numberOf(one) === number)
+    const comparison = { ...found, shard: position ?? indexInSet(number) }
+    reportDifferences(this.#context, comparison)
+    return areEqual(comparison) ? revision : undefined
+  }
+
+  #votersOf(number: ShardId): readonly NodeId[] {
+    return placementOf(this.#context.routes.map, number)?.voters ?? []
+  }
+}
+
+/**
+ * A shard without a ledger is unused, or still replays commands as release 0.2.0 did, and would block while it takes a digest.
+ * A shard that a reshard is filling or has sealed does not serve.
+ */
+function revisionOf({ program: { machine } }: StoreShard): number | undefined {
+  return machine.handover === undefined ? machine.ledger?.revision : undefined
+}
+
+/**
+ * Proposes a mark that only counts for the replicas that expect it, so that a replay of the log computes no digests.
+ *
+ * Another release may encode an equal state differently, so its replicas are left out. Another definition of the store
+ * makes no difference, since replicas apply effects, and run no function.
+ */
+async function announcedMark(
+  call: ShardCall,
+  voters: readonly NodeId[],
+  name: string,
+): Promise<Mark> {
+  const token = encodeUtf8(name)
+  const announce = async (host: NodeId): Promise<void> => {
+    const release = decodeUtf8(await call(tagged(TAGS.expectMark, token), host, ANNOUNCE_MAX_MS))
+    if (release !== VERSION)
+      throw new QuorateError('NOT_SUPPORTED', `host ${host} runs release ${release}`)
+  }
+  const answers = await Promise.allSettled(voters.map(announce))
+  const absent = answers.flatMap((answer, at) =>
+    answer.status === 'rejected' ? unknown(voters[at] as NodeId, answer.reason) : [],
+  )
+  if (voters.length - absent.length >= 2)
+    return { index: await call(tagged(TAGS.mark, token)), absent }
+  throw new QuorateError(
+    'UNAVAILABLE',
+    `fewer than two replicas can be compared: ${absent[0]?.error}`,
+  )
+}
 
 async function verifyShard(
   call: ShardCall,
+  mark: () => Promise<Mark>,
   voters: readonly NodeId[],
   restore: boolean,
-): Promise<readonly Finding[]> {
-  const { differing, unknown, hasMajority } = await compare(call, voters)
-  if (!restore || !hasMajority || differing.length === 0) {
-    return [...unknown, ...differing.map((host) => ({ host, result: 'different' }) as const)]
-  }
+): Promise<Found> {
+  const found = await compare(call, await mark(), voters)
+  const hasMajority = found.replicas.some(({ result }) => result === 'equal')
+  const differing = found.replicas.filter(({ result }) => result === 'different')
+  if (!restore || !hasMajority || differing.length === 0) return found
   const refetches = await Promise.allSettled(
-    differing.map((host) => call(tagged(TAGS.refetch), host)),
+    differing.map(({ host }) => call(tagged(TAGS.refetch), host)),
   )
   // The donor may have been another replica that differs.
-  const after = await compare(call, voters)
-  const results = differing.map((host, at): Finding => {
-    const outcome = refetches[at]
-    if (outcome?.status === 'rejected')
-      return { host, result: 'different', error: (outcome.reason as Error).message }
-    return (
-      after.unknown.find((each) => each.host === host) ?? {
-        host,
-        result: after.differing.includes(host) ? 'different' : 'restored',
-      }
-    )
+  const after = await mark()
+    .then((next) => compare(call, next, voters))
+    .catch((error: unknown) => ({ replicas: voters.map((host) => unknown(host, error)) }))
+  const replicas = found.replicas.map((before, at): Finding => {
+    const refetch = refetches[differing.indexOf(before)]
+    if (refetch === undefined) return before
+    if (refetch.status === 'rejected')
+      return { ...before, error: (refetch.reason as Error).message }
+    // The difference must be reported even if the repair cannot be confirmed.
+    const now = after.replicas[at] as Finding
+    return { ...now, result: now.result === 'equal' ? 'restored' : 'different' }
   })
-  return [...unknown, ...results]
+  return { ...found, replicas }
 }
 
+/** The findings are in the order of the voters. */
 async function compare(
   call: ShardCall,
+  { index, absent }: Mark,
   voters: readonly NodeId[],
-): Promise<{ differing: NodeId[]; unknown: Finding[]; hasMajority: boolean }> {
-  const request = tagged(TAGS.digest, await call(tagged(TAGS.mark)))
-  const answers = await Promise.allSettled(
-    voters.map(async (host) => decodeUtf8(await call(request, host))),
+): Promise<Found> {
+  const answers = await Promise.all(
+    voters.map(
+      async (host) =>
+        absent.find((each) => each.host === host) ??
+        call(tagged(TAGS.digest, index), host).then(decodeUtf8, (error) => unknown(host, error)),
+    ),
   )
-  const byDigest = new Map<string, NodeId[]>()
-  const unknown: Finding[] = []
-  for (const [at, answer] of answers.entries()) {
-    const host = voters[at] as NodeId
-    if (answer.status === 'rejected')
-      unknown.push({ host, result: 'unknown', error: (answer.reason as Error).message })
-    else byDigest.set(answer.value, [...(byDigest.get(answer.value) ?? []), host])
-  }
-  const minorities = [...byDigest.values()].filter(({ length }) => length * 2 <= voters.length)
-  return {
-    differing: byDigest.size > 1 ? minorities.flat() : [],
-    unknown,
-    hasMajority: minorities.length < byDigest.size,
-  }
+  const digests = answers.filter((answer) => typeof answer === 'string')
+  const replicas = answers.map((answer, at): Finding => {
+    if (typeof answer !== 'string') return answer
+    const agreeing = digests.filter((digest) => digest === answer).length
+    const isEqual = agreeing === digests.length || agreeing * 2 > voters.length
+    return { host: voters[at] as NodeId, result: isEqual ? 'equal' : 'different' }
+  })
+  return { revision: Number(decodeUtf8(index)), replicas }
+}
+
+function unknown(host: NodeId, cause: unknown): Finding {
+  return { host, result: 'unknown', error: (cause as Error).message }
 }

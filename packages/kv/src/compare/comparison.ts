@@ -1,5 +1,6 @@
 // Compares the replicas of a shard at one position of its log, and restores those that differ. Its leader
 // does it: every replica keeps its state at the same `tick` command, and answers with a digest of it.
+import { reportDifferences } from '@quorate/cluster/internal'
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { encodeCommand } from '../machine/command.ts'
@@ -7,7 +8,6 @@ import { decodeResult } from '../machine/result.ts'
 import { encodeAdmin } from '../protocol/admin.ts'
 import type { ShardReplica } from '../replica/shard-replica.ts'
 import type { Store } from '../replica/store.ts'
-import { reportDifferences } from './differences.ts'
 import type { ComparedReplica, DigestRequest, ShardComparison } from '../protocol/compare.ts'
 
 /** The part of the remaining time that each step gets: a silent or lagging host must leave some for the next steps. */
