@@ -28,6 +28,8 @@ export type Assembly = (typeof ASSEMBLIES)[number]
 export interface Settings {
   readonly suspectAfterMs?: number
   readonly replaceAfterMs?: number
+  /** The option of a composed host's `fsStorage`. */
+  readonly onDamage?: 'repair'
 }
 
 /** Everything that a host is started with. */
@@ -173,11 +175,12 @@ function ofCluster(
 
 /** Composes a host from single packages, and closes it after what `open` has started on it. */
 async function onHost(
-  { id, data, peerPort, peers, logger }: HostPlan,
+  { id, data, peerPort, peers, logger, settings }: HostPlan,
   open: (host: Host) => Promise<StartedHost>,
 ): Promise<StartedHost> {
   const transport = webSockets({ listen: peerPort, peers })
-  const host = await createHost({ id, logger, transport, storage: fsStorage(join(data, id)) })
+  const storage = fsStorage(join(data, id), { onDamage: settings.onDamage })
+  const host = await createHost({ id, logger, transport, storage })
   try {
     const started = await open(host)
     return { ...started, close: () => started.close().finally(() => host.close()) }

@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'rewritten-logs-cut-unmarked',
     file: `${storage}/repair/cut.ts`,
-    find: '    markRepaired(fs, directory)\n',
+    find: '    markCut(fs, directory)\n',
     replace: '',
     breaks: 'A cut says that it may have dropped groups.',
     killedBy: logs,
