@@ -1,5 +1,6 @@
 // Ids of hosts, groups and clusters. They are used in paths, frames and logs, so their alphabet is
 // small and checked.
+import { shownAddress } from './addresses.ts'
 import { QuorateError } from './errors.ts'
 
 /**
@@ -52,7 +53,8 @@ export function isId(value: unknown): value is string {
  */
 export function checkId(value: unknown, what: string): string {
   if (isId(value)) return value
-  const shown = typeof value === 'string' ? JSON.stringify(value.slice(0, 80)) : typeof value
+  const shown =
+    typeof value === 'string' ? JSON.stringify(shownAddress(value).slice(0, 80)) : typeof value
   throw new QuorateError(
     'INVALID_ARGUMENT',
     `${what} must be 1 to 64 characters of A-Z, a-z, 0-9, "_" and "-", got ${shown}`,

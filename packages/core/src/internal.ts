@@ -1,5 +1,6 @@
 // What other Quorate packages build on. It is not a public API, and may change in any release.
 export { ActiveCalls, activeCalls } from './active-calls.ts'
+export { shownAddress, warnOfWildcard, wildcardWarning } from './addresses.ts'
 export {
   agreesGone,
   BACK_STAMP,

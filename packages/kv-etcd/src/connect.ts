@@ -1,7 +1,7 @@
 // Opens a store on etcd: checks the options, and makes sure that a member answers.
 import { QuorateError, encodeUtf8, flatPrefix, isBytes } from '@quorate/core'
 import type { CallOptions, Key, KeyPart } from '@quorate/core'
-import { rejectUnknownOptions } from '@quorate/core/internal'
+import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
 import { engineStore } from '@quorate/kv/engine'
 import type { EngineStore } from '@quorate/kv/engine'
 import { Client } from './client.ts'
@@ -128,7 +128,7 @@ function checkedAddresses(addresses: readonly string[]): readonly string[] {
     const url = typeof address === 'string' && URL.canParse(address) ? new URL(address) : undefined
     const isPlain = url?.pathname === '/' && url.search === '' && url.username === ''
     if (isPlain && (url?.protocol === 'http:' || url?.protocol === 'https:')) return url.origin
-    const message = `an address of etcd is like http://127.0.0.1:2379, not ${JSON.stringify(address)}`
+    const message = `an address of etcd is like http://127.0.0.1:2379, not ${JSON.stringify(shownAddress(address as string))}`
     throw new QuorateError('INVALID_OPTIONS', message)
   })
 }

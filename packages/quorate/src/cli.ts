@@ -2,6 +2,7 @@
 import { Command, CommanderError, Help } from 'commander'
 import manifest from '../package.json' with { type: 'json' }
 import { commandGroups, hasCommand, listCommands } from './cli/command-groups.ts'
+import { withoutSecrets } from './net/address.ts'
 import { CommandEnd, exitCodes, exitOf } from './process/exit-codes.ts'
 import { unwritable } from './output/output-error.ts'
 import { printable, printError } from './output/report.ts'
@@ -25,7 +26,7 @@ function argumentError(text: string): string {
 
 /** The parser's words for a bad argument are about itself. */
 function plainly(text: string): string {
-  return text.replace(
+  return withoutSecrets(text).replace(
     /^error: command-argument value '(.*)' is invalid for argument '(.*?)'\./s,
     "error: argument '$2' cannot be '$1'.",
   )

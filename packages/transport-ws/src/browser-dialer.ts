@@ -7,7 +7,7 @@ import {
   type ClientDialer,
   type Clock,
 } from '@quorate/core'
-import { rejectUnknownOptions } from '@quorate/core/internal'
+import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
 import { ClientConnection, type ConnectionLimits } from './client-connection.ts'
 import { positive } from './positive.ts'
 
@@ -92,7 +92,8 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   }
   return {
     async dial(address, handlers, { signal } = {}) {
-      if (signal?.aborted === true) throw abortError(signal, `connecting to ${address}`)
+      if (signal?.aborted === true)
+        throw abortError(signal, `connecting to ${shownAddress(address)}`)
       const socket = connect(address, options.protocols)
       const connection = platformConnection(socket, limits, clock)
       connection.attach(handlers)
@@ -109,10 +110,15 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
           reject(error)
         }
         const onAbort = (): void => {
-          fail(abortError(signal as AbortSignal, `connecting to ${address}`))
+          fail(abortError(signal as AbortSignal, `connecting to ${shownAddress(address)}`))
         }
         const timer = clock.setTimer(timeoutMs, () => {
-          fail(new QuorateError('UNAVAILABLE', `${address} did not answer in ${timeoutMs} ms`))
+          fail(
+            new QuorateError(
+              'UNAVAILABLE',
+              `${shownAddress(address)} did not answer in ${timeoutMs} ms`,
+            ),
+          )
         })
         signal?.addEventListener('abort', onAbort, { once: true })
         socket.onopen = () => {
@@ -122,7 +128,8 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
           }
           resolve()
         }
-        socket.onclose = () => fail(new QuorateError('UNAVAILABLE', `${address} does not answer`))
+        socket.onclose = () =>
+          fail(new QuorateError('UNAVAILABLE', `${shownAddress(address)} does not answer`))
       })
       return connection
     },
@@ -141,7 +148,13 @@ function connect(address: string, protocols: readonly string[] = []): PlatformSo
     socket.binaryType = 'arraybuffer'
     return socket
   } catch (cause) {
-    throw new QuorateError('INVALID_ARGUMENT', `not the address of a host: ${address}`, { cause })
+    const message = `not the address of a host: ${shownAddress(address)}`
+    // The cause quotes the address too.
+    throw new QuorateError(
+      'INVALID_ARGUMENT',
+      message,
+      shownAddress(address) === address ? { cause } : {},
+    )
   }
 }
 

@@ -13,7 +13,7 @@ import {
   type Connection,
   type Timer,
 } from '@quorate/core'
-import { rejectUnknownOptions } from '@quorate/core/internal'
+import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
 import { WebSocket, type ClientOptions } from 'ws'
 import { nodeConnection } from './client-socket.ts'
 import { addressLimit } from './dial.ts'
@@ -111,7 +111,8 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   const hurried = new Set<string>()
   return {
     async dial(address, handlers, { signal } = {}) {
-      if (signal?.aborted === true) throw abortError(signal, `connecting to ${address}`)
+      if (signal?.aborted === true)
+        throw abortError(signal, `connecting to ${shownAddress(address)}`)
       // A resolver has its own limit, and by default takes five seconds to pass over a name server that is down.
       const lookup = options.timeoutMs === undefined ? new Lookup(lookUp) : undefined
       const isPatient = hurried.delete(address)
@@ -205,20 +206,30 @@ function opened(
       ws.terminate()
       reject(error)
     }
-    const onAbort = (): void => fail(abortError(signal as AbortSignal, `connecting to ${address}`))
+    const onAbort = (): void =>
+      fail(abortError(signal as AbortSignal, `connecting to ${shownAddress(address)}`))
     const onError = (cause: NodeJS.ErrnoException): void => {
       const remedy = dialRemedy(address, cause, tls)
-      fail(new QuorateError('UNAVAILABLE', `${address}: ${cause.message}${remedy}`, { cause }))
+      fail(
+        new QuorateError('UNAVAILABLE', `${shownAddress(address)}: ${cause.message}${remedy}`, {
+          cause,
+        }),
+      )
     }
     const onRefused = (_request: unknown, response: IncomingMessage): void =>
-      fail(refusalOf(address, response))
+      fail(refusalOf(shownAddress(address), response))
     const onOpen = (): void => {
       settle()
       resolve(connected(socket as Socket))
     }
     const startTimer = (): void => {
       timer = clock.setTimer(timeoutMs, () => {
-        fail(new QuorateError('UNAVAILABLE', `${address} did not answer within ${timeoutMs} ms`))
+        fail(
+          new QuorateError(
+            'UNAVAILABLE',
+            `${shownAddress(address)} did not answer within ${timeoutMs} ms`,
+          ),
+        )
       })
     }
     if (lookup?.isPending === true) lookup.onAnswer = startTimer
@@ -254,6 +265,12 @@ function connect(
   try {
     return new WebSocket(address, options)
   } catch (cause) {
-    throw new QuorateError('INVALID_ARGUMENT', `not the address of a host: ${address}`, { cause })
+    const message = `not the address of a host: ${shownAddress(address)}`
+    // The cause quotes the address too.
+    throw new QuorateError(
+      'INVALID_ARGUMENT',
+      message,
+      shownAddress(address) === address ? { cause } : {},
+    )
   }
 }

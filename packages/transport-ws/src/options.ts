@@ -2,7 +2,7 @@
 // typed error before anything is opened.
 import type { PeerCertificate, TlsOptions } from 'node:tls'
 import { checkId, QuorateError, type NodeId } from '@quorate/core'
-import { rejectUnknownOptions } from '@quorate/core/internal'
+import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
 import type { BackoffOptions } from './backoff.ts'
 import type { ListenOptions } from './listening.ts'
 import { positive } from './positive.ts'
@@ -179,7 +179,7 @@ export function checkUrl(text: string, tls: boolean): string {
   if (url?.protocol !== wanted) {
     throw new QuorateError(
       'INVALID_OPTIONS',
-      `a peer's address must be a ${wanted}// URL, got ${JSON.stringify(String(text).slice(0, 200))}`,
+      `a peer's address must be a ${wanted}// URL, got ${JSON.stringify(shownAddress(text).slice(0, 200))}`,
     )
   }
   url.hash = ''

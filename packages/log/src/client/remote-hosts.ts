@@ -3,6 +3,7 @@ import type { GroupRoute, RequestSpec } from '@quorate/cluster/internal'
 import { Pool, RoutedCalls } from '@quorate/cluster/internal'
 import type { ClientDialer, Clock, ConnectionObserver, Logger, Random } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
+import { shownAddress } from '@quorate/core/internal'
 import { pack, unpack } from '../wire/message.ts'
 import type { Address, Endpoint, Replies } from '../wire/requests.ts'
 import { ATTEMPT_MS, keyOf, POLL_MS, readHint } from '../wire/requests.ts'
@@ -146,6 +147,9 @@ export class RemoteHosts {
     if (this.#options.addresses.includes(address)) return
     for (const known of this.#endpoints.values())
       if (known.instance === host || (diskId !== undefined && known.diskId === diskId)) return
-    throw new QuorateError('UNAVAILABLE', `${address} is not a known host of this log`)
+    throw new QuorateError(
+      'UNAVAILABLE',
+      `${shownAddress(address)} is not a known host of this log`,
+    )
   }
 }

@@ -3,7 +3,7 @@ import type { ServerLimits } from '@quorate/cluster/internal'
 import { ConnectionServer, policyCheck } from '@quorate/cluster/internal'
 import type { ClientListener, Closeable, Connection, MaybePromise } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
-import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
+import { rejectUnknownOptions, requirePart, warnOfWildcard } from '@quorate/core/internal'
 import type { Log } from '../log.ts'
 import type { LogAction } from './actions.ts'
 import { brokers } from './create-log.ts'
@@ -83,6 +83,7 @@ export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
       new LogSession(broker, client, check && ((action) => check(action, client.connection))),
   })
   await server.start()
+  warnOfWildcard(broker.context.host.logger, 'advertise of serveLog', advertise)
   broker.advertised = advertise ?? broker.advertised
   return listener
 }

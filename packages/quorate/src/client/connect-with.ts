@@ -8,7 +8,7 @@ import type {
 } from '@quorate/cluster'
 import { QuorateError, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ClientDialer, ConnectionObserver, Logger } from '@quorate/core'
-import { checkOptionNames } from '@quorate/core/internal'
+import { checkOptionNames, shownAddress } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import { connect } from '@quorate/kv'
 import type { ConnectOptions, KvClient } from '@quorate/kv'
@@ -159,7 +159,7 @@ function prepare(
     if (dialer === undefined && !/^wss?:\/\//.test(address))
       throw invalid(
         caller,
-        `an address must begin with ws:// or wss://, got ${JSON.stringify(address)}`,
+        `an address must begin with ws:// or wss://, got ${JSON.stringify(shownAddress(address))}`,
       )
   }
   return {

@@ -1,7 +1,8 @@
 // Reads a configuration file, YAML or JSON, and finds everything that is wrong with it at once: each
 // problem has its line, and an unknown name the one that was probably meant.
-import { nearestName } from '@quorate/core/internal'
+import { nearestName, shownAddress } from '@quorate/core/internal'
 import type { Document, YAMLMap } from 'yaml'
+import { withoutSecrets } from '../net/address.ts'
 import { readFileText } from './file-text.ts'
 import { lineMistake } from './mistakes.ts'
 import type { Setting } from './settings.ts'
@@ -49,7 +50,9 @@ export async function parseConfig(
   const { values, problems } = await parseYaml(lines.join('\n'), path, settings, check)
   const explained = problems.map(({ line = 1, message }) => {
     const cause = lineMistake(lines[line - 1] ?? '')
-    return { line, message: cause === undefined ? message : `${message} (${cause})` }
+    // The YAML parser may quote a part of the line.
+    const shown = withoutSecrets(message)
+    return { line, message: cause === undefined ? shown : `${shown} (${cause})` }
   })
   return { values, problems: explained }
 }
@@ -102,7 +105,7 @@ async function parseYaml(
 
 /** Why a name is refused, and which one was probably meant. */
 function unknownName(name: string, known: readonly string[]): string {
-  const shown = JSON.stringify(name.slice(0, 100))
+  const shown = JSON.stringify(shownAddress(name).slice(0, 100))
   if (name === 'rejoin') return `${shown} ${REJOIN_HINT}`
   const nearest = nearestName(name, known)
   if (nearest !== undefined) return `${shown} is unknown; did you mean "${nearest}"?`

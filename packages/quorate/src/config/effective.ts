@@ -1,6 +1,7 @@
 // The settings that a host would start with, and where each comes from, for `config check`.
 import type { Command } from 'commander'
-import { settingsOf, withoutSecrets } from './settings.ts'
+import { hidingSecrets } from '../net/address.ts'
+import { settingsOf } from './settings.ts'
 
 /** One setting that has a value. */
 export interface EffectiveSetting {
@@ -15,9 +16,7 @@ export function effectiveSettings(command: Command): readonly EffectiveSetting[]
   return settingsOf(command).flatMap(({ name, key, variable }) => {
     const given: unknown = command.getOptionValue(key)
     if (given === undefined) return []
-    const value: unknown = JSON.parse(JSON.stringify(given), (_, part: unknown) =>
-      typeof part === 'string' ? withoutSecrets(part) : part,
-    )
+    const value: unknown = JSON.parse(JSON.stringify(given, hidingSecrets))
     const from = command.getOptionValueSource(key)
     return {
       name,

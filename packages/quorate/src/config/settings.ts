@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import type { Command, Option } from 'commander'
 import { QuorateError } from '@quorate/core'
+import { hidingSecrets, withoutSecrets } from '../net/address.ts'
 import { valueMistake } from './mistakes.ts'
 
 /** What a setting is in a file. */
@@ -153,11 +154,6 @@ export function checkText({ kind }: Setting, text: string, where: string, direct
   throw invalid(where, text, mistake)
 }
 
-/** Hides the credentials and query strings of URLs. */
-export function withoutSecrets(text: string): string {
-  return text.replaceAll(/(?<=:\/\/)[^\s/]*@/g, '***@').replaceAll(/\?[\w-]+=[^\s,"]*/g, '?***')
-}
-
 function expected({ kind, bounds }: Setting): string {
   if (bounds !== undefined)
     return `It must be an integer from ${bounds.min} to ${bounds.max}${bounds.word ? `, or ${bounds.word}` : ''}.`
@@ -209,7 +205,7 @@ function unitHint({ flags }: Option): string {
 }
 
 function invalid(where: string, value: unknown, why: string): QuorateError {
-  const shown = withoutSecrets(JSON.stringify(value) ?? 'nothing')
+  const shown = JSON.stringify(value, hidingSecrets) ?? 'nothing'
   const text = shown.length > 100 ? `${shown.slice(0, 100)}…` : shown
   return new QuorateError('INVALID_OPTIONS', `${where} cannot be ${text}. ${withoutSecrets(why)}`)
 }

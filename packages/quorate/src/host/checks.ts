@@ -2,7 +2,7 @@
 // with the option that is meant.
 import { checkZone } from '@quorate/cluster/internal'
 import { checkId, isId, QuorateError } from '@quorate/core'
-import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
+import { rejectUnknownOptions, requirePart, shownAddress } from '@quorate/core/internal'
 import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard } from '../net/address.ts'
 import type { StoreOptions } from './options.ts'
 import { STORE_OPTIONS } from './options.ts'
@@ -212,5 +212,7 @@ export function shown(value: unknown): string {
   if (typeof value === 'function') return `the function ${value.name}`
   if (typeof value === 'object' && value !== null)
     return Array.isArray(value) ? 'an array' : `an object (${value.constructor?.name ?? 'Object'})`
-  return typeof value === 'string' ? JSON.stringify(value.slice(0, 64)) : String(value)
+  return typeof value === 'string'
+    ? JSON.stringify(shownAddress(value).slice(0, 64))
+    : String(value)
 }

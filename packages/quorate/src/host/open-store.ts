@@ -1,5 +1,6 @@
 // A store in one call: checks the options, starts the host, and returns the application's handle of it.
 import { abortError } from '@quorate/core'
+import { warnOfWildcard } from '@quorate/core/internal'
 import type { ReconfigurableKv } from '@quorate/kv'
 import { loadClients } from '../client/connect.ts'
 import { copyOptions, onDemand } from '../process/on-demand.ts'
@@ -61,7 +62,9 @@ export async function openStore(given: StoreOptions): Promise<ServingStore> {
     const { startEmbedded } = await onDemand(import('./start-embedded.ts'))
     // The application may connect much later, after an upgrade has replaced the files.
     await loadClients()
-    return startEmbedded(reloadable)
+    const store = await startEmbedded(reloadable)
+    warnOfWildcard(store.host.logger, 'advertise', options.advertise)
+    return store
   }
   return openShared(options, (reloadable) =>
     options.host?.clock === undefined ? checkingTimers(() => start(reloadable)) : start(reloadable),

@@ -3,6 +3,7 @@
 import { keepsOwnAddresses } from '@quorate/cluster/internal'
 import type { NodeId, Timer } from '@quorate/core'
 import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
+import { shownAddress } from '@quorate/core/internal'
 import type { KvAdmin } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { guardLeave } from '@quorate/runtime'
@@ -274,7 +275,7 @@ class Directory implements HostDirectory {
       }
       if (gone === true) host.setPeer(id, undefined)
       else setRecordedPeer(host, id, this.#route(entry))
-      const fields = { peer: id, address: peer }
+      const fields = { peer: id, address: shownAddress(peer) }
       host.logger.info(fields, gone === true ? 'a host has left' : 'a host belongs to the cluster')
     }
     this.#later(async () => {

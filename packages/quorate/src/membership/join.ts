@@ -1,7 +1,7 @@
 // How a new host joins a running cluster: it sends its name and address to one of the hosts, and
 // receives the options of the cluster and the addresses of all others.
 import { isQuorateError, QuorateError } from '@quorate/core'
-import { sleep } from '@quorate/core/internal'
+import { shownAddress, sleep } from '@quorate/core/internal'
 import type { EmbeddedKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { askHost, askInTurn } from './ask-host.ts'
@@ -56,7 +56,7 @@ export async function askToJoin(
     const { plan, from, hosts } = answer
     const fits = isClusterPlan(plan) && Array.isArray(hosts) && hosts.every(isHostEntry)
     if (!fits || from === undefined) {
-      throw new CommandEnd('config', `${address} is not a host of a quorate cluster`)
+      throw new CommandEnd('config', `${shownAddress(address)} is not a host of a quorate cluster`)
     }
     // A host that is bound to every address does not know its own.
     const { protocol, hostname } = new URL(address)
@@ -69,7 +69,7 @@ export async function askToJoin(
       ),
     }
   }
-  const message = `no host answers at ${addresses.join(', ')}: ${failure}`
+  const message = `no host answers at ${addresses.map(shownAddress).join(', ')}: ${failure}`
   throw new (needsToken ? JoinUnauthorized : CommandEnd)('unavailable', message)
 }
 

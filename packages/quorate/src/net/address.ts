@@ -1,5 +1,6 @@
 // Addresses for other hosts and clients: a host that is bound to every address needs a specific
 // one, and an IPv6 address needs brackets.
+import { shownAddress } from '@quorate/core/internal'
 
 const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' }
 
@@ -63,4 +64,17 @@ export function httpPrefix(client: string): string {
 /** Whether a value is the origin of a page, exactly as browsers send it. */
 export function isOrigin(value: unknown): boolean {
   return typeof value === 'string' && URL.canParse(value) && new URL(value).origin === value
+}
+
+/** Hides the credentials of the addresses in a message that a library has written. */
+export function withoutSecrets(message: string): string {
+  return message.replaceAll(/'[^']*'|"[^"]*"|\S+/g, (part) => {
+    const [, quote = '', text = part] = /^(['"])(.*)\1$/s.exec(part) ?? []
+    return `${quote}${shownAddress(text)}${quote}`
+  })
+}
+
+/** A replacer for `JSON.stringify` that hides the credentials of addresses. */
+export function hidingSecrets(_name: string, value: unknown): unknown {
+  return typeof value === 'string' ? shownAddress(value) : value
 }

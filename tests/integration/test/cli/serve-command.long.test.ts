@@ -54,6 +54,33 @@ it('is a store of its own without other hosts', async () => {
   expect(log()).not.toContain('rejected')
 })
 
+it('warns of a wildcard as advertise, also in config check', async () => {
+  const file = join(hosts.directory, 'quorate.yaml')
+  await writeFile(file, 'advertise: 0.0.0.0\n')
+  const warning = 'advertise is the wildcard 0.0.0.0'
+  const [checked, { log }] = await Promise.all([
+    runCommand('config', 'check', file),
+    hosts.serve('--config', file),
+  ])
+  expect(checked).toMatchObject({ code: 0, err: expect.stringContaining(warning) as string })
+  await expect.poll(log).toContain(warning)
+})
+
+it('does not echo the password of a mistyped address', async () => {
+  const file = join(hosts.directory, 'quorate.yaml')
+  const address = 'ws:/ada:hunter2@127.0.0.1:70o1'
+  await writeFile(file, `peers:\n  b: ${address}\n${address}: 1\n`)
+  const results = await Promise.all([
+    runCommand('config', 'check', file),
+    runCommand('serve', '--peers', `b=${address}`),
+    runCommand('serve', `--peer=b=${address}`),
+  ])
+  for (const { out, err } of results) {
+    expect(out + err).toContain('***@127.0.0.1:70o1')
+    expect(out + err).not.toContain('hunter2')
+  }
+})
+
 it('refuses a file with an unknown name, and says which was meant', async () => {
   const file = join(hosts.directory, 'quorate.yaml')
   await writeFile(file, 'id: a\nclient-prot: 1\n')

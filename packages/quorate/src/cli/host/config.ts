@@ -1,5 +1,6 @@
 // config: checks a configuration file before a host depends on it, and prints the schema for editors.
 import { Command } from 'commander'
+import { wildcardWarning } from '@quorate/core/internal'
 import { problemText, readConfigFile } from '../../config/config-file.ts'
 import { effectiveSettings } from '../../config/effective.ts'
 import type { NodeOptions } from '../../config/host-options.ts'
@@ -8,7 +9,14 @@ import { configSchema } from '../../config/schema.ts'
 import { settingsOf } from '../../config/settings.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import type { OutputOptions } from '../../output/report.ts'
-import { counted, jsonLine, printLines, printResult, table } from '../../output/report.ts'
+import {
+  counted,
+  jsonLine,
+  printLines,
+  printNote,
+  printResult,
+  table,
+} from '../../output/report.ts'
 import { refuseUnknown, withOutput } from '../options/options.ts'
 import { checkName, servedHost, withServe } from './serve.ts'
 
@@ -47,11 +55,17 @@ async function check(path: string, options: OutputOptions): Promise<void> {
   applySettings(serve, values, process.env)
   const effective = effectiveSettings(serve)
   // Throws for the combinations that `serve` refuses.
-  servedHost(serve.opts<NodeOptions>())
+  const { advertise, id, peers = {} } = servedHost(serve.opts<NodeOptions>())
+  const others = Object.entries(peers).filter(([peer]) => peer !== id)
+  const warnings = [
+    wildcardWarning('advertise', advertise),
+    ...others.map(([peer, address]) => wildcardWarning(`the address of ${peer}`, address)),
+  ].filter((warning) => warning !== undefined)
   const rows = effective.map(({ name, source, value }) => [name, source, jsonLine(value)])
-  printResult(options, { ...result, effective }, () => [
+  printResult(options, { ...result, effective, ...(warnings.length > 0 && { warnings }) }, () => [
     `${path} is valid: ${counted(values.size, 'setting')}`,
     '',
     table([['setting', 'source', 'value'], ...rows]),
   ])
+  if (options.json !== true) printNote(warnings.map((warning) => `warning: ${warning}`))
 }

@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import { InvalidArgumentError, Option } from 'commander'
 import { checkZone } from '@quorate/cluster/internal'
 import { checkId, isQuorateError } from '@quorate/core'
+import { shownAddress } from '@quorate/core/internal'
 import { addToClusterFile, DEFAULT_DATA } from '../options/cluster-file.ts'
 import type { NodeOptions } from '../../config/host-options.ts'
 import { parseFiles } from '../../config/settings.ts'
@@ -373,11 +374,11 @@ export function parsePeers(text: string): Readonly<Record<string, string>> {
   const peers = new Map<string, string>()
   for (const item of text.split(',').filter((part) => part.trim() !== '')) {
     const [id = '', address = ''] = item.split(/=(.*)/s).map((part) => part.trim())
-    if (!isWebSocketUrl(address))
-      throw new CommandEnd(
-        'usage',
-        `--peers takes b=ws://127.0.0.1:7502,…; got ${JSON.stringify(item)}`,
-      )
+    if (!isWebSocketUrl(address)) {
+      // A comma in a password splits it between two items.
+      const shown = JSON.stringify(shownAddress(text.includes('@') ? text : item))
+      throw new CommandEnd('usage', `--peers takes b=ws://127.0.0.1:7502,…; got ${shown}`)
+    }
     checkId(id, "a host's name in --peers")
     if (peers.has(id)) throw new CommandEnd('usage', `--peers names ${id} twice`)
     peers.set(id, address)

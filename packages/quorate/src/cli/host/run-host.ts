@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import type { AbortOptions, Logger } from '@quorate/core'
 import { defined } from '@quorate/core'
+import { warnOfWildcard } from '@quorate/core/internal'
 import type { HostedKv } from '@quorate/kv'
 import type { NodeOptions } from '../../config/host-options.ts'
 import { invalid } from '../../host/checks.ts'
@@ -53,6 +54,7 @@ export async function runHost(
       { directory: join(data, id) },
       'the data is not locked, as "lock" is false: if a second process uses it, such as another container, acknowledged writes are lost',
     )
+  warnOfWildcard(logger, '--advertise', flags.advertise)
   const rejections = stores.length > 0 ? logStrayRejections(logger) : undefined
   const started = await startHost(options).catch(async (error: unknown) => {
     await rejections?.close()

@@ -1,7 +1,7 @@
 // The command's client of topics, with errors in the command's words.
 import type { ClientDialer } from '@quorate/core'
 import { isQuorateError, QuorateError } from '@quorate/core'
-import { nearestName } from '@quorate/core/internal'
+import { nearestName, shownAddress } from '@quorate/core/internal'
 import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
 import { withProxyPath } from '../../client/proxy-path.ts'
@@ -61,7 +61,7 @@ function amongHosts(dialer: ClientDialer, addresses: readonly string[]): ClientD
       } catch (cause) {
         if (isQuorateError(cause) && cause.details['status'] === 404) without.add(address)
         if (!addresses.every((given) => without.has(given))) throw cause
-        const message = `no topics are served at ${addresses.join(', ')}: start the hosts with --topics (openStore: topics: true), or connect to one of their topic-hosts`
+        const message = `no topics are served at ${addresses.map(shownAddress).join(', ')}: start the hosts with --topics (openStore: topics: true), or connect to one of their topic-hosts`
         throw new QuorateError('NOT_SUPPORTED', message, { cause })
       }
     },
