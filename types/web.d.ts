@@ -40,6 +40,13 @@ declare function queueMicrotask(callback: () => void): void
 declare var performance: { now(): number }
 declare var crypto: { getRandomValues<T extends Uint32Array | Uint8Array>(target: T): T }
 
+interface Response {
+  readonly status: number
+}
+declare var Response: {
+  new (body: string, init: { status: number; headers: Record<string, string> }): Response
+}
+
 interface ByteTransform {
   readonly writable: {
     getWriter(): { write(bytes: Uint8Array): Promise<void>; close(): Promise<void> }

@@ -187,14 +187,19 @@ groups:
           summary: Store {{ $labels.store }} has had no complete backup for over a day
 
       - alert: QuorateQuotaNearlyReached
-        expr: kv_quota_used_bytes / (kv_quota_bytes > 0) >= 0.8
+        expr: |
+          kv_quota_used_bytes / (kv_quota_bytes > 0) >= 0.8
+            or ignoring (store) sum without (store) (quorate_store_bytes) / (quorate_store_limit_bytes > 0) >= 0.8
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota'
 
       - alert: QuorateQuotaExceeded
-        expr: kv_quota_used_bytes >= (kv_quota_bytes > 0) or increase(kv_quota_refusals_total[5m]) > 0
+        expr: |
+          kv_quota_used_bytes >= (kv_quota_bytes > 0)
+            or increase(kv_quota_refusals_total[5m]) > 0
+            or ignoring (store) sum without (store) (quorate_store_bytes) >= (quorate_store_limit_bytes > 0)
         labels: { severity: critical }
         annotations:
           summary: Shards of {{ $labels.instance }} refuse writes that add data

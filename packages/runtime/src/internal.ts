@@ -74,7 +74,7 @@ export {
 export { bootstrapDelayOf } from './host/redial-wait.ts'
 export { BEFORE_DROP } from './snapshot/closing-snapshots.ts'
 export { defaultLogger } from './health/default-logger.ts'
-export { addHealthCheck, withPeerFaults } from './time/diagnostics.ts'
+export { addHealthCheck, addQuotaCheck, withPeerFaults } from './time/diagnostics.ts'
 export { drainBeforeSnapshots } from './host/early-drain.ts'
 export { replayNotice, replayNoticeIn, withReplayNotice } from './time/replay-notice.ts'
 export { checkAddress } from './members/member-changes.ts'

@@ -15,6 +15,7 @@ import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { setOf, shardName } from '../map/shards.ts'
+import { OperatedStore } from '../operate/operated-store.ts'
 import { zonesOf } from '../plan/zones.ts'
 import type { HostZones } from '../plan/zones.ts'
 import { errorOf } from '../protocol/reply.ts'
@@ -23,7 +24,8 @@ import type { Reconciler } from '../reconcile/reconciler.ts'
 import { PeerChannel } from '../routing/peer-channel.ts'
 import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
-import { ReadinessRule, isStrictlyReady } from '../sets/readiness.ts'
+import { isStrictlyReady } from '../sets/readiness.ts'
+import type { ReadinessRule } from '../sets/readiness.ts'
 import { clusterStatus } from '../sets/status.ts'
 import { PlacementAdmin, operationNames } from './admin.ts'
 import { RegisteredKind } from './kind-handle.ts'
@@ -55,6 +57,8 @@ export class HostCluster implements Cluster {
   readonly admin: ClusterAdmin
   /** See `readinessRuleOf`. */
   readonly readiness: ReadinessRule
+  /** Its gauges, outage log and probes. */
+  readonly operated: OperatedStore
   readonly #parts: HostClusterParts
   readonly #operation: () => string
   #channel: PeerChannel | undefined
@@ -66,19 +70,9 @@ export class HostCluster implements Cluster {
     this.#parts = parts
     this.name = name
     this.host = host
-    this.readiness = new ReadinessRule(
-      store,
-      parts.sets,
-      () => parts.identity.status().state === 'joining',
-    )
-    this.readiness.add(
-      () => this.#stopReason && { code: 'NOT_OPEN', message: this.#stopReason.message },
-    )
-    this.readiness.add(() => {
-      if (!parts.identity.isRetiringEarlierDisk()) return undefined
-      const message = 'not all peers have recorded that this disk replaces an earlier one'
-      return { code: 'JOINING', group: `${name}-map`, message }
-    })
+    this.operated = new OperatedStore(parts)
+    this.operated.register(this)
+    this.readiness = this.operated.readiness
     parts.sets.call = (...given) => this.#callShard(...given)
     this.#operation = operationNames(host.clock, host.random.fork(`cluster/${name}/${host.id}`))
     this.admin = new PlacementAdmin({
@@ -211,6 +205,7 @@ export class HostCluster implements Cluster {
   ): void {
     if (this.#stopReason === undefined) unregisterSections(this.host, this.#parts.sets.kinds.keys())
     this.#stopReason ??= reason
+    this.operated.stop(reason)
     this.#channel?.close(reason)
     this.#parts.sets.events.clear()
   }

@@ -1,2 +1,10 @@
 // Exports for other packages.
-export {}
+export { HostFailure } from '../operate/failure.ts'
+export { groupPeers } from '../operate/host-monitor.ts'
+export { OperatedStore, operatedStoreOf } from '../operate/operated-store.ts'
+export { METRICS_TYPE, Probes, metricsRenderer } from '../operate/probes.ts'
+export type { ProbedHost } from '../operate/probes.ts'
+export { markShuttingDown, shutDown } from '../operate/shutdown.ts'
+export { quotaMeters } from '../sets/quota-meters.ts'
+export type { QuotaMeters } from '../sets/quota-meters.ts'
+export { warningStart } from '../operate/expiry.ts'

@@ -1,2 +1,11 @@
 // Public exports.
-export {}
+export type {
+  OperateOptions,
+  OperatedProcess,
+  OperatedServer,
+  Operations,
+  ProbeRequest,
+  ProbeResponse,
+  ProbeResponseWriter,
+} from '../operate/api.ts'
+export { operate } from '../operate/operate.ts'

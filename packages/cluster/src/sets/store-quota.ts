@@ -14,6 +14,8 @@ import { PeerLimits } from '../hosts/peer-limits.ts'
 import { askJson } from '../hosts/placed-store.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
+import { quotaMeters } from './quota-meters.ts'
+import type { QuotaMeters } from './quota-meters.ts'
 import type { StoreLimits } from './store-report.ts'
 import { StoreSizes } from './store-sizes.ts'
 
@@ -57,6 +59,8 @@ export class StoreQuota {
   readonly peers: PeerLimits<StoreLimits>
   readonly #store: PlacedStore
   readonly #keys: StoreQuotaOptions['keys']
+  /** Absent with keys, which report the shared quota. */
+  readonly #meters: QuotaMeters | undefined
   readonly #sizes = new StoreSizes()
   /** The growth of the batch that each shard has in flight. */
   readonly #reserved = new Map<ShardId, number>()
@@ -75,6 +79,7 @@ export class StoreQuota {
   constructor(store: PlacedStore, { quotaBytes, keys }: StoreQuotaOptions) {
     this.#store = store
     this.#keys = keys
+    this.#meters = keys ? undefined : quotaMeters(store.host.metrics, store.name)
     this.peers = new PeerLimits(store.host, store.name, 'limits')
     this.limits = {
       quotaBytes: finite(keys?.bytes ?? quotaBytes),
@@ -112,6 +117,13 @@ export class StoreQuota {
     return bytes === 0 ? undefined : { bytes, bytesMax: this.limits.bytesMax }
   }
 
+  /** Describes the quota of this host, with the remedy, if keys and custom stores have used it up. */
+  exceeded(): string | undefined {
+    const { id } = this.#store.host
+    const space = this.#spaceOn(id)
+    return space.used < space.limit ? undefined : describe(id, space)
+  }
+
   /** Records the size of a local replica, which ends its reservation. */
   resized(shard: ShardId, bytes: number): void {
     this.#reserve(shard, 0)
@@ -147,6 +159,7 @@ export class StoreQuota {
       if (fits(used) || fits(used - this.#failureBytesOn(host))) continue
       this.#unpolledBytes ||= 1
       this.#keys?.countRefusal()
+      this.#meters?.countRefusal()
       throw noSpace(host, space, bytes)
     }
     this.#reserve(shard, bytes)
@@ -198,10 +211,14 @@ export class StoreQuota {
     return { refused, isFull: refused.length > 0 || largest > free }
   }
 
-  /** Polls the peers when it is due, and warns of a full heap. Keys warn of the shared quota. */
+  /** Polls the peers when it is due, updates the gauges, and warns of a full heap. Keys warn of the shared quota. */
   tick(): void {
-    if (this.#sizes.shards.size === 0) return
     const { id, clock, logger } = this.#store.host
+    if (this.#meters !== undefined) {
+      const { used, limit } = this.#spaceOn(id)
+      this.#meters.set(used, limit)
+    }
+    if (this.#sizes.shards.size === 0) return
     if (clock.now() - this.#polledMs >= POLL_MS[this.#unpolledBytes > 0 ? 'active' : 'idle'])
       this.#poll()
     const space = this.#spaceOn(id)

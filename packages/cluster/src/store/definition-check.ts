@@ -8,6 +8,7 @@ import { QuorateError } from '@quorate/core'
 import type { Unsubscribe } from '@quorate/core'
 import { addHealthCheck } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
+import { operatedStoreOf } from '../operate/operated-store.ts'
 import type { ShardSet } from '../api/sets.ts'
 import { fingerprint } from '../routing/fingerprint.ts'
 import { tableOf } from '../routing/layouts.ts'
@@ -149,7 +150,10 @@ export class DefinitionCheck {
     if (this.#hasReported) return
     this.#hasReported = true
     if (refusesStart && onConflict !== undefined) onConflict(error)
-    else cluster.host.logger.error({ store: spec.name, code: error.code }, error.message)
+    else {
+      cluster.host.logger.error({ store: spec.name, code: error.code }, error.message)
+      if (refusesStart) operatedStoreOf(cluster)?.reportConflict(error)
+    }
   }
 
   /** The map has the shards of a store that has been resharded, so only the hash function of the definition counts. */

@@ -1,6 +1,7 @@
 // Tells operators how much of its quota a host uses, by metrics and by a log line at each change of level.
-import { WARNING_RATIO, mebibytes } from '@quorate/cluster/internal'
-import type { Counter, Gauge, NodeId } from '@quorate/core'
+import { WARNING_RATIO, mebibytes, quotaMeters } from '@quorate/cluster/internal'
+import type { QuotaMeters } from '@quorate/cluster/internal'
+import type { Gauge, NodeId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { dataBytes } from '../machine/growth.ts'
 import type { ShardInfo } from '../machine/query.ts'
@@ -37,8 +38,8 @@ function levelOf(ratio: number): number {
 export class UsageMonitor {
   readonly #host: Host
   readonly #store: string
-  readonly #gauges: Readonly<Record<'keys' | 'data' | 'used' | 'quota', Gauge>>
-  readonly #refusals: Counter
+  readonly #gauges: Readonly<Record<'keys' | 'data', Gauge>>
+  readonly #quota: QuotaMeters
   #level = 0
 
   constructor(host: Host, store: string) {
@@ -48,16 +49,12 @@ export class UsageMonitor {
     this.#gauges = {
       keys: metrics.gauge('kv_keys', 'keys in the replicas on this host', { store }),
       data: metrics.gauge('kv_data_bytes', 'bytes of keys and values on this host', { store }),
-      used: metrics.gauge('kv_quota_used_bytes', 'bytes that count against the quota', { store }),
-      quota: metrics.gauge('kv_quota_bytes', 'the quota of this host; 0 if it has none', { store }),
     }
-    this.#refusals = metrics.counter('kv_quota_refusals_total', 'writes refused for a quota', {
-      store,
-    })
+    this.#quota = quotaMeters(metrics, store)
   }
 
   refused(): void {
-    this.#refusals.add(1)
+    this.#quota.countRefusal()
   }
 
   /** Records the sizes of this host's replicas, and returns the bytes that count against its quota. */
@@ -67,8 +64,7 @@ export class UsageMonitor {
     const usedBytes = dataBytes({ keys, bytes }) + storeBytes
     this.#gauges.keys.set(keys)
     this.#gauges.data.set(bytes)
-    this.#gauges.used.set(usedBytes)
-    this.#gauges.quota.set(quotaBytes === Infinity ? 0 : quotaBytes)
+    this.#quota.set(usedBytes, quotaBytes)
     const ratio = usedBytes / quotaBytes
     if (levelOf(ratio) > this.#level || levelOf(ratio + HYSTERESIS_RATIO) < this.#level) {
       this.#level = levelOf(ratio)

@@ -1,5 +1,6 @@
 // What the services of a host are built on.
 import type { HostedBlobs } from '@quorate/blobs'
+import type { HostFailure } from '@quorate/cluster/internal'
 import type { Closeable, ConsensusFactory } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
@@ -7,7 +8,6 @@ import type { Host } from '@quorate/runtime'
 import type { HostDirectory } from '../membership/host-directory.ts'
 import type { StartStep } from './after-decision.ts'
 import type { LiveCredentials } from './credentials.ts'
-import type { HostFailure } from './failure.ts'
 import type { Layout } from './layout.ts'
 import type { HostStores } from './stores.ts'
 
@@ -29,4 +29,10 @@ export interface HostParts {
   readonly open: Pick<Closeable, 'close'>[]
   /** Runs a step once the store has started its replicas, which may be after the start has resolved. */
   readonly whenStarted: (step: StartStep) => Promise<void>
+}
+
+/** The parts that an application calls. */
+export function storesOf(parts: Pick<HostParts, 'kv' | 'topics' | 'blobs' | 'stores'>): object[] {
+  const { kv, topics, blobs, stores } = parts
+  return [kv, topics, blobs, ...stores.hosted.values()].filter((part) => part !== undefined)
 }

@@ -1,12 +1,13 @@
 // Composes the HTTP server of a host, for `quorate serve` and for `openStore({ http: true })`.
 import type { TlsOptions } from 'node:tls'
+import { metricsRenderer } from '@quorate/cluster/internal'
 import type { Access } from '../server/auth/access.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'
 import { openConsole } from '../server/console/console.ts'
 import type { Recorder } from '../server/console/recorder.ts'
 import { createHttp } from '../server/http/http.ts'
 import type { HostMetrics } from '../server/monitor/metrics.ts'
-import { readinessOf } from '../server/monitor/readiness.ts'
+import { operatedOf, readinessOf } from '../server/monitor/readiness.ts'
 import type { HostParts } from './host-parts.ts'
 
 interface HttpSettings {
@@ -46,7 +47,7 @@ export function hostHttp(
     monitor: {
       readiness: () => readinessOf(kv).evaluate(),
       failure: () => failure.error,
-      metrics: () => measured.text(host, kv, directory),
+      metrics: metricsRenderer(operatedOf(kv), measured.served),
     },
   }
   return Object.assign(createHttp(context, tls), { recorder })

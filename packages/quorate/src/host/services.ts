@@ -4,7 +4,7 @@ import type { Metrics } from '@quorate/core'
 import { isLoopback } from '../net/address.ts'
 import { warnOfOpenHosts } from '../server/auth/access.ts'
 import { SignIn, recoveryFileOf } from '../server/auth/sign-in.ts'
-import { watchCertificates } from '../server/monitor/expiry.ts'
+import { certificateGauges, watchCertificates } from '../server/monitor/expiry.ts'
 import { fanOutMetrics, hostMetrics } from '../server/monitor/metrics.ts'
 import { certificateProblems } from '../tls/host-certificate.ts'
 import { checkKeyPair } from '../tls/key-pair.ts'
@@ -56,7 +56,8 @@ export function planServices(options: StartOptions): ServicePlan {
         const news = leader === undefined ? 'a shard has lost its leader' : 'a shard has a leader'
         logger.info({ shard, leader, term }, news)
       })
-      measured?.setCertificates(credentials.current.tls)
+      const measureCertificates = certificateGauges(host.metrics)
+      measureCertificates(credentials.current.tls)
       const expiry = credentials.current.tls && watchCertificates(host, kv, credentials.current.tls)
       if (expiry !== undefined) open.push(expiry)
 
@@ -67,7 +68,7 @@ export function planServices(options: StartOptions): ServicePlan {
       const endUsers = await openEndUsers?.(parts)
       // After the ports, so that a renewal that a port refuses is not reported.
       credentials.onChange(({ tls }) => {
-        measured?.setCertificates(tls)
+        measureCertificates(tls)
         if (tls !== undefined) expiry?.replace(tls)
       })
       // Last, so that no port misses a renewal while it opens.

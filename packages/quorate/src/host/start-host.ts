@@ -2,6 +2,8 @@
 // services, opened in this order and closed in reverse, also if a later one fails to open.
 import { join } from 'node:path'
 import { startBlobs } from '@quorate/blobs'
+import type { HostIdentity } from '@quorate/cluster/internal'
+import { HostFailure } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
@@ -12,17 +14,16 @@ import type { HostDirectory } from '../membership/host-directory.ts'
 import { hostDirectory, placedHosts, setRecordedPeer } from '../membership/host-directory.ts'
 import { presentHosts, writeHostFile } from '../membership/host-table.ts'
 import { joinPlacement } from '../membership/join.ts'
-import { hasLeft } from '../server/monitor/availability.ts'
-import { logOutages } from '../server/monitor/outage-log.ts'
-import { readinessOf } from '../server/monitor/readiness.ts'
+import { hasLeft, peersOf } from '../server/monitor/availability.ts'
+import { operatedOf } from '../server/monitor/readiness.ts'
 import { CATALOG_GROUP } from '../server/topics/names.ts'
 import { areTopicsMigrated } from '../compat/topic-migration.ts'
 import { afterDecision } from './after-decision.ts'
 import { metadataStore, planBlobs } from './blobs.ts'
 import { loadCredentials } from './credentials.ts'
-import { HostFailure } from './failure.ts'
 import { currentPlan, followPlan } from './follow-plan.ts'
 import type { HostParts } from './host-parts.ts'
+import { storesOf } from './host-parts.ts'
 import type { Layout } from './layout.ts'
 import {
   checkAlgorithm,
@@ -46,7 +47,7 @@ import { recordUnreplicated } from './unreplicated.ts'
 const JOIN_TIMEOUT_MS = 60_000
 const REMOVED = { code: 'REMOVED', message: 'this host has left the cluster: stop it' } as const
 
-/** A running host, which `shutDown` stops. */
+/** A running host, which `storeOf` can close. */
 export type StartedHost = HostParts & Services
 
 /**
@@ -73,10 +74,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
   try {
     const host = await createHost({ ...plan.host, metrics: services.metrics })
     open.push(host, state)
-    host.on('replicaFailed', ({ error }) => {
-      // The store recovers from a full volume by itself.
-      if (error.code === 'STORAGE_FAILED' && error.details['database'] !== 'full') fail(error)
-    })
+    failure.watchStorage(host)
     if (options.isVolatile !== true)
       await checkPairing(plan.host.storage, options.data && join(options.data, host.id))
     checkNewStore(plan.host.storage, options, layout, host.logger)
@@ -101,7 +99,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     if (topics !== undefined) open.push(failure.closeEarly(topics))
     open.push(stores, { close: (how) => drainBeforeSnapshots(host, how) })
     stores.start(kv.cluster, host.logger, fail)
-    failure.link(kv, [blobs, topics, ...stores.hosted.values()])
+    failure.link(kv.identity as HostIdentity, storesOf({ kv, blobs, topics, stores }))
     const parts = {
       host,
       kv,
@@ -118,8 +116,12 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     const directory = layout && (await openDirectory(parts, options, layout))
     if (directory && kv.cluster && options.data !== undefined && options.isVolatile !== true)
       open.push(recordUnreplicated(kv.cluster, join(options.data, host.id)))
-    open.push(logOutages(host, directory))
-    readinessOf(kv).add(() => (hasLeft(host, directory) ? REMOVED : undefined))
+    const operated = operatedOf(kv)
+    operated.claim()
+    if (directory !== undefined) {
+      operated.monitor.peers = () => peersOf(host, directory)
+      operated.readiness.add(() => (hasLeft(host, directory) ? REMOVED : undefined))
+    }
     await stores.checkDefinitions(host, kv, signal)
     const served = await services.start({ ...parts, directory })
     if (layout?.placing === 'wait') await joinPlacement(kv, host, JOIN_TIMEOUT_MS, signal)

@@ -6,16 +6,17 @@ import type {
   StoreClient,
   StoreDefinition,
 } from '@quorate/cluster'
+import { shutDown } from '@quorate/cluster/internal'
 import type { AbortOptions, CallOptions, Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { EmbeddedKv, KvServer } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
 import { httpOrigin } from '../net/address.ts'
-import { untilReady } from '../server/monitor/readiness.ts'
+import { readinessOf, untilReady } from '../server/monitor/readiness.ts'
+import { storesOf } from './host-parts.ts'
 import type { StoreOptions, StoreReloadOptions } from './options.ts'
 import { checkReloadOptions } from './service-checks.ts'
-import { shutDown } from './shutdown.ts'
 import type { StartedHost } from './start-host.ts'
 
 /**
@@ -155,7 +156,7 @@ export function storeOf(started: StartedHost, options: StoreOptions): ServingSto
   const { host, kv, blobs, topics, clients, redis, credentials, failure } = started
   const clientAddress = clients?.address
   let closing: Promise<void> | undefined
-  const close = (how?: AbortOptions): Promise<void> => (closing ??= shutDown(started, options, how))
+  const close = (how?: AbortOptions): Promise<void> => (closing ??= stopHost(started, options, how))
   return {
     host,
     kv,
@@ -181,4 +182,22 @@ export function storeOf(started: StartedHost, options: StoreOptions): ServingSto
     close,
     [Symbol.asyncDispose]: () => close(),
   }
+}
+
+function stopHost(started: StartedHost, options: StoreOptions, how?: AbortOptions): Promise<void> {
+  const { host, kv, clients, redis, failure, open } = started
+  clients?.endKeepAlive?.()
+  const plan = {
+    host,
+    readiness: readinessOf(kv),
+    failure,
+    // `open` has the port too, and reports any error.
+    stopServers: () => redis?.close(how).catch(() => {}),
+    stores: storesOf(started),
+    open,
+    shutdownDelayMs: options.shutdownDelayMs,
+    drainTimeoutMs: options.host?.drainTimeoutMs,
+    closeTimeoutMs: options.host?.closeTimeoutMs,
+  }
+  return shutDown(plan, how)
 }

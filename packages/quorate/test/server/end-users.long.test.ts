@@ -12,7 +12,8 @@ import { build } from 'esbuild'
 import { expect, it, onTestFinished } from 'vitest'
 import { runHost } from '../../src/cli/host/run-host.ts'
 import { servedHost, withServe } from '../../src/cli/host/serve.ts'
-import { markShuttingDown } from '../../src/server/monitor/readiness.ts'
+import { markShuttingDown } from '@quorate/cluster/internal'
+import { readinessOf } from '../../src/server/monitor/readiness.ts'
 import { connect, connectStore, defineStore, openStore } from '../../src/index.ts'
 import type { EndUsersOptions, StoreClientOptions } from '../../src/index.ts'
 import { hashPassword } from '../../src/server/auth/passwords.ts'
@@ -82,7 +83,7 @@ it('the port serves /readyz without a body, and fails it during a shutdown', asy
   }
   await store.ready()
   expect([await probe('/readyz'), await probe('/metrics')]).toEqual(['200', '426'])
-  markShuttingDown(store.kv)
+  markShuttingDown(readinessOf(store.kv))
   expect(await probe('/readyz')).toBe('503')
 })
 

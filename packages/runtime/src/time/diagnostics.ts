@@ -51,3 +51,21 @@ export function withPeerFaults(
   const causes = byClock().get(clock)?.faults.causes(peers) ?? []
   return [message, ...causes.filter((cause) => !message.includes(cause))].join('; ')
 }
+
+type QuotaCheck = () => string | undefined
+
+function quotaChecks(): WeakMap<Clock, Set<QuotaCheck>> {
+  return sharedState('host-quota-checks', () => new WeakMap())
+}
+
+/** Includes a store's quota in the health of the host with this clock, until the returned function is called. */
+export function addQuotaCheck(clock: Clock, check: QuotaCheck): Unsubscribe {
+  const checks = quotaChecks().get(clock) ?? new Set()
+  quotaChecks().set(clock, checks.add(check))
+  return () => void checks.delete(check)
+}
+
+/** Describes the first quota that is used up on the host with this clock. */
+export function exceededQuota(clock: Clock): string | undefined {
+  return [...(quotaChecks().get(clock) ?? [])].flatMap((check) => check() ?? [])[0]
+}

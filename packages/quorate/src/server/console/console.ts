@@ -1,4 +1,5 @@
 // The read-only routes behind the console, below /api/console/.
+import { groupPeers } from '@quorate/cluster/internal'
 import { randomUUID } from 'node:crypto'
 import type { Closeable } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
@@ -13,7 +14,6 @@ import type { HttpContext } from '../http/http.ts'
 import { listRecords } from '../http/records.ts'
 import { listTimers } from '../http/timers.ts'
 import type { Activity } from '../monitor/activity.ts'
-import { peersOf } from '../monitor/availability.ts'
 import { clusterViewOf } from './cluster-view.ts'
 import type { Member } from './events.ts'
 import { serveReports } from './host-reports.ts'
@@ -100,7 +100,8 @@ export function openConsole(
 
 function membersOf(host: Host, kv: EmbeddedKv): readonly Member[] {
   const all =
-    kv.cluster?.view().hosts ?? [host.id, ...peersOf(host)].map((id) => ({ id, state: 'active' }))
+    kv.cluster?.view().hosts ??
+    [host.id, ...groupPeers(host)].map((id) => ({ id, state: 'active' }))
   return all.map(({ id, state }) => ({ id, state, reachable: host.reachable(id) }))
 }
 

@@ -10,14 +10,13 @@ import { dirname, join } from 'node:path'
 import type { TlsOptions } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import type { HostedBlobs } from '@quorate/blobs'
-import type { Readiness } from '@quorate/cluster/internal'
-import { callBudgetOf, hasJoined, isStrictlyReady } from '@quorate/cluster/internal'
+import type { ProbedHost } from '@quorate/cluster/internal'
+import { METRICS_TYPE, Probes, callBudgetOf } from '@quorate/cluster/internal'
 import { QuorateError, defined, fairPool, silentLogger, systemClock } from '@quorate/core'
 import { requestBudget } from '@quorate/core/internal'
 import type { EmbeddedKv, KvUserStore, ServiceAccess } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import { send, sendError, sendJson, sendSignIn } from './answer.ts'
-import { withoutAddresses } from '../monitor/readiness.ts'
 import type { Api } from './api.ts'
 import { createApi } from './api.ts'
 import { Bodies } from './body.ts'
@@ -76,10 +75,7 @@ export interface HttpContext {
   /** Names under which it is reached without TLS, besides addresses and localhost. */
   readonly names: readonly string[]
   /** What probes and monitoring systems get. */
-  readonly monitor: {
-    readiness(): Readiness
-    /** Why the host has stopped serving permanently, if it has. */
-    failure?(): QuorateError | undefined
+  readonly monitor: ProbedHost & {
     /** Its metrics as text. */
     metrics(): string
   }
@@ -113,11 +109,11 @@ class HttpSide {
   readonly #custom: Pick<Call, 'stores' | 'storeWarnings' | 'users'>
   readonly #budget: Call['budget']
   readonly #store: ServiceAccess
-  /** Never reset: a later move or election can affect all hosts at once, and must not take them out of service. */
-  #hasJoined = false
+  readonly #probes: Probes
 
   constructor(context: HttpContext) {
     this.#context = context
+    this.#probes = new Probes(context.monitor)
     this.#store = defined(serviceAccess(context.kv), 'the store runs on this host')
     const { kv, stores = new Map() } = context
     const storeWarnings = new StoreWarnings(kv.cluster?.host.logger ?? silentLogger)
@@ -151,13 +147,10 @@ class HttpSide {
     const { access, directory, monitor, names, signIn, view } = this.#context
     const reads = request.method === 'GET' || request.method === 'HEAD'
     // Probes have no certificates, and learn nothing that was stored.
-    if (reads && path === '/livez') return sendLiveness(response, monitor.failure?.())
-    if (reads && path === '/readyz')
-      return this.#sendReadiness(
-        response,
-        query,
-        signIn.isNeeded || access.callerOf(request) === undefined,
-      )
+    const isOpen = (): boolean => !signIn.isNeeded && access.callerOf(request) !== undefined
+    const probe = reads ? this.#probes.respond(request.url ?? '/', isOpen) : undefined
+    if (probe !== undefined)
+      return send(response, probe.status, probe.type, Buffer.from(probe.body))
     if (access.callerOf(request) === undefined) {
       signIn.rejectExpiredCertificate(request)
       throw refused()
@@ -218,17 +211,6 @@ class HttpSide {
     sendJson(response, 404, { error: { code: 'NOT_FOUND', message: 'there is nothing here' } })
   }
 
-  #sendReadiness(response: ServerResponse, query: Call['query'], isProtected: boolean): void {
-    const readiness = this.#context.monitor.readiness()
-    // Probes do not authenticate, so a protected host does not tell them where its peers are.
-    const reasons = isProtected ? readiness.reasons.map(withoutAddresses) : readiness.reasons
-    this.#hasJoined ||= hasJoined(readiness)
-    const failsStrict = query.flag('strict') && !isStrictlyReady(readiness)
-    const failsJoined = query.flag('joined') && !this.#hasJoined
-    const ready = readiness.ready && !failsStrict && !failsJoined
-    sendJson(response, ready ? 200 : 503, { ready, reasons })
-  }
-
   async #readKey(store: KvUserStore, key: Uint8Array, response: ServerResponse): Promise<void> {
     const { kv } = this.#context
     const entry = await store.get(key, { timeoutMs: 3_000 })
@@ -254,14 +236,8 @@ class HttpSide {
   }
 }
 
-function sendLiveness(response: ServerResponse, failure: QuorateError | undefined): void {
-  if (failure === undefined) sendJson(response, 200, { alive: true })
-  else sendJson(response, 503, { alive: false, code: failure.code })
-}
-
 function sendMetrics(response: ServerResponse, text: string): void {
-  const type = 'text/plain; version=0.0.4; charset=utf-8'
-  send(response, 200, type, Buffer.from(text))
+  send(response, 200, METRICS_TYPE, Buffer.from(text))
 }
 
 async function sendFile(response: ServerResponse, name: string, type: string): Promise<void> {

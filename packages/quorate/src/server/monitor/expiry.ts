@@ -1,13 +1,14 @@
-// Reports the expiry of a host's certificates in its log, status and readiness, and counts tokens that expire soon.
+// Reports the expiry of a host's certificates in its log, metrics, status and readiness.
 // Open connections outlive a certificate, so the host would otherwise look healthy until a restart locks it out.
 import type { Obstacle } from '@quorate/cluster/internal'
-import type { Closeable } from '@quorate/core'
-import type { EmbeddedKv, KvAccess } from '@quorate/kv'
+import { warningStart } from '@quorate/cluster/internal'
+import type { Closeable, Metrics } from '@quorate/core'
+import type { EmbeddedKv } from '@quorate/kv'
 import { serviceAccess } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { shownName } from '../../tls/chain.ts'
 import type { Certificates } from '../../tls/credentials.ts'
-import { hostChain } from '../../tls/host-certificate.ts'
+import { expiryOf, hostChain } from '../../tls/host-certificate.ts'
 import { readinessOf } from './readiness.ts'
 
 const CHECK_MS = 10_000
@@ -78,12 +79,21 @@ export function watchCertificates(
   }
 }
 
-/** The number of valid tokens that are due for replacement. */
-export function expiringTokens(access: KvAccess, nowMs: number): number {
-  return (access.tokens?.() ?? []).filter(
-    ({ createdMs, expiresMs }) =>
-      nowMs >= warningStart(createdMs, expiresMs, NOTICE_MS) && nowMs < expiresMs,
-  ).length
+/** Registers the gauges of the certificate alerts, and returns a function that sets them. */
+export function certificateGauges(metrics: Metrics): (tls: Certificates | undefined) => void {
+  const cert = metrics.gauge(
+    'quorate_tls_cert_expiry_timestamp_seconds',
+    'Unix time at which the first certificate in tls-cert expires; +Inf without TLS',
+  )
+  const ca = metrics.gauge(
+    'quorate_tls_ca_expiry_timestamp_seconds',
+    'Unix time at which the first CA above tls-cert expires; +Inf without TLS',
+  )
+  return (tls) => {
+    const { certMs, caMs } = expiryOf(tls ?? { cert: '', ca: '' })
+    cert.set(certMs / 1_000)
+    ca.set(caMs / 1_000)
+  }
 }
 
 /** The earliest first. A CA precedes a certificate that ends with it, because renewing that certificate would not help. */
@@ -105,9 +115,4 @@ function deadlinesOf(tls: Certificates): readonly Deadline[] {
     })
     .toReversed()
     .toSorted((a, b) => a.expiresMs - b.expiresMs)
-}
-
-/** Short-lived credentials are due only in the last quarter of their validity, or they would always be due. */
-function warningStart(createdMs: number, expiresMs: number, noticeMs: number): number {
-  return expiresMs - Math.min(noticeMs, (expiresMs - createdMs) / 4)
 }

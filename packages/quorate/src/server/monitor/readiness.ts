@@ -1,6 +1,6 @@
 // The readiness of a started host, for probes, metrics and `store.ready()`. The rule itself is in the cluster layer.
-import type { Obstacle, Readiness, ReadinessRule } from '@quorate/cluster/internal'
-import { isStrictlyReady, readinessRuleOf } from '@quorate/cluster/internal'
+import type { OperatedStore, Readiness, ReadinessRule } from '@quorate/cluster/internal'
+import { isStrictlyReady, operatedStoreOf, readinessRuleOf } from '@quorate/cluster/internal'
 import type { CallOptions, Clock } from '@quorate/core'
 import { QuorateError, abortError, defined } from '@quorate/core'
 import {
@@ -15,21 +15,15 @@ import { withPeerFaults } from '@quorate/runtime/internal'
 
 const POLL_MS = 50
 const REASONS_SHOWN = 3
-const ADDRESSES = / \(\S+ is at \S+\)| at wss?:\/\/[^;]*|, but its address is \S+(?=: )/g
+
+/** What the cluster layer knows of a host's store. */
+export function operatedOf({ cluster }: Pick<EmbeddedKv, 'cluster'>): OperatedStore {
+  return defined(operatedStoreOf(cluster), 'a started store is managed')
+}
 
 /** The rule of a host's store. */
 export function readinessOf({ cluster }: Pick<EmbeddedKv, 'cluster'>): ReadinessRule {
   return defined(readinessRuleOf(cluster), 'a started store is managed')
-}
-
-/** Makes a host that was asked to stop fail every readiness check. */
-export function markShuttingDown(kv: Pick<EmbeddedKv, 'cluster'>): void {
-  readinessOf(kv).add(() => ({ code: 'SHUTTING_DOWN', message: 'this host is about to stop' }))
-}
-
-/** Removes the addresses from the transport's causes, and with them the system errors that repeat an address. */
-export function withoutAddresses(obstacle: Obstacle): Obstacle {
-  return { ...obstacle, message: obstacle.message.replaceAll(ADDRESSES, '') }
 }
 
 /** Waits for the strict check; see `RunningStore.ready`. */

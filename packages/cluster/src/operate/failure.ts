@@ -1,10 +1,10 @@
 // What happens when a host cannot go on, because its disk has failed or its start was refused. Every part ends its calls with
 // the cause. The HTTP server keeps running until the host is closed, so that probes can report the failure.
-import type { HostIdentity } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { Clock, Closeable } from '@quorate/core'
 import { ActiveCalls, activeCalls, finishesWithin } from '@quorate/core/internal'
-import type { HostedKv } from '@quorate/kv'
+import type { Host } from '@quorate/runtime'
+import type { HostIdentity } from '../identity/host-identity.ts'
 
 /** The first permanent failure of a host. */
 export class HostFailure {
@@ -29,13 +29,19 @@ export class HostFailure {
     for (const listener of this.#listeners.splice(0)) listener(this.error)
   }
 
-  /** Makes the host and its key-value store fail together. The calls of `kv` and `others` then reject with the cause. */
-  link(kv: HostedKv, others: readonly (object | undefined)[]): void {
-    kv.identity.refused.then(this.fail, this.fail)
-    const identity = kv.identity as HostIdentity
+  /** Fails the host when its storage fails. */
+  watchStorage(host: Host): void {
+    host.on('replicaFailed', ({ error }) => {
+      // A store recovers from a full volume by itself.
+      if (error.code === 'STORAGE_FAILED' && error.details['database'] !== 'full') this.fail(error)
+    })
+  }
+
+  /** Makes the host and the owner of `identity` fail together. The calls of `parts` then reject with the cause. */
+  link(identity: HostIdentity, parts: readonly object[]): void {
+    identity.refused.then(this.fail, this.fail)
     this.#onFailure((error) => {
-      for (const part of [kv, ...others])
-        if (part !== undefined) ActiveCalls.fail(activeCalls(part), error)
+      for (const part of parts) ActiveCalls.fail(activeCalls(part), error)
       identity.halt(error)
     })
   }

@@ -1,10 +1,10 @@
 // Decides whether the groups of a host have a quorum. That a replica knows no leader does not prove
 // a loss: on a slow link, the heartbeats of a working leader wait behind megabytes of entries, and
 // overloaded hosts miss their election deadlines. So the host asks the other voters for their roles.
-import { isAvailable, reachesQuorum } from '@quorate/cluster/internal'
 import type { GroupId, NodeId, Replica, Unsubscribe } from '@quorate/core'
 import { decodeUtf8, encodeUtf8, majority } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { isAvailable, reachesQuorum } from '../hosts/availability.ts'
 
 /** Responds with a JSON array of the host's groups, each with its {@link QuorumRole}. */
 const SERVICE = 'quorate-roles'

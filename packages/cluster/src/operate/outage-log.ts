@@ -1,12 +1,8 @@
 // Logs one line when peers, quorums or leaders are lost, and one when they are back. Brief elections and reconnections log nothing.
-import type { Closeable, LogFields } from '@quorate/core'
+import type { LogFields, NodeId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import type { HostDirectory } from '../../membership/host-directory.ts'
-import { peersOf } from './availability.ts'
-import type { GroupState } from './quorum-check.ts'
-import { QuorumCheck } from './quorum-check.ts'
+import type { GroupState, QuorumCheck } from './quorum-check.ts'
 
-const CHECK_MS = 1_000
 /** Checks in a row that confirm a change. */
 const CONFIRM_CHECKS = 4
 /** The same for a peer or group that has never been up: hosts start one after the other. */
@@ -28,18 +24,13 @@ const GROUP_OUTAGES = [
   },
 ] as const
 
-/** Logs the outages that a host sees, until the result is closed. */
-export function logOutages(
-  host: Host,
-  directory?: Pick<HostDirectory, 'hosts'>,
-): Pick<Closeable, 'close'> {
-  const { clock, logger } = host
+/** Returns a check that logs the outages that a host sees. Call it once a second, with the peers that the host should reach. */
+export function outageLog(host: Host, quorums: QuorumCheck): (expected: readonly NodeId[]) => void {
+  const { logger } = host
   const peers = new Outages()
   const kinds = GROUP_OUTAGES.map((kind) => ({ ...kind, outages: new Outages() }))
-  const quorums = new QuorumCheck(host)
-  const check = (): void => {
-    if (host.status !== 'open') return
-    const links = peers.update(peersOf(host, directory).map((id) => [id, host.reachable(id)]))
+  return (expected) => {
+    const links = peers.update(expected.map((id) => [id, host.reachable(id)]))
     for (const peer of links.lost) logger.warn({ peer }, 'peer is unreachable')
     for (const peer of links.restored) logger.warn({ peer }, 'peer is reachable again')
     const states = quorums.observe()
@@ -50,15 +41,6 @@ export function logOutages(
       if (lost.length > 0) logger.error(fieldsOf(lost), began)
       if (restored.length > 0) logger.warn(fieldsOf(restored), ended)
     }
-    timer = clock.setTimer(CHECK_MS, check)
-  }
-  let timer = clock.setTimer(CHECK_MS, check)
-  return {
-    close() {
-      timer.cancel()
-      quorums.close()
-      return Promise.resolve()
-    },
   }
 }
 

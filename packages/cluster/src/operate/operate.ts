@@ -1,0 +1,156 @@
+// Gives a composed host the probes, the metrics response and the shutdown that `quorate serve` has.
+import { QuorateError, noMetrics } from '@quorate/core'
+import type { AbortOptions, Unsubscribe } from '@quorate/core'
+import { checkOptionNames, requirePart } from '@quorate/core/internal'
+import type { OptionNames } from '@quorate/core/internal'
+import { DRAIN_TIMEOUT_MS, drainBeforeSnapshots } from '@quorate/runtime/internal'
+import type { OperateOptions, OperatedServer, Operations } from './api.ts'
+import type { ProbeRequest, ProbeResponse } from './api.ts'
+import { HostFailure } from './failure.ts'
+import { operatedStoreOf } from './operated-store.ts'
+import type { OperatedStore } from './operated-store.ts'
+import { METRICS_TYPE, Probes, metricsRenderer } from './probes.ts'
+import { exitWithHost } from './process-exit.ts'
+import { shutDown } from './shutdown.ts'
+import { stopServer } from './stop-server.ts'
+
+const OPTIONS: OptionNames<OperateOptions> = {
+  cluster: true,
+  stores: true,
+  metrics: true,
+  shutdownDelayMs: true,
+  drainTimeoutMs: true,
+  process: true,
+}
+const WAIT_MS_MAX = 3_600_000
+const ORIGIN = /^https?:\/\/[^/]*/
+
+/**
+ * Gives a composed host its health checks, its `/metrics` response and a graceful shutdown.
+ *
+ * The rules are those of `quorate serve`. Mount a handler of the result in your own HTTP server: the
+ * call opens no port, and handles signals only if you pass `process`. Call it once per host, as soon
+ * as the stores exist.
+ *
+ * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
+ * @throws `CONFLICT` if the cluster is already operated, as that of `openStore` is.
+ *
+ * @example
+ * ```ts
+ * import { createServer } from 'node:http'
+ * import { createCluster, operate } from '@quorate/cluster'
+ * import { raft } from '@quorate/raft'
+ * import { createHost, prometheusMetrics } from '@quorate/runtime'
+ * import { memoryStorage } from '@quorate/storage-memory'
+ * import { memoryNetwork } from '@quorate/transport-memory'
+ *
+ * const metrics = prometheusMetrics()
+ * const transport = memoryNetwork().transport()
+ * const host = await createHost({ id: 'a', storage: memoryStorage(), transport, metrics })
+ * const cluster = await createCluster({ host, consensus: raft(), members: ['a'] })
+ * const ops = operate({ cluster, metrics }) // add `stores`, and `process` to stop on SIGTERM
+ * const server = createServer((req, res) => ops.handle(req, res) || res.writeHead(404).end())
+ * ops.add(server).listen(0, '127.0.0.1')
+ * console.log(ops.respond('/livez')?.status) // → 200
+ * await ops.close()
+ * ```
+ */
+export function operate(options: OperateOptions): Operations {
+  const operated = checkOptions(options)
+  operated.claim()
+  const { host, readiness, identity, owner } = operated
+  const { stores: given = [], metrics, process, drainTimeoutMs = DRAIN_TIMEOUT_MS } = options
+  const failure = new HostFailure()
+  const stores = [...new Set([owner, ...given])]
+  failure.watchStorage(host)
+  failure.link(identity, stores)
+  operated.conflict.then(failure.fail, failure.fail)
+  const open = [host, owner, ...stores.slice(1).map((store) => failure.closeEarly(store))]
+  open.push({ close: (how) => drainBeforeSnapshots(host, how) })
+  const servers: OperatedServer[] = []
+
+  let closing: Promise<void> | undefined
+  const close = (how?: AbortOptions): Promise<void> => {
+    const stopServers = (): Promise<unknown> =>
+      Promise.all(servers.map((each) => stopServer(each, host.clock, drainTimeoutMs, how?.signal)))
+    const plan = { ...options, host, readiness, failure, stores, open, stopServers }
+    return (closing ??= shutDown(plan, how).finally(forgetSignals))
+  }
+  const forgetSignals: Unsubscribe | undefined =
+    process && exitWithHost(process, host, failure, close)
+
+  const probes = new Probes({ readiness: () => readiness.evaluate(), failure: () => failure.error })
+  const scrape = metrics && metricsRenderer(operated, metrics)
+  return {
+    ...handlersOf(probes, scrape),
+    add(server) {
+      requirePart('the server', server, ['close'], 'createServer(…) or await serveStores({ … })')
+      if (closing !== undefined)
+        throw new QuorateError('CLOSED', 'the host is shutting down: close the server yourself')
+      if ('listening' in server) servers.push(server)
+      else open.push(failure.closeEarly(server))
+      return server
+    },
+    failed: failure.failed,
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  }
+}
+
+function handlersOf(
+  probes: Probes,
+  scrape: (() => string) | undefined,
+): Pick<Operations, 'respond' | 'handle' | 'fetch'> {
+  const respond = (url: string): ProbeResponse | undefined => {
+    const target = url.replace(ORIGIN, '')
+    if (target.split('?', 1)[0] !== '/metrics') return probes.respond(target)
+    return scrape && { status: 200, type: METRICS_TYPE, body: scrape() }
+  }
+  const responseTo = ({ method, url = '' }: ProbeRequest): ProbeResponse | undefined =>
+    method === 'GET' || method === 'HEAD' ? respond(url) : undefined
+  return {
+    respond,
+    handle(request, writer) {
+      const response = responseTo(request)
+      if (response === undefined) return false
+      writer.writeHead(response.status, headersOf(response))
+      writer.end(response.body)
+      return true
+    },
+    fetch(request) {
+      const response = responseTo(request)
+      if (response === undefined) return undefined
+      return new Response(response.body, { status: response.status, headers: headersOf(response) })
+    },
+  }
+}
+
+function headersOf({ type }: ProbeResponse): Record<string, string> {
+  return { 'content-type': type, 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' }
+}
+
+/** Checks the options, and returns the store that they name. */
+function checkOptions(options: OperateOptions): OperatedStore {
+  checkOptionNames('operate', options, OPTIONS)
+  const { cluster, stores = [], metrics, process } = options
+  const invalid = (rule: string): Error => new QuorateError('INVALID_OPTIONS', `operate: ${rule}`)
+  const operated = operatedStoreOf(cluster)
+  if (operated === undefined)
+    throw invalid('cluster must be the result of createCluster or createKv, such as cluster: kv')
+  if (!Array.isArray(options.stores ?? [])) throw invalid('stores must be an array')
+  for (const store of stores)
+    requirePart('a store of operate', store, ['close'], 'hostStore(cluster, definition)')
+  if (metrics !== undefined) {
+    requirePart('the metrics of operate', metrics, ['text', 'gauge'], 'prometheusMetrics()')
+    if (operated.host.metrics === noMetrics)
+      throw invalid('the host reports no metrics: pass the same metrics to createHost')
+  }
+  if (process !== undefined)
+    requirePart('the process of operate', process, ['on', 'off', 'exit'], "Node's process")
+  for (const name of ['shutdownDelayMs', 'drainTimeoutMs'] as const) {
+    const ms = options[name] ?? 0
+    if (!(Number.isFinite(ms) && ms >= 0 && ms <= WAIT_MS_MAX))
+      throw invalid(`${name} must be a number from 0 to ${WAIT_MS_MAX}, got ${String(ms)}`)
+  }
+  return operated
+}
