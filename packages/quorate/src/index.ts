@@ -51,7 +51,7 @@ export type {
   StoreTlsOptions,
 } from './host/options.ts'
 export type { Kv } from './kv.ts'
-export type { RecoveredGroup } from './recovery/plan.ts'
+export type { RecoveredGroup } from '@quorate/cluster'
 export { recoverStore, recoveryReport } from './recovery/recover-store.ts'
 export type { RecoverOptions, RecoveryResult } from './recovery/run-recovery.ts'
 export type { SurvivorOptions } from './recovery/survivor.ts'

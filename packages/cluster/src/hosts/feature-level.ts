@@ -1,7 +1,7 @@
 // The features that all hosts have had at the same time, and each host's last version. Both survive a restart (ADR 83).
-import type { NodeId } from '@quorate/core'
+import type { HostStorage, NodeId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import { StoredFact } from './stored-fact.ts'
+import { StoredFact, readFact } from './stored-fact.ts'
 
 /** Begins the entry of a feature list that has the host's version. */
 export const VERSION_IS = 'version='
@@ -16,6 +16,14 @@ interface Stored {
 /** The version in the feature list of a host. */
 export function versionIn(features: readonly string[]): string {
   return features.find((one) => one.startsWith(VERSION_IS))?.slice(VERSION_IS.length) ?? UNREPORTED
+}
+
+/** The hosts of a store, as a stopped host has last seen them; `undefined` if it has recorded none. */
+export async function recordedHosts(
+  storage: HostStorage,
+  store: string,
+): Promise<readonly NodeId[] | undefined> {
+  return (await readFact<Stored>(storage, store, 'level'))?.versions.map(([host]) => host)
 }
 
 /** The feature level of a store, as this host has seen it. */

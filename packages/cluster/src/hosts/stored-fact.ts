@@ -1,11 +1,28 @@
 // A fact about the cluster on this host's disk, so that it is known after a restart without a quorum (ADR 83).
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
-import type { Timer } from '@quorate/core'
+import type { HostStorage, Timer } from '@quorate/core'
+import { readHostRecord } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
 
 const RETRY_MS = 5_000
 
 type FactHost = Pick<Host, 'clock' | 'logger' | 'record' | 'status'>
+
+type FactName = 'level' | 'users' | 'quotas' | 'limits' | 'reshards'
+
+/** Reads a fact from the storage of a stopped host; `undefined` if it is absent or unreadable. */
+export async function readFact<T>(
+  storage: HostStorage,
+  store: string,
+  fact: FactName,
+): Promise<T | undefined> {
+  try {
+    const bytes = await readHostRecord(storage, `${store}--${fact}`)
+    return (bytes && (JSON.parse(decodeUtf8(bytes)) as T | null)) ?? undefined
+  } catch {
+    return undefined
+  }
+}
 
 /** One JSON value, written in the background. Peers can supply it again, so a failure stops nothing. */
 export class StoredFact<T> {
@@ -17,7 +34,7 @@ export class StoredFact<T> {
   #retry: Timer | undefined
   #isClosed = false
 
-  constructor(host: FactHost, store: string, fact: 'level' | 'users' | 'quotas' | 'limits') {
+  constructor(host: FactHost, store: string, fact: FactName) {
     this.#host = host
     this.#name = `${store}--${fact}`
   }

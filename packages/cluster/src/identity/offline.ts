@@ -2,6 +2,7 @@
 import { randomSeed } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
 import { readHostRecord, writeHostRecord } from '@quorate/runtime'
+import type { Layout } from './layout.ts'
 import { migratedRecord } from './migrate.ts'
 import { SOME_DISK, decodeRecord, encodeIdentity } from './record.ts'
 import type { HostRecord } from './record.ts'
@@ -50,6 +51,25 @@ export async function recordedAlgorithms(
 ): Promise<readonly string[]> {
   const bytes = await readHostRecord(storage, name)
   return (bytes && decodeRecord(bytes).algorithms) ?? []
+}
+
+/** The clusters and stores in a storage, by name. A layout with 0 shards belongs to `createCluster`. */
+export async function storedLayouts(
+  storage: HostStorage,
+): Promise<ReadonlyMap<string, Layout | undefined>> {
+  const ids = new Set(storage.groups().map(({ id }) => id))
+  const layouts = new Map<string, Layout | undefined>()
+  for (const id of ids) {
+    const name = /^(.+?)-(map|0|-level-host)$/.exec(id)?.[1]
+    if (name === undefined || layouts.has(name)) continue
+    try {
+      const bytes = await readHostRecord(storage, name)
+      if (bytes !== undefined) layouts.set(name, decodeRecord(bytes).layout)
+    } catch {
+      // An application may use these names for its own groups. A store reports its damaged record when it starts.
+    }
+  }
+  return layouts
 }
 
 /** Separates the host from all peers with other `recoveries`, and blocks its start until {@link finishRecovery}. */

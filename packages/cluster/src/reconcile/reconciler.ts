@@ -15,6 +15,7 @@ import type { ShardMap } from '../protocol/shard-map.ts'
 import type { Administration, JobReport } from '../hosts/administration.ts'
 import { isMapHost } from '../map/map-group.ts'
 import { leaderZoneOf } from '../plan/leader-zone.ts'
+import { recordReshards } from '../sets/confirmed-reshards.ts'
 import { consensusProgress } from '../sets/consensus-progress.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import { clusterStatus } from '../sets/status.ts'
@@ -60,6 +61,7 @@ export class Reconciler implements Administration {
   readonly #zone: ZoneRecord
   readonly #changer: ConsensusChanger
   #timer: Timer | undefined
+  #stopRecording: (() => Promise<void>) | undefined
 
   constructor(context: ReconcilerContext, extend: (tools: ReconcilerTools) => ReconcilerHooks) {
     const follower = new MapFollower(context, this.#listener(context.store))
@@ -104,6 +106,7 @@ export class Reconciler implements Administration {
 
   /** Starts the replicas that the known map has here, and follows it from now on. */
   async start(): Promise<void> {
+    this.#stopRecording = await recordReshards(this.#context.store, this.sets)
     if (this.#context.map() === undefined) {
       // Without the map's own log, only a quorum knows which replicas this host may create.
       this.refresh()
@@ -181,6 +184,7 @@ export class Reconciler implements Administration {
     await this.#mapReplica.idle
     await this.#replicas.idle
     await this.setReplicas.idle
+    await this.#stopRecording?.()
   }
 
   #listener({ host }: PlacedStore): MapListener {

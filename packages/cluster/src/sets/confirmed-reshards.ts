@@ -1,5 +1,8 @@
 // The reshards that a host knows to be committed.
+import type { HostStorage } from '@quorate/core'
 import type { Cluster } from '../api/cluster.ts'
+import type { PlacedStore } from '../hosts/placed-store.ts'
+import { StoredFact, readFact } from '../hosts/stored-fact.ts'
 import type { Reshard } from '../protocol/reshard.ts'
 import type { LocalSets } from './local-sets.ts'
 
@@ -7,4 +10,32 @@ import type { LocalSets } from './local-sets.ts'
 export function confirmedReshards(cluster: Cluster | undefined): readonly Reshard[] | undefined {
   const { localSets } = (cluster ?? {}) as { readonly localSets?: LocalSets }
   return localSets?.isConfirmed === true ? (localSets.placement.reshards ?? []) : undefined
+}
+
+/**
+ * Keeps the confirmed reshards on this host's disk, for a recovery from a shard map that has missed them.
+ *
+ * @returns a function that stops recording
+ */
+export async function recordReshards(
+  { host, name }: PlacedStore,
+  sets: LocalSets,
+): Promise<() => Promise<void>> {
+  const fact = new StoredFact<readonly Reshard[]>(host, name, 'reshards')
+  await fact.load(Array.isArray)
+  const unsubscribe = sets.events.on('change', () => {
+    if (sets.isConfirmed) fact.save(sets.placement.reshards)
+  })
+  return () => {
+    unsubscribe()
+    return fact.close()
+  }
+}
+
+/** What {@link recordReshards} has stored on a stopped host. */
+export function recordedReshards(
+  storage: HostStorage,
+  name: string,
+): Promise<readonly Reshard[] | undefined> {
+  return readFact(storage, name, 'reshards')
 }

@@ -49,11 +49,17 @@ export function initialShards(
   given: Layout,
   shards: number,
 ): { readonly layout: Layout; adopt(): void } | undefined {
-  const name = reshardableHash(store.partitioner)
-  if (name === undefined) return undefined
-  const { members, replicas, zones, version } = store.partitioner as ShardTable
-  const hash = name === 'redis-slot' ? redisSlotHash : undefined
-  const table = hashRing({ members, replicas, zones, version, shards, hash })
+  const table = withShardCount(store.partitioner, shards)
+  if (table === undefined) return undefined
   const layout = layoutOf(given.consensus, table, given.mapHosts)
   return { layout, adopt: () => store.useShardsOf(table) }
+}
+
+/** The same partitioner with another number of shards; `undefined` if it cannot be resharded. */
+export function withShardCount(partitioner: Partitioner, shards: number): ShardTable | undefined {
+  const name = reshardableHash(partitioner)
+  if (name === undefined) return undefined
+  const { members, replicas, zones, version } = partitioner as ShardTable
+  const hash = name === 'redis-slot' ? redisSlotHash : undefined
+  return hashRing({ members, replicas, zones, version, shards, hash })
 }

@@ -1,16 +1,14 @@
 // Rewrites the shards and the shard map of a stopped host, for recovery from quorum loss.
 import type { KvRecoveryState, Reshard, ShardMap } from '@quorate/cluster'
 import {
-  MAP_VERSIONS_PER_GENERATION,
+  applyMapPlan,
   beginRecovery,
   finishRecovery,
   isRanged,
+  recoveredPlacement,
   recoveryState,
-  withMissedReshards,
-  withRecoveredSets,
 } from '@quorate/cluster/internal'
 import type { GroupId, NodeId, Partitioner, ShardId } from '@quorate/core'
-import { compareIds } from '@quorate/core'
 import type { OfflineGroups } from '@quorate/runtime'
 import type { KvDatabase } from '../disk/database.ts'
 import { encodeCommand } from '../machine/command.ts'
@@ -84,7 +82,7 @@ export interface OfflineKv {
 /**
  * Gives offline access to a managed store.
  *
- * `recoverStore` of `quorate` is built on it.
+ * `recoverKv`, and `recoverStore` of `quorate`, are built on it.
  */
 export function offlineKv(
   groups: OfflineGroups,
@@ -132,12 +130,9 @@ export function offlineKv(
       // The shards of a reshard that no survivor has recorded.
       for (let shard = plan.shards.length; shard < length; shard++)
         await groups.storage.drop(groupOf(shard))
-      for (const [group, host] of plan.sets ?? []) {
-        await (host === groups.host ? groups.force(group) : groups.storage.drop(group))
-      }
-      if (plan.map !== groups.host) return groups.storage.drop(mapGroup)
-      const machine = recoveredMap(await replayMap(), Object.keys(initial.hosts), plan)
-      await groups.force(mapGroup, { snapshot: () => machine.snapshot() })
+      await applyMapPlan(groups, mapGroup, plan, async () =>
+        recoveredMap(await replayMap(), Object.keys(initial.hosts), plan),
+      )
     },
   }
 }
@@ -184,14 +179,10 @@ function recoveredMap(
     : old.users
   const epoch = generation * EPOCHS_PER_GENERATION
   const placement: ShardMap = {
-    ...withMissedReshards(old.placement, plan.reshards ?? []),
+    ...old.placement,
     ...(usersLost && { users: users.version, usersRemoved: undefined }),
-    version: generation * MAP_VERSIONS_PER_GENERATION,
-    hosts: Object.fromEntries(plan.hosts.toSorted(compareIds).map((id) => [id, 'active'])),
-    map: { hosts: [plan.map] },
     // `left` keeps the initial members from bootstrapping a shard again.
     shards: recoveredShards(old.placement, plan, epoch, initialHosts),
-    paused: false,
   }
-  return shardMapMachine(withRecoveredSets(placement, new Map(plan.sets)), users)
+  return shardMapMachine(recoveredPlacement(placement, plan), users)
 }

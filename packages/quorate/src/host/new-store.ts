@@ -1,7 +1,7 @@
 // Refuses to create a store where the options probably miss an existing one: beside its data, or beside its hosts.
 import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import { isRanged } from '@quorate/cluster/internal'
+import { isRanged, storedLayouts } from '@quorate/cluster/internal'
 import type { HostStorage, Logger, NodeId, Partitioner } from '@quorate/core'
 import { isId, QuorateError } from '@quorate/core'
 import { hostFilePath, readHostFile } from '../membership/host-table.ts'
@@ -149,6 +149,28 @@ function ownersOf(partitioner: Partitioner): readonly NodeId[] {
   // For ranges, `shards` is only an upper bound.
   if (isRanged(partitioner)) return partitioner.ranges.flatMap(({ owners }) => owners)
   return Array.from({ length: partitioner.shards }, (_, shard) => partitioner.owners(shard)).flat()
+}
+
+/**
+ * Refuses the storage of a `createCluster` host, unless the store of the options runs beside that cluster.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`
+ */
+export async function checkNotComposed(storage: HostStorage, options: StartOptions): Promise<void> {
+  const { kv: { name = 'kv' } = {} } = options
+  const layouts = await storedLayouts(storage)
+  const hasOwn = storage.groups().some(({ id }) => id === `${name}-host`)
+  const candidates = hasOwn ? [name] : [...layouts.keys()]
+  const composed = candidates.find((each) => layouts.get(each)?.shards === 0)
+  if (composed === undefined) return
+  const lines = [
+    `the data of host ${idOf(options)} belongs to the cluster "${composed}" of createCluster, and cannot be converted in place. Back it up in that program, with all its stores open, and restore the backup into a new directory:`,
+    "const fs = await import('node:fs')",
+    "await fs.promises.writeFile('cluster.qbk', cluster.backup(), { mode: 0o600, flush: true })",
+    'const target = await openStore({ data: newDirectory, stores })',
+    "await target.kv.restore(() => fs.createReadStream('cluster.qbk'))",
+  ]
+  throw invalid(lines.join('\n  '))
 }
 
 /**

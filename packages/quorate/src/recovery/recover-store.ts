@@ -53,6 +53,6 @@ export async function recoveryReport(options: SurvivorOptions): Promise<string> 
  */
 export async function recoverStore(options: RecoverOptions): Promise<RecoveryResult> {
   const given = copyOptions(options)
-  const { runRecovery } = await onDemand(import('./run-recovery.ts'))
-  return runRecovery(given)
+  const { recoverSurvivors } = await onDemand(import('./run-recovery.ts'))
+  return recoverSurvivors(given)
 }

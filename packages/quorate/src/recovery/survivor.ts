@@ -1,14 +1,15 @@
-// Opens the data of stopped hosts, reports their replicas and applies a recovery plan to them.
+// Opens the stopped hosts of a data directory, and reports their replicas.
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { ConsensusFactory, GroupId, HostStorage, NodeId } from '@quorate/core'
-import { isQuorateError, noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
+import type { Survivor } from '@quorate/cluster/internal'
+import { digestOf, reportSets } from '@quorate/cluster/internal'
+import type { ConsensusFactory, HostStorage, NodeId } from '@quorate/core'
+import { noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
 import { requirePart } from '@quorate/core/internal'
-import type { HeldRange, OfflineKv } from '@quorate/kv'
-import { offlineKv } from '@quorate/kv'
+import { offlineKv, reportKeys } from '@quorate/kv'
 import type { OfflineLog } from '@quorate/log'
 import { offlineLog } from '@quorate/log'
-import type { OfflineGroups, SurvivingReplica } from '@quorate/runtime'
+import type { OfflineGroups } from '@quorate/runtime'
 import { offlineGroups } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { choose, consensusChoices, storageChoices } from '../host/choices.ts'
@@ -19,8 +20,7 @@ import type { HostEntry } from '../membership/host-table.ts'
 import { hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
 import { LOG_NAME } from '../server/topics/names.ts'
 import { withDatabaseCopy } from './database-copy.ts'
-import type { SurvivorReport } from './report.ts'
-import { digestOf } from './report.ts'
+import type { StorePlan, SurvivorReport } from './plan.ts'
 
 /** Options that locate the data of stopped hosts. */
 export interface SurvivorOptions {
@@ -56,22 +56,19 @@ export interface SurvivorOptions {
   readonly storage?: ((host: NodeId) => HostStorage) | undefined
 }
 
-/** A stopped host whose storage is open and locked. */
-export interface Survivor {
-  readonly report: SurvivorReport
+/** A stopped host with its address table. */
+export interface StoreSurvivor extends Survivor<SurvivorReport, StorePlan> {
   readonly addresses: readonly HostEntry[]
-  readonly kv: OfflineKv
-  readonly log: OfflineLog
 }
 
 /** Runs `work` on all hosts in the data directory that are not lost. */
 export async function withSurvivors<T>(
   options: SurvivorOptions,
-  work: (survivors: readonly Survivor[]) => T | Promise<T>,
+  work: (survivors: readonly StoreSurvivor[]) => T | Promise<T>,
 ): Promise<T> {
   const { data, lost = [] } = options
   const storages: HostStorage[] = []
-  const survivors: Survivor[] = []
+  const survivors: StoreSurvivor[] = []
   try {
     for (const host of await list(data)) {
       const file = lost.includes(host) ? undefined : await readHostFile(hostFilePath(data, host))
@@ -95,27 +92,30 @@ export async function withSurvivors<T>(
       const groups = offlineGroups(host, storage, withBothAlgorithms(consensus, algorithm))
       const kv = offlineKv(groups, ringOf(file), options.name)
       const log = offlineLog(groups, join(data, `${host}.topics`), LOG_NAME)
+      const sets = await reportSets(groups, kv.mapGroup, [...kv.shardGroups, log.catalogGroup])
       const report = {
         host,
         layout: digestOf([cluster, algorithm, members, shards, redisSlots]),
         peers: addresses.map(({ id }) => id).toSorted(),
         hasTopics: (file.topicHosts ?? []).length > 0 || log.partitionGroups.length > 0,
         ...(reshards && { reshards }),
-        ...(shards !== 'auto' && kv.shardGroups.length > shards && { initialShards: shards }),
-        ...(await kv.readState()),
-        ...(await inspectKeys(groups, kv)),
-        ...(shards === 'auto' && {
-          ranges: await inspectRanges(groups, kv, join(data, host, 'state')),
-        }),
+        ...(await reportKeys(groups, kv, shards === 'auto' ? 'ranges' : shards, (read) =>
+          withDatabaseCopy(join(data, host, 'state'), read),
+        )),
         ...(await inspectTopics(groups, log)),
-        ...(await inspectOthers(groups, kv, log)),
+        partitions: sets.partitions,
+        setGroups: [...sets.setGroups, ...log.partitionGroups],
       }
-      survivors.push({ report, addresses, kv, log })
+      async function apply(plan: StorePlan): Promise<void> {
+        await kv.apply({ ...plan.kv, timeMs: Date.now() })
+        if (plan.log !== undefined) await log.apply(plan.log)
+      }
+      survivors.push({ report, storage, addresses, apply })
     }
     if (survivors.length > 0) return await work(survivors)
     throw new QuorateError(
       'INVALID_OPTIONS',
-      `${data} holds no surviving host; it must be a data directory with NAME/ and NAME.hosts.json`,
+      `${data} holds no surviving host; it must be a data directory with NAME/ and NAME.hosts.json. Recover a host of createCluster with recoverCluster of @quorate/cluster, and a host of createKv or with a custom partitioner with recoverKv of @quorate/kv`,
     )
   } finally {
     await Promise.all(storages.map((storage) => storage.close()))
@@ -139,47 +139,6 @@ async function storageOf({ data, storage }: SurvivorOptions, host: NodeId): Prom
   )
 }
 
-function inspectRanges(
-  groups: OfflineGroups,
-  kv: OfflineKv,
-  state: string,
-): Promise<SurvivorReport['ranges']> {
-  return withDatabaseCopy(state, async (database) => {
-    const ranges: (readonly HeldRange[])[] = []
-    // One at a time, since each replay holds a shard in memory.
-    for (const [shard, group] of kv.shardGroups.entries()) {
-      const isIntact = (await groups.inspect(group))?.lacksEntries === false
-      ranges.push(isIntact ? await kv.readRanges(shard, database) : [])
-    }
-    return ranges
-  })
-}
-
-async function inspectKeys(
-  groups: OfflineGroups,
-  kv: OfflineKv,
-): Promise<Pick<SurvivorReport, 'shards' | 'map'>> {
-  const shards = await Promise.all(
-    kv.shardGroups.map(async (group) => (await groups.inspect(group)) ?? null),
-  )
-  const replica = await groups.inspect(kv.mapGroup)
-  const map = replica?.lacksEntries === false ? await kv.readMap() : undefined
-  return {
-    shards,
-    map: replica && {
-      ...replica,
-      hosts: Object.keys(map?.hosts ?? {}),
-      hasUsers: map?.users !== undefined,
-      kinds: map?.kinds,
-      sets: map?.sets?.map((set) => ({ ...set, settings: undefined })),
-      reshards: map?.reshards,
-      deletedShards:
-        map?.reshards &&
-        map.shards.flatMap(({ voters }, shard) => (voters.length === 0 ? shard : [])),
-    },
-  }
-}
-
 async function inspectTopics(
   groups: OfflineGroups,
   log: OfflineLog,
@@ -187,31 +146,6 @@ async function inspectTopics(
   const replica = await groups.inspect(log.catalogGroup)
   const listed = replica?.lacksEntries === false ? await log.readPartitions() : []
   return { catalog: replica && { ...replica, partitions: listed } }
-}
-
-async function inspectOthers(
-  groups: OfflineGroups,
-  kv: OfflineKv,
-  log: OfflineLog,
-): Promise<Pick<SurvivorReport, 'partitions' | 'setGroups'>> {
-  const known = new Set([kv.mapGroup, ...kv.shardGroups, log.catalogGroup])
-  const partitions = new Map<GroupId, SurvivingReplica>()
-  for (const { id } of groups.storage.groups()) {
-    if (known.has(id)) continue
-    const replica = await groups.inspect(id).catch((error: unknown) => {
-      // Such as the host record. Sets use the cluster's algorithm.
-      if (!isQuorateError(error, 'STORAGE_ALGORITHM_MISMATCH')) throw error
-      return undefined
-    })
-    if (replica !== undefined) partitions.set(id, replica)
-  }
-  const custom = [...partitions.keys()].filter(
-    (id) => id.replace(/s\d+-\d+$/, 'map') === kv.mapGroup,
-  )
-  return {
-    partitions: Object.fromEntries(partitions),
-    setGroups: [...custom, ...log.partitionGroups],
-  }
 }
 
 async function list(directory: string): Promise<readonly string[]> {

@@ -1,11 +1,11 @@
 // Which replica a recovery keeps, what it says about losses, and which input it refuses.
+import { decodeReports, encodeReports } from '@quorate/cluster/internal'
 import { membershipOf } from '@quorate/core'
 import type { SurvivingReplica } from '@quorate/runtime'
 import { expect, test } from 'vitest'
+import type { SurvivorReport } from '../../src/recovery/plan.ts'
 import { planRecovery } from '../../src/recovery/plan.ts'
 import { recoverStore } from '../../src/recovery/recover-store.ts'
-import type { SurvivorReport } from '../../src/recovery/report.ts'
-import { decodeReports, encodeReports } from '../../src/recovery/report.ts'
 
 const HOSTS = ['a', 'b', 'c', 'd', 'e']
 const LOST = ['c', 'd', 'e']

@@ -6,15 +6,15 @@ const TESTS = 'tests/integration/test/recovery/reshard.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'recover-reshards-map-stays-behind',
-    file: 'packages/kv/src/recovery/offline-kv.ts',
-    find: 'withMissedReshards(old.placement, plan.reshards ?? [])',
-    replace: 'withMissedReshards(old.placement, [])',
+    file: 'packages/cluster/src/recovery/apply.ts',
+    find: 'withMissedReshards(old, plan.reshards ?? [])',
+    replace: 'withMissedReshards(old, [])',
     breaks: 'A recovered map that has missed a reshard routes keys to sealed shards.',
     killedBy: [{ file: TESTS, name: 'the whole reshard' }],
   },
   {
     id: 'recover-reshards-old-shard-starts-empty',
-    file: 'packages/quorate/src/recovery/plan.ts',
+    file: 'packages/kv/src/recovery/key-plan.ts',
     find: "role === 'retired' || role === 'replaced'",
     replace: "role === 'retired'",
     breaks: 'A lost old shard starts empty, and serves its keys beside its successors.',
@@ -22,9 +22,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'recover-reshards-unrecorded-shards-unreported',
-    file: 'packages/quorate/src/recovery/plan.ts',
-    find: 'for (const shard of strays)',
-    replace: 'for (const shard of [...strays].slice(strays.size))',
+    file: 'packages/kv/src/recovery/key-plan.ts',
+    find: '[...strays].map(',
+    replace: '[...strays].slice(strays.size).map(',
     breaks: 'A recovery deletes the shards of an unrecorded reshard without asking.',
     killedBy: [{ file: TESTS, name: 'needs allowEmpty' }],
   },

@@ -1,4 +1,5 @@
 // recover: brings a store back from a surviving minority of stopped hosts.
+import { decodeReports } from '@quorate/cluster/internal'
 import type { Command } from 'commander'
 import { Option } from 'commander'
 import { currentDirectory } from '../../dev/demo/demo-file.ts'
@@ -6,8 +7,7 @@ import { readText } from '../../import/files/decode.ts'
 import type { Lines, OutputOptions } from '../../output/report.ts'
 import { printResult, table, writeLine } from '../../output/report.ts'
 import type { RecoveryResult } from '../../recovery/run-recovery.ts'
-import { reportSurvivors, runRecovery } from '../../recovery/run-recovery.ts'
-import { decodeReports } from '../../recovery/report.ts'
+import { reportSurvivors, recoverSurvivors } from '../../recovery/run-recovery.ts'
 import { DEFAULT_DATA } from '../options/cluster-file.ts'
 import { withOutput } from '../options/options.ts'
 
@@ -77,7 +77,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const data = await currentDirectory(flags.data)
   if (flags.report === true) return writeLine(await reportSurvivors({ data, lost }))
   const reports = await Promise.all((flags.reports ?? []).map(readReport))
-  const result = await runRecovery({ data, lost, reports, dryRun, allowEmpty, probe })
+  const result = await recoverSurvivors({ data, lost, reports, dryRun, allowEmpty, probe })
   printResult(flags, result, () => summary(result))
 }
 

@@ -1,7 +1,7 @@
 // What reshards mean for a recovery: which shards still count, and what the operator must check afterwards.
-import type { Reshard } from '@quorate/cluster'
-import { isInLayout, isRunning, subjectOf } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
+import type { Reshard } from '../protocol/reshard.ts'
+import { isInLayout, isRunning, subjectOf } from '../protocol/reshard.ts'
 
 /**
  * The role of a shard according to the recorded steps.
@@ -11,9 +11,6 @@ import type { ShardId } from '@quorate/core'
  * - `retired`: an old shard that has been deleted.
  */
 export type ShardRole = 'serving' | 'filling' | 'replaced' | 'retired'
-
-export const UNRECORDED_RESHARD =
-  'the survivors have shards of a reshard that none of them has recorded; the recovery deletes those shards, with the keys that have moved there: restore a backup instead, or run the reshard again afterwards to serve the other keys'
 
 export function roleOf(reshards: readonly Reshard[], shard: ShardId): ShardRole {
   for (const { from, to, steps, floors, isRetired } of reshards.toReversed()) {
