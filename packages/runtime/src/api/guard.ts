@@ -35,8 +35,10 @@ export interface GroupGuard {
   onUnlisted?(peer: NodeId): void
   /** A replica of the service is starting from this state. Called only for algorithms with `hasOrderedEpochs`. */
   observe?(group: GroupId, stored: DurableState, commitIndex: LogIndex): CommitObserver
-  /** The hosts that the service must be able to reach. `Host.health` reports those that have no address. */
+  /** The hosts of the service, whose addresses the host keeps. */
   hosts?(): readonly NodeId[]
+  /** The hosts that hold its data; by default, all of them. `Host.health` reports those that have no address. */
+  holders?(): readonly NodeId[]
   /** Why the service does not serve, for `Host.health`; `undefined` if it does. */
   obstacle(): string | undefined
   /** The storage failure after which the service has closed its replicas. The host's health then stays `failed`. */
@@ -61,7 +63,7 @@ export interface GuardHandle {
   readonly diskId: string
   /** Whether the host was created with `rejoin`. */
   readonly rejoin: boolean
-  /** The host's option `bootstrap`. */
+  /** The host's option `bootstrap`; `false` while its peers are connected to another process with its ID. */
   readonly bootstrap?: boolean | undefined
   /** The host's option `bootstrapQuorum`. */
   readonly bootstrapQuorum?: 'majority' | 'all' | undefined

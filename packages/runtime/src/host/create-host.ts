@@ -439,6 +439,8 @@ class RunningHost implements StartedHost {
         onRefused: (peer, reason) => this.clock.defer(() => this.#faults.onRefused(peer, reason)),
         onDialFailed: (peer, why) => this.clock.defer(() => this.#faults.onDialFailed(peer, why)),
         onUnlisted: (peer) => this.clock.defer(() => this.#onUnlisted(peer)),
+        onDuplicate: () =>
+          this.clock.defer(() => (guards.isDuplicate = this.#reachable.size === 0)),
         onUnknownPeer: (peer, stores) => this.clock.defer(() => this.#onUnknownPeer(peer, stores)),
       },
     )
@@ -589,7 +591,7 @@ class RunningHost implements StartedHost {
       this.#monitor.progress,
     )
     const missing = [...this.#replicas.values()].flatMap((replica) => replica.missingAddresses)
-    missing.push(...this.#addresses.unknownAmong(this.#guards.hosts()))
+    missing.push(...this.#addresses.unknownAmong(this.#guards.holders()))
     const withPeers = withUnreachablePeers(health, this.#faults.unreachable())
     return withMissingAddresses(withPendingGroups(withPeers, this.#replicas.values()), missing)
   }
@@ -766,6 +768,7 @@ class RunningHost implements StartedHost {
     if (!this.#listening) return
     if (state === 'reachable') this.#reachable.add(peer)
     else this.#reachable.delete(peer)
+    if (state === 'reachable') this.#guards.isDuplicate = false
     this.#faults.onPeer(peer, state)
     // Pending calls also fail when the peer becomes reachable. They were sent on the connection
     // that this one replaces, or without any, and would otherwise wait until their deadlines.

@@ -266,7 +266,7 @@ export class GroupStarts implements Asker {
       mayBeDialed,
       hasWaited: !mayBeDialed && clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
-      mayBootstrap: options.bootstrap !== false,
+      mayBootstrap: guards.mayBootstrap,
       bootstrapQuorum: options.bootstrapQuorum,
       hasLostData: guards.hasLostDisk,
       isNewDisk: guards.wasEmpty,

@@ -21,6 +21,8 @@ export class Guards {
   readonly #starts = new Set<'bootstrap' | 'join'>()
   #wasEmpty = false
   #hasLostDisk = false
+  /** Whether a peer is connected to another process with this host's ID, and none has accepted this host since. */
+  isDuplicate = false
 
   /** @param random - different at each start of the host */
   constructor(options: HostOptions, random: Random, records: HostRecords) {
@@ -37,6 +39,11 @@ export class Guards {
   /** Whether the operator or a guard has reported that this disk replaces another. */
   get hasLostDisk(): boolean {
     return this.#hasLostDisk || this.#options.rejoin === true
+  }
+
+  /** A duplicate has no peer to tell it that its stores and groups exist. */
+  get mayBootstrap(): boolean {
+    return this.#options.bootstrap !== false && !this.isDuplicate
   }
 
   /** Whether a store judges the disks of peers, for which it needs a connection with them. */
@@ -74,13 +81,16 @@ export class Guards {
 
   add(guard: GroupGuard, admitted: (peer: NodeId) => void): GuardHandle {
     const { storage, transport, rejoin = false, bootstrap, bootstrapQuorum } = this.#options
+    const mayBootstrap = (): boolean => this.mayBootstrap
     const word = (): string => this.#random.uint32().toString(16).padStart(8, '0')
     this.#guards.add(guard)
     transport.reconnect?.()
     return {
       diskId: storage.identity?.()?.store ?? word() + word(),
       rejoin,
-      bootstrap,
+      get bootstrap() {
+        return mayBootstrap() && bootstrap
+      },
       bootstrapQuorum,
       ...this.record(guard.name),
       admitted,
@@ -152,7 +162,12 @@ export class Guards {
     for (const guard of this.#guards) guard.onUnlisted?.(peer)
   }
 
-  /** The hosts that the stores must be able to reach. */
+  /** The hosts that hold data of the stores. */
+  holders(): readonly NodeId[] {
+    return [...this.#guards].flatMap((guard) => guard.holders?.() ?? guard.hosts?.() ?? [])
+  }
+
+  /** The hosts of the stores. */
   hosts(): readonly NodeId[] {
     return [...this.#guards].flatMap((guard) => guard.hosts?.() ?? [])
   }
