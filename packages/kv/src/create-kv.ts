@@ -150,10 +150,9 @@ export interface KvOptions {
    * How long the only initial member waits before it creates a cluster on an empty disk, in
    * milliseconds.
    *
-   * Set it above the longest reconnect delay of the transport, so that the hosts of an existing
-   * cluster can object.
+   * The hosts of an existing cluster dial it meanwhile, and it then rejoins instead.
    *
-   * @defaultValue 0
+   * @defaultValue The transport's `redialMs`: 2,000 with a `webSockets` that listens.
    */
   readonly bootstrapDelayMs?: number | undefined
   /**
@@ -513,7 +512,8 @@ function checkDatabase({ database, databaseCacheBytes: bytes }: KvOptions): void
   throw new QuorateError('INVALID_OPTIONS', message)
 }
 
-function bootstrapDelayOf({ bootstrapDelayMs = 0 }: KvOptions): number {
+function bootstrapDelayOf({ bootstrapDelayMs }: KvOptions): number | undefined {
+  if (bootstrapDelayMs === undefined) return undefined
   if (Number.isFinite(bootstrapDelayMs) && bootstrapDelayMs >= 0) return bootstrapDelayMs
   const message = `bootstrapDelayMs must be a finite number of at least 0, got ${String(bootstrapDelayMs)}`
   throw new QuorateError('INVALID_OPTIONS', message)

@@ -119,6 +119,11 @@ export class Channel {
     this.#liveness.doubt()
   }
 
+  /** Sends a ping, whose answer adds to {@link Channel.bytesRead}. */
+  ping(): void {
+    this.#liveness.ping()
+  }
+
   /** Sends queued messages as far as possible, then closes the connection. */
   close(code: number, reason: string): void {
     if (this.#ended) return

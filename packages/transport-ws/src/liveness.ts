@@ -60,7 +60,7 @@ export class Liveness {
     this.#pending = taken
     if (this.#silent >= BAD_CHECKS_MAX) return 'the other side does not respond'
     if (this.#stuck >= BAD_CHECKS_MAX) return 'the other side does not read'
-    if (this.#silent > 0) this.#ping()
+    if (this.#silent > 0) this.ping()
     // The sender's next ping may be far behind in a large message (RFC 6455, section 5.5.3).
     if (received >= REPORTED_BYTES_MIN) this.#report()
     return undefined
@@ -77,7 +77,11 @@ export class Liveness {
   doubt(): void {
     this.#silent = Math.max(this.#silent, BAD_CHECKS_MAX - 1)
     this.#bytesRead = this.#socket.bytesRead
-    this.#ping()
+    this.ping()
+  }
+
+  ping(): void {
+    if (this.#isWritable()) this.#ws.ping()
   }
 
   /** Also into a full socket, where one report waits at most. */
@@ -85,10 +89,6 @@ export class Liveness {
     if (this.#isReporting || this.#ws.readyState !== WebSocket.OPEN) return
     this.#isReporting = true
     this.#ws.pong(undefined, undefined, () => (this.#isReporting = false))
-  }
-
-  #ping(): void {
-    if (this.#isWritable()) this.#ws.ping()
   }
 
   #isWritable(): boolean {

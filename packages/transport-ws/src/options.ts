@@ -3,7 +3,7 @@
 import type { PeerCertificate, TlsOptions } from 'node:tls'
 import { checkId, QuorateError, type NodeId } from '@quorate/core'
 import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
-import type { BackoffOptions } from './backoff.ts'
+import { BACKOFF_MAX_MS, type BackoffOptions } from './backoff.ts'
 import type { ListenOptions } from './listening.ts'
 import { positive } from './positive.ts'
 
@@ -95,7 +95,7 @@ export interface ResolvedOptions {
   readonly peers: ReadonlyMap<NodeId, string>
   readonly tls: PeerTlsOptions | undefined
   readonly secret: WebSocketsOptions['secret']
-  readonly backoff: BackoffOptions
+  readonly backoff: { readonly baseMs: number; readonly maxMs: number }
   readonly checkIntervalMs: number
   readonly handshakeTimeoutMs: number
   readonly connectionsMax: number
@@ -136,7 +136,7 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
     secret: options.secret,
     backoff: {
       baseMs: positive('backoff.baseMs', baseMs, 100),
-      maxMs: positive('backoff.maxMs', maxMs, 10_000),
+      maxMs: positive('backoff.maxMs', maxMs, BACKOFF_MAX_MS),
     },
     checkIntervalMs: positive('checkIntervalMs', options.checkIntervalMs, 3_000),
     handshakeTimeoutMs: positive('handshakeTimeoutMs', options.handshakeTimeoutMs, 5_000),

@@ -74,7 +74,7 @@ test('a thousand hosts that lost a peer together do not come back together', () 
   const backoffs = Array.from({ length: 1_000 }, (_, seed) => new Backoff(createRandom(seed)))
   for (let attempt = 0; attempt < 8; attempt++) for (const each of backoffs) each.nextMs()
   const tenths = Array.from({ length: 10 }, () => 0)
-  for (const each of backoffs) tenths[Math.floor(each.nextMs() / 1_000)]!++
+  for (const each of backoffs) tenths[Math.floor(each.nextMs() / 100)]!++
   expect(Math.min(...tenths)).toBeGreaterThan(60)
   expect(Math.max(...tenths)).toBeLessThan(140)
 })
@@ -213,7 +213,7 @@ describe('after attempts that failed', () => {
   }
 
   test.each([
-    ['a', 4_999, 10_000],
+    ['a', 4_999, 1_000],
     ['a', 5_000, 100],
     ['c', 5_000, 400],
   ])('%s dials b, after a connection of %i ms, in %i ms', (host, lastedMs, expected) => {
@@ -233,6 +233,13 @@ describe('after attempts that failed', () => {
     expect(nextWait()).toBe(0)
     link.dialed()
     expect(nextWait()).toBe(100)
+  })
+
+  test('the time of a failed attempt counts towards the delay', () => {
+    const { link, nextWait } = tired('a', 'b')
+    nextWait()
+    link.dialed(700)
+    expect(nextWait()).toBe(300)
   })
 
   test('a removal ends the current attempt', () => {

@@ -74,9 +74,10 @@ export interface ClusterOptions extends PlacementOptions {
    */
   readonly bootstrapQuorum?: 'majority' | 'all' | undefined
   /**
-   * How long the only initial member waits for peers before it bootstraps, in milliseconds.
+   * How long the only initial member waits for former peers before it bootstraps on an empty disk,
+   * in milliseconds.
    *
-   * @defaultValue `0`
+   * @defaultValue The transport's `redialMs`: 2,000 with a `webSockets` that listens.
    */
   readonly bootstrapDelayMs?: number | undefined
   /**
@@ -224,7 +225,7 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
     rejoin,
     mayBootstrap: options.bootstrap !== false,
     bootstrapQuorum: options.bootstrapQuorum,
-    bootstrapDelayMs: options.bootstrapDelayMs ?? 0,
+    bootstrapDelayMs: options.bootstrapDelayMs,
     mayLackMap: mayLackMap(store, consensus, mapHosts),
   })
   let managed: ManagedPlacement | undefined

@@ -166,6 +166,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
       consensus,
       usedAlgorithms: () => identity.record.algorithms,
       recordAlgorithm: (name) => identity.recordAlgorithm(name),
+      isSeparate: (peer, timeoutMs) => identity.isSeparate(peer, timeoutMs),
       disk: votingDisk(host, record.disk),
       zone: options.zone,
       zones,

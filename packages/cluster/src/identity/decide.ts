@@ -127,6 +127,17 @@ function refusalByPeers(facts: StartFacts): Refusal | undefined {
         `are only in its data directory, which "quorate recover" makes readable again; to rejoin, ${EMPTY_IT} while host ${claimant} runs`,
     )
   }
+  // The join was accepted while this host was down.
+  const recruiter = foreign.find(
+    ({ hosts, options }) => hosts.includes(own.host) && !options.members.includes(own.host),
+  )
+  if (recruiter !== undefined && isSolitary(own.record)) {
+    return refuse(
+      'CLUSTER_MISMATCH',
+      `it has created its own cluster, but the cluster of host ${recruiter.host} has added it: to join, move its data directory away ` +
+        'and start it with the initial members of that cluster; to keep its data, remove it from that cluster and restart it',
+    )
+  }
   const recovered = peersThatAre('retired', facts).find(
     (peer) => missesRecovery(own, peer) && !missesRecovery(peer, own),
   )

@@ -1,10 +1,11 @@
 // Gathers the facts for `decideStart`, carries out its decisions, and keeps the host record current while the store runs.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, GroupId, NodeId, Replica, Timer } from '@quorate/core'
+import { finishesWithin } from '@quorate/core/internal'
 import type { GuardHandle } from '@quorate/runtime'
-import { hostsInUse } from '../map/shards.ts'
+import { hostsInUse, hostsWithReplicas } from '../map/shards.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '@quorate/runtime/internal'
+import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS, bootstrapDelayOf } from '@quorate/runtime/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { adoptsPeer, decideStart, hasOtherInitialMap, relationOf, sharesHistory } from './decide.ts'
 import type { Decision, Refusal, Start, StartFacts } from './decide.ts'
@@ -110,7 +111,7 @@ export interface IdentityContext extends Pick<
     readonly open: { readonly size: number }
   }
   /** The option `bootstrapDelayMs`. */
-  readonly bootstrapDelayMs: number
+  readonly bootstrapDelayMs: number | undefined
   /** The current hosts of the store. */
   hosts(): readonly NodeId[]
 }
@@ -189,6 +190,7 @@ export class HostIdentity implements KvIdentity {
       onUnlisted: (peer) => void this.#unlistedBy.add(peer),
       observe: (...replica) => this.#history.observe(...replica),
       hosts: () => (context.sets.placement ? hostsInUse(context.sets.placement) : []),
+      holders: () => (context.sets.placement ? hostsWithReplicas(context.sets.placement) : []),
       obstacle: () => this.#obstacle,
       failure: () => this.#storageFailure,
     })
@@ -356,6 +358,18 @@ export class HostIdentity implements KvIdentity {
     return unaware.length > 0
   }
 
+  /** Whether a connected peer runs a store of this name that is not part of this cluster, or is about to create one. */
+  async isSeparate(peer: NodeId, timeoutMs: number): Promise<boolean> {
+    const { host } = this.#context.store
+    if (peer === host.id || !host.reachable(peer)) return false
+    // The peer may have opened its store since it connected.
+    const greeted = this.#exchange.greet(peer).then(() => {})
+    await finishesWithin(host.clock, greeted, timeoutMs)
+    const hello = this.#exchange.contacts.get(peer)?.hello
+    const relation = hello && relationOf(this.#hello(this.record), hello)
+    return relation === 'unrelated' || relation === 'other-cluster'
+  }
+
   /** Whether requests must be neither sent to a peer nor accepted from it. */
   rejects(peer: NodeId): boolean {
     return (
@@ -393,7 +407,7 @@ export class HostIdentity implements KvIdentity {
 
   /** The only initial member has no peer to ask whether its cluster exists, so it waits to be dialed. */
   #startDelayMs(): number {
-    const { options, bootstrapDelayMs } = this.#context
+    const { options, store, bootstrapDelayMs = bootstrapDelayOf(store.host) } = this.#context
     const isAlone = options.members.length === 1
     return isAlone && decideStart(this.#facts()).action === 'bootstrap' ? bootstrapDelayMs : 0
   }

@@ -109,12 +109,17 @@ export function holdersOf({ voters, move }: ShardPlacement): readonly NodeId[] {
   return move === undefined ? voters : [...new Set([...voters, ...move.to])]
 }
 
+/** The hosts that have a replica of a shard or of the map, or are receiving one. */
+export const hostsWithReplicas: (map: ShardMap) => readonly NodeId[] = memoized((map: ShardMap) => {
+  const holders = allShards(map).flatMap(([, held]) => holdersOf(held))
+  return [...new Set([...(map.map?.hosts ?? []), ...(map.map?.move?.to ?? []), ...holders])]
+})
+
 /** The hosts that have replicas, or may receive some. */
 export const hostsInUse: (map: ShardMap) => readonly NodeId[] = memoized((map: ShardMap) => {
   const states = Object.entries(map.hosts)
   const active = states.flatMap(([id, state]) => (state === 'active' ? id : []))
-  const holders = allShards(map).flatMap(([, held]) => holdersOf(held))
-  return [...new Set([...active, ...(map.map?.hosts ?? []), ...holders])]
+  return [...new Set([...active, ...hostsWithReplicas(map)])]
 })
 
 /** What the map records of a kind on a host. */

@@ -184,7 +184,7 @@ export class AdminHandler {
       )
     }
     if (command.type === 'host' && command.state === 'active') {
-      for (const check of [checkJoiningHost, checkJoiningRelease])
+      for (const check of [checkJoiningCluster, checkJoiningHost, checkJoiningRelease])
         await check(this.#context, this.#parts.follower.placement, command.id, timeoutMs)
       const { replica } = this.#parts.mapReplica.require()
       return keepAddress(this.#context.store.host, replica, command.id, Math.ceil(timeoutMs / 4))
@@ -256,6 +256,20 @@ export class AdminHandler {
     }
     return withFullDisk(report, store, follower.placement)
   }
+}
+
+/** Refuses a new host that has its own cluster. It would keep acknowledging writes that this cluster never sees. */
+async function checkJoiningCluster(
+  context: ReconcilerContext,
+  { hosts }: ShardMap,
+  host: NodeId,
+  timeoutMs: number,
+): Promise<void> {
+  if (Object.hasOwn(hosts, host) || !(await context.isSeparate(host, timeoutMs / 4))) return
+  const message =
+    `cannot add host ${host}: it belongs to another cluster. Back up its data if you need it, empty its data directory, ` +
+    'and start it with the initial members of this cluster (members, or --join)'
+  throw new QuorateError('CONFLICT', message, { details: { host } })
 }
 
 /** The reasons why the services of `asked` still need `host`. */

@@ -52,6 +52,8 @@ export interface ReconcilerContext {
   /** Every algorithm that the cluster has used; `undefined` until its first change. */
   usedAlgorithms(): readonly string[] | undefined
   recordAlgorithm(name: string): void
+  /** Whether a connected host runs a store of this name that is not part of this cluster. */
+  isSeparate(host: NodeId, timeoutMs: number): Promise<boolean>
   /** Changes whenever this host may have lost votes. */
   readonly disk: string
   /** The zone to record for this host. */

@@ -5,7 +5,7 @@ import type { HealthReason } from '@quorate/runtime'
 import type { Cluster } from '../api/cluster.ts'
 import { isAvailable, reachesQuorum } from '../hosts/availability.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
-import { hostsInUse } from '../map/shards.ts'
+import { hostsWithReplicas } from '../map/shards.ts'
 import type { LocalSets } from './local-sets.ts'
 
 /** A full disk still serves reads. */
@@ -73,7 +73,7 @@ export class ReadinessRule {
     return () => void this.#checks.delete(check)
   }
 
-  /** A host is ready if nothing affects it as a whole, and at least one of its shards is available. */
+  /** A host is ready if nothing affects it as a whole, one of its shards is available, and one of its custom shards has a quorum. */
   evaluate(): Readiness {
     const { host, name } = this.#store
     const added = [...this.#checks].flatMap((check) => check() ?? [])
@@ -86,13 +86,19 @@ export class ReadinessRule {
     const found = [...unavailable, ...this.#missing(), ...added]
     const isOfStore = new RegExp(`^${name}-(\\d+|map)$`)
     const replicas = host.replicas().filter(({ group }) => isOfStore.test(group))
+    const custom = [...this.#sets.open.values()]
+      .filter(({ kind }) => kind.startsWith('store-'))
+      .map(({ opened }) => opened.replica)
     // A new or drained host forwards all requests.
-    if (replicas.length === 0 && host.reachablePeers?.().length === 0)
+    if (replicas.length === 0 && custom.length === 0 && host.reachablePeers?.().length === 0)
       found.push({ code: 'NO_QUORUM', message: 'this host has no replicas and reaches no peer' })
-    // The shard map alone serves no key: it counts only on a host without shards.
-    const shards = replicas.filter(({ group }) => !group.endsWith('-map'))
+    // The shard map alone serves no data: it counts only on a host without shards.
+    const shards = [...replicas.filter(({ group }) => !group.endsWith('-map')), ...custom]
     const needed = shards.length > 0 ? shards : replicas
-    const serves = needed.length === 0 || needed.some((replica) => isAvailable(host, replica))
+    // Only their quorum counts beside keys, or an election in a store with one shard would make all hosts unready.
+    const serves =
+      (needed.length === 0 || needed.some((replica) => isAvailable(host, replica))) &&
+      (custom.length === 0 || custom.some((replica) => reachesQuorum(host, replica)))
     const ofHost = found.filter(({ group }) => group === undefined)
     const reasons = [...ofHost, ...found.filter(({ group }) => group !== undefined)]
     return { ready: serves && ofHost.length === 0, reasons: reasons.slice(0, REASONS_MAX) }
@@ -102,9 +108,10 @@ export class ReadinessRule {
   *#unavailable(): Generator<Obstacle> {
     const { host } = this.#store
     const { reasons, progress, missingAddresses } = host.health()
-    const missing = missingAddresses?.filter((id) => hostsInUse(this.#sets.placement).includes(id))
+    const holders = hostsWithReplicas(this.#sets.placement)
+    const missing = missingAddresses?.filter((id) => holders.includes(id))
     if (missing !== undefined && missing.length > 0) {
-      const message = `this host has no address of ${missing.join(', ')}: call admin.join with the option address`
+      const message = `this host has no address of ${missing.join(', ')}: call admin.join with the option address, or removeHost if that host is lost`
       yield { code: 'JOINING', group: `${this.#store.name}-map`, message }
     }
     if (progress?.verdict === 'stalled')

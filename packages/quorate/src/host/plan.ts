@@ -23,12 +23,10 @@ export interface StorePlan {
   readonly kv: Omit<KvOptions, 'host'>
 }
 
-/** Hosts redial a lost peer at least once a second, so that they reach it within its bootstrap delay. */
-export const PEER_BACKOFF: { readonly maxMs: number } = { maxMs: 1_000 }
-/** On a loopback address, a lost connection and a failed dial are noticed at once. */
-export const LOOPBACK_DELAY_MS: number = PEER_BACKOFF.maxMs + 500
-/** Across a network, a peer can first spend six seconds on a dead connection, or five on an unanswered dial (ADR 53). */
-const NETWORK_DELAY_MS = LOOPBACK_DELAY_MS + 6_500
+/** For a transport of the caller that declares no `redialMs`. */
+const CUSTOM_DELAY_MS = 1_500
+/** Across a network, a peer can first spend six seconds on a dead connection (ADR 53). */
+const NETWORK_DELAY_MS = 8_000
 
 /** With a database, the log of 16 shards must not take the memory that it saves. */
 const DATABASE_LIMITS = {
@@ -83,19 +81,15 @@ export function planStore(
   }
 }
 
-/** How long a sole initial member waits for other hosts to connect; `undefined` if none is expected to. */
+/** How long a sole initial member waits for other hosts to connect; `undefined` leaves it to the transport. */
 function bootstrapDelayOf(options: StartOptions): number | undefined {
   const { peers, transport, partitioner } = options
   const id = idOf(options)
   const own = endpointOf(peers?.[id] ?? '')
-  if (transport === undefined) {
-    if (peers === undefined) return undefined
-  } else {
-    const isAlone = transport.configuredPeers?.().every((peer) => peer === id) === true
-    if (isAlone || partitioner !== undefined) return undefined
-    if (own === undefined) return LOOPBACK_DELAY_MS
-  }
-  return own && isLoopback(own.host) ? LOOPBACK_DELAY_MS : NETWORK_DELAY_MS
+  const isAlone = transport?.configuredPeers?.().every((peer) => peer === id) === true
+  if (transport !== undefined && (isAlone || partitioner !== undefined)) return undefined
+  if (own !== undefined && !isLoopback(own.host)) return NETWORK_DELAY_MS
+  return transport !== undefined && transport.redialMs === undefined ? CUSTOM_DELAY_MS : undefined
 }
 
 function withAutoRanges(managed: ManagedOptions): ManagedOptions {
@@ -160,7 +154,6 @@ function transportOf(
     peers: Object.fromEntries(others),
     tls,
     secret,
-    backoff: PEER_BACKOFF,
   })
   credentials?.onChange((next) => transport.reload(next))
   return transport

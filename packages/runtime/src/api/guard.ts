@@ -37,7 +37,7 @@ export interface GroupGuard {
   observe?(group: GroupId, stored: DurableState, commitIndex: LogIndex): CommitObserver
   /** The hosts of the service, whose addresses the host keeps. */
   hosts?(): readonly NodeId[]
-  /** The hosts that hold its data; by default, all of them. `Host.health` reports those that have no address. */
+  /** The hosts that hold its data; by default, all of them. `Host.health` is `degraded` if one has no address. */
   holders?(): readonly NodeId[]
   /** Why the service does not serve, for `Host.health`; `undefined` if it does. */
   obstacle(): string | undefined

@@ -334,8 +334,8 @@ export interface HostHealth {
   readonly pendingGroups?: readonly PendingGroup[] | undefined
   /**
    * Set while this host has no address of some voters of its groups, or of some hosts of its cluster.
-   * Its status is then `degraded` or `failed`. Call `addMember` or `admin.join` with each address, or
-   * list the hosts among the transport's peers.
+   * If one of them holds replicas, the status is `degraded` or `failed`. Call `addMember` or
+   * `admin.join` with each address, list the hosts among the transport's peers, or remove them.
    */
   readonly missingAddresses?: readonly NodeId[] | undefined
   /**

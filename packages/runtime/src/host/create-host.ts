@@ -592,8 +592,9 @@ class RunningHost implements StartedHost {
     )
     const missing = [...this.#replicas.values()].flatMap((replica) => replica.missingAddresses)
     missing.push(...this.#addresses.unknownAmong(this.#guards.holders()))
+    const idle = this.#addresses.unknownAmong(this.#guards.hosts())
     const withPeers = withUnreachablePeers(health, this.#faults.unreachable())
-    return withMissingAddresses(withPendingGroups(withPeers, this.#replicas.values()), missing)
+    return withMissingAddresses(withPendingGroups(withPeers, this.#replicas.values()), missing, idle)
   }
 
   ready(options: CallOptions = {}): Promise<void> {

@@ -47,11 +47,15 @@ export function healthOf(
   return { status: reasons.length === 0 ? 'ok' : 'degraded', reasons }
 }
 
-/** Adds the voters without an address. They are not among the reasons, because programs may handle every code of those. */
-export function withMissingAddresses(health: HostHealth, voters: readonly NodeId[]): HostHealth {
-  if (voters.length === 0) return health
-  const status = health.status === 'failed' ? 'failed' : 'degraded'
-  return { ...health, status, missingAddresses: [...new Set(voters)].sort() }
+/**
+ * Adds the hosts without an address. They are not among the reasons, because programs may handle every code of those.
+ *
+ * @param holders - those that hold replicas. The others may be dead and replaced, and do not affect the status.
+ */
+export function withMissingAddresses(health: HostHealth, holders: readonly NodeId[], others: readonly NodeId[]): HostHealth {
+  if (holders.length + others.length === 0) return health
+  const status = health.status === 'ok' && holders.length > 0 ? 'degraded' : health.status
+  return { ...health, status, missingAddresses: [...new Set([...holders, ...others])].sort() }
 }
 
 /** Adds the unreachable peers. The status stays, so that one failed host does not fail the probes of the others. */

@@ -84,8 +84,8 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
       replicas: 3,
       join: member,
       peers: member === undefined ? list.join() : undefined,
-      'suspect-after': settings.suspectAfterMs && `${settings.suspectAfterMs}ms`,
-      'replace-after': settings.replaceAfterMs && `${settings.replaceAfterMs}ms`,
+      'suspect-after': settings.suspectAfterMs,
+      'replace-after': settings.replaceAfterMs,
     }
     const command = withServe(new Command('serve')).exitOverride()
     command.parse(

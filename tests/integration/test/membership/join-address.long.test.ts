@@ -93,10 +93,9 @@ describe.each(Object.keys(forms))('%s', (form) => {
     await world.run(admin('a').join('d'))
     await world.until(() => world.hosts['b']!.health().missingAddresses !== undefined)
     expect(world.hosts['b']!.health()).toMatchObject({
-      status: 'degraded',
+      status: 'ok',
       missingAddresses: ['d'],
     })
-    expect(stores.get('b')!.cluster.hasCaughtUp()).toBe(false)
     await world.run(admin('a').join('d', { address: 'at:d' }))
     await caughtUp([...VOTERS, 'd'])
     expect(world.hosts['b']!.health().missingAddresses).toBeUndefined()

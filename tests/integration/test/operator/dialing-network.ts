@@ -9,7 +9,8 @@ import type {
   TransportContext,
   TransportHandlers,
 } from '@quorate/core'
-import { PEER_BACKOFF } from '../../../../packages/quorate/src/host/plan.ts'
+import { webSockets } from '@quorate/transport-ws'
+import { BACKOFF_MAX_MS } from '../../../../packages/transport-ws/src/backoff.ts'
 
 /** Makes a wrapper for the transports of one simulated cluster. */
 export function dialingNetwork(): (link: Transport) => Transport {
@@ -19,6 +20,7 @@ export function dialingNetwork(): (link: Transport) => Transport {
 
 class DialingTransport implements Transport {
   readonly supports: Transport['supports']
+  readonly redialMs = webSockets({ listen: 7_001 }).redialMs
   readonly #link: Transport
   readonly #hosts: Map<NodeId, DialingTransport>
   readonly #addresses = new Map<NodeId, string>()
@@ -62,7 +64,7 @@ class DialingTransport implements Transport {
   setPeer(peer: NodeId, address: string | undefined): void {
     if (address !== undefined) {
       this.#addresses.set(peer, address)
-      return this.#scheduleDial(peer, PEER_BACKOFF.maxMs / 10)
+      return this.#scheduleDial(peer, BACKOFF_MAX_MS / 10)
     }
     this.#addresses.delete(peer)
     this.#disconnect(peer)
@@ -86,7 +88,7 @@ class DialingTransport implements Transport {
       this.#dialing.delete(peer)
       if (this.#connected.has(peer) || !this.#addresses.get(peer)) return
       this.#dial(peer)
-      this.#scheduleDial(peer, PEER_BACKOFF.maxMs)
+      this.#scheduleDial(peer, BACKOFF_MAX_MS)
     })
   }
 
@@ -111,6 +113,6 @@ class DialingTransport implements Transport {
   #disconnect(peer: NodeId): void {
     if (!this.#connected.delete(peer)) return
     this.#handlers.onPeer(peer, 'unreachable')
-    this.#scheduleDial(peer, PEER_BACKOFF.maxMs)
+    this.#scheduleDial(peer, BACKOFF_MAX_MS)
   }
 }

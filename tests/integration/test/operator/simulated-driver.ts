@@ -11,7 +11,6 @@ import { hashRing } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import type { HostStart, MachineFiles, SimClient, SimCluster } from '@quorate/sim'
 import { simCluster } from '@quorate/sim'
-import { LOOPBACK_DELAY_MS } from '../../../../packages/quorate/src/host/plan.ts'
 import { joinPlacement } from '../../../../packages/quorate/src/membership/join.ts'
 import { AddressTables } from './address-tables.ts'
 import { dialingNetwork } from './dialing-network.ts'
@@ -119,7 +118,6 @@ class SimulatedDriver implements Driver {
         partitioner: hashRing({ members: [...peers], shards, replicas }),
         managed: { intervalMs: 400 },
         bootstrap: !table.exists,
-        bootstrapDelayMs: LOOPBACK_DELAY_MS,
       })
       kv.identity.refused.then(exit, exit)
       this.#tables.serve(host, kv, table.file)

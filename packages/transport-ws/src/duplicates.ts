@@ -1,0 +1,49 @@
+// Decides whether a new process of a peer may replace the connection of the previous one. After a restart, that
+// connection may be half open. If it still responds, two processes have one ID, and the connected one stays.
+import { QuorateError, type Clock, type NodeId } from '@quorate/core'
+import type { Channel } from './channel.ts'
+import type { Hello } from './wire.ts'
+
+/** How long a process that has restarted on its disk waits for the previous connection to answer a ping. */
+const RESTART_WAIT_MS = 1_000
+
+/** The last ping that a new process has caused. */
+interface Challenge {
+  readonly run: string
+  readonly bytesRead: number
+  readonly atMs: number
+}
+
+export class Duplicates {
+  readonly #clock: Clock
+  readonly #challenges = new WeakMap<Channel, Challenge>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /**
+   * Checks the hello of a peer that is connected through `channel`. A refused peer dials again.
+   *
+   * Another disk retires the connected one permanently. It therefore waits until the liveness checks have ended the
+   * connection, so that a host that only pauses keeps its place.
+   *
+   * @throws QuorateError `UNAUTHORIZED` if the connected process has responded, `CONFLICT` if it still may
+   */
+  check(channel: Channel, hello: Hello): void {
+    const [run, connected] = [hello.instance.join(), channel.peer.hello]
+    if (run === connected.instance.join()) return
+    const [last, nowMs, { bytesRead }] = [this.#challenges.get(channel), this.#clock.now(), channel]
+    if (last?.bytesRead !== bytesRead) {
+      this.#challenges.set(channel, { run, bytesRead, atMs: nowMs })
+      channel.ping()
+      if (last?.run === run) throw new QuorateError('UNAUTHORIZED', alreadyConnected(hello.from))
+    } else if (hello.store === connected.store && nowMs - last.atMs >= RESTART_WAIT_MS) return
+    throw new QuorateError('CONFLICT', 'another connection stands')
+  }
+}
+
+/** Part of the protocol: the refused host recognises this text. */
+export function alreadyConnected(id: NodeId): string {
+  return `another process with the ID ${id} is already connected: give each host its own ID, or stop that process first`
+}

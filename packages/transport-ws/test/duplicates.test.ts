@@ -1,0 +1,47 @@
+// Which of two processes with one ID keeps the connection.
+import type { QuorateError } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { expect, test } from 'vitest'
+import type { Channel } from '../src/channel.ts'
+import { Duplicates } from '../src/duplicates.ts'
+import type { Hello } from '../src/wire.ts'
+
+function hello(run: number, store: string): Hello {
+  return { from: 'c', instance: Uint8Array.of(run), store } as Partial<Hello> as Hello
+}
+
+/** The verdicts for a process that dials at these times, beside a connected process on `disk-1`. */
+function verdicts(dialer: Hello, isResponding: boolean, timesMs: readonly number[]): string[] {
+  const clock = new ManualClock(setImmediate)
+  const duplicates = new Duplicates(clock)
+  const channel = {
+    peer: { hello: hello(1, 'disk-1') },
+    bytesRead: 0,
+    ping: () => void (channel.bytesRead += Number(isResponding)),
+  }
+  return timesMs.map((atMs) => {
+    clock.advance(atMs - clock.now())
+    try {
+      duplicates.check(channel as unknown as Channel, dialer)
+      return 'accepted'
+    } catch (error) {
+      return (error as QuorateError).code
+    }
+  })
+}
+
+test('the connected process may dial again', () => {
+  expect(verdicts(hello(1, 'disk-1'), true, [0])).toEqual(['accepted'])
+})
+
+test.each(['disk-1', 'disk-2'])('a process on %s is refused while the connected one responds', (disk) => {
+  expect(verdicts(hello(2, disk), true, [0, 100, 60_000])).toEqual(['CONFLICT', 'UNAUTHORIZED', 'UNAUTHORIZED'])
+})
+
+test('a restarted process replaces a half-open connection after a second', () => {
+  expect(verdicts(hello(2, 'disk-1'), false, [0, 999, 1_000])).toEqual(['CONFLICT', 'CONFLICT', 'accepted'])
+})
+
+test('a process on another disk does not replace a host that only pauses', () => {
+  expect(verdicts(hello(2, 'disk-2'), false, [0, 8_000])).toEqual(['CONFLICT', 'CONFLICT'])
+})
