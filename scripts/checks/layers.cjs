@@ -31,7 +31,7 @@ const layers = {
   cluster: [
     'index.ts internal.ts testing.ts',
     'compose store',
-    'backup rebalance',
+    'backup rebalance recovery',
     'reconcile',
     'sets identity+compat/host-mark.ts',
     'hosts plan time',
@@ -44,7 +44,7 @@ const layers = {
   kv: [
     'index.ts',
     'server traced-store.ts',
-    'create-kv.ts',
+    'create-kv.ts recover-kv.ts',
     'client embedded engine recovery',
     'placement',
     'locks compare',

@@ -5,16 +5,17 @@ import {
   HostIdentity,
   LocalSets,
   StartingAdministration,
+  checkBootstrapQuorum,
+  checkQuotaBytes,
   checkZone,
+  comparisonInterval,
+  defaultQuotaBytes,
   hostZones,
   initialMapHosts,
   isRanged,
   mapRouteOf,
   mayLackMap,
   operationNames,
-  checkBootstrapQuorum,
-  checkQuotaBytes,
-  defaultQuotaBytes,
 } from '@quorate/cluster/internal'
 import type { Administration, HostZones, ManagedPlacement } from '@quorate/cluster/internal'
 import { QuorateError, isId } from '@quorate/core'
@@ -162,7 +163,7 @@ export interface KvOptions {
    */
   readonly refusesSeparateStores?: boolean | undefined
   /**
-   * Interval of replica comparisons for the shards that this host leads, in milliseconds.
+   * Interval of replica comparisons for the key shards that this host leads, in milliseconds.
    *
    * Replicas that differ are restored; see {@link KvAdmin.compareReplicas}. A shard without writes
    * since its last comparison is skipped. `Infinity` disables comparisons.
@@ -318,7 +319,6 @@ const SNAPSHOTS: OptionNames<SnapshotPolicy> = {
 }
 const HISTORY: OptionNames<HistoryLimits> = { changesMax: true, bytesMax: true }
 
-const COMPARE_EVERY_MS = 3_600_000
 const A_PARTITIONER = 'hashRing({ members, shards: 16, replicas: 3 })'
 
 const A_DATABASE = 'new ClassicLevel(directory), of classic-level 3'
@@ -366,12 +366,9 @@ export function storeOf(kv: object): Store {
  */
 export async function createKv(options: KvOptions): Promise<HostedKv> {
   checkNames(options)
-  const { host, partitioner, name = 'kv', compareEveryMs = COMPARE_EVERY_MS } = options
+  const { host, partitioner, name = 'kv' } = options
   checkOptions(name, partitioner)
-  if (!(compareEveryMs >= 1)) {
-    const message = `compareEveryMs must be at least 1, or Infinity, got ${String(compareEveryMs)}`
-    throw new QuorateError('INVALID_OPTIONS', message)
-  }
+  const compareEveryMs = comparisonInterval(options.compareEveryMs)
   const bootstrapDelayMs = bootstrapDelayOf(options)
   const { suspectAfterMs } = options.managed ?? {}
   const starting = new StartingAdministration(host.id)
@@ -468,7 +465,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
       host.logger.debug({ error }, 'a refused store did not close cleanly'),
     )
   stores.set(kv, store)
-  if (compareEveryMs !== Infinity) store.onClose(comparePeriodically(store, compareEveryMs))
+  store.onClose(comparePeriodically(store, compareEveryMs))
   return kv
 }
 

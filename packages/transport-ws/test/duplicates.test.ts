@@ -34,12 +34,23 @@ test('the connected process may dial again', () => {
   expect(verdicts(hello(1, 'disk-1'), true, [0])).toEqual(['accepted'])
 })
 
-test.each(['disk-1', 'disk-2'])('a process on %s is refused while the connected one responds', (disk) => {
-  expect(verdicts(hello(2, disk), true, [0, 100, 60_000])).toEqual(['CONFLICT', 'UNAUTHORIZED', 'UNAUTHORIZED'])
-})
+test.each(['disk-1', 'disk-2'])(
+  'a process on %s is refused while the connected one responds',
+  (disk) => {
+    expect(verdicts(hello(2, disk), true, [0, 100, 60_000])).toEqual([
+      'CONFLICT',
+      'UNAUTHORIZED',
+      'UNAUTHORIZED',
+    ])
+  },
+)
 
 test('a restarted process replaces a half-open connection after a second', () => {
-  expect(verdicts(hello(2, 'disk-1'), false, [0, 999, 1_000])).toEqual(['CONFLICT', 'CONFLICT', 'accepted'])
+  expect(verdicts(hello(2, 'disk-1'), false, [0, 999, 1_000])).toEqual([
+    'CONFLICT',
+    'CONFLICT',
+    'accepted',
+  ])
 })
 
 test('a process on another disk does not replace a host that only pauses', () => {

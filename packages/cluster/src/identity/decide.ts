@@ -94,12 +94,17 @@ export function hasOtherInitialMap(own: Hello, peer: Hello): boolean {
   return bootstrapConflict(own.options, peer.options, peer.host) !== undefined
 }
 
+/** Names what recovers this kind of host from quorum loss. */
+export function recoveryCall({ options }: Pick<Hello, 'options'>): string {
+  return options.shards === 0 ? 'recoverCluster' : '"quorate recover" (with createKv, recoverKv)'
+}
+
 function refusalByRecord({ own, rejoin, mayLackMap }: StartFacts): Refusal | undefined {
   const { state, layout, reason = EMPTY_IT } = own.record
   if (state === 'foreign') return refuse('CLUSTER_MISMATCH', reason)
   if (own.record.halted !== undefined) return refuse('CLUSTER_MISMATCH', own.record.halted)
   if (state === 'recovering') {
-    return refuse('STORAGE_CORRUPT', 'a recovery was interrupted: run "quorate recover" again')
+    return refuse('STORAGE_CORRUPT', `a recovery was interrupted: run ${recoveryCall(own)} again`)
   }
   // Migrated data has no layout yet, but only a managed store counts its shards.
   const stored =
@@ -124,7 +129,7 @@ function refusalByPeers(facts: StartFacts): Refusal | undefined {
   if (claimant !== undefined && beganAlone(own.record)) {
     return refuseFinally(
       `it created a new store on an empty disk, but host ${claimant} knows it as a member of an existing cluster. Writes to the new store ` +
-        `are only in its data directory, which "quorate recover" makes readable again; to rejoin, ${EMPTY_IT} while host ${claimant} runs`,
+        `are only in its data directory, which ${recoveryCall(own)} makes readable again; to rejoin, ${EMPTY_IT} while host ${claimant} runs`,
     )
   }
   // The join was accepted while this host was down.
@@ -143,7 +148,7 @@ function refusalByPeers(facts: StartFacts): Refusal | undefined {
   )
   if (recovered !== undefined) {
     return refuseFinally(
-      `host ${recovered.host} reports that the cluster was recovered without it: if it is a survivor, run the same "quorate recover" command on it; otherwise ${EMPTY_IT}`,
+      `host ${recovered.host} reports that the cluster was recovered without it: if it is a survivor, run ${recoveryCall(own)} on it with the same reports; otherwise ${EMPTY_IT}`,
     )
   }
   const witness = peersThatAre('accepted', facts).find(({ record }) => isReplaced(own, record))
@@ -161,7 +166,7 @@ function refusalByPeers(facts: StartFacts): Refusal | undefined {
     return refuse(
       'CLUSTER_MISMATCH',
       `its data belongs to cluster ${own.record.cluster[0]}, but the data of ${names} to cluster ${others[0]?.record.cluster[0]}: ` +
-        `check its data directory and peer addresses; to join them, ${EMPTY_IT}; to keep its data instead, stop them and restart it, after "quorate recover" if it lacks a quorum`,
+        `check its data directory and peer addresses; to join them, ${EMPTY_IT}; to keep its data instead, stop them and restart it, after ${recoveryCall(own)} if it lacks a quorum`,
     )
   }
   const differing = peersThatAre('other-layout', facts).filter((peer) => conflictWith(own, peer))

@@ -7,7 +7,14 @@ import { hostsInUse, hostsWithReplicas } from '../map/shards.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS, bootstrapDelayOf } from '@quorate/runtime/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
-import { adoptsPeer, decideStart, hasOtherInitialMap, relationOf, sharesHistory } from './decide.ts'
+import {
+  adoptsPeer,
+  decideStart,
+  hasOtherInitialMap,
+  recoveryCall,
+  relationOf,
+  sharesHistory,
+} from './decide.ts'
 import type { Decision, Refusal, Start, StartFacts } from './decide.ts'
 import { Exchange } from './exchange.ts'
 import type { Contact } from './exchange.ts'
@@ -698,7 +705,7 @@ export class HostIdentity implements KvIdentity {
       host.logger.warn(
         fields,
         'this host has lost its data: it rejoins, and votes once it has caught up; a shard that has lost its majority needs ' +
-          '"quorate recover", or with memory storage a restart of all hosts at once',
+          `${recoveryCall(this.#context)}, or with memory storage a restart of all hosts at once`,
       )
     } else host.logger.debug(fields, 'the store has started')
     this.#decided.resolve(start.action)

@@ -594,7 +594,11 @@ class RunningHost implements StartedHost {
     missing.push(...this.#addresses.unknownAmong(this.#guards.holders()))
     const idle = this.#addresses.unknownAmong(this.#guards.hosts())
     const withPeers = withUnreachablePeers(health, this.#faults.unreachable())
-    return withMissingAddresses(withPendingGroups(withPeers, this.#replicas.values()), missing, idle)
+    return withMissingAddresses(
+      withPendingGroups(withPeers, this.#replicas.values()),
+      missing,
+      idle,
+    )
   }
 
   ready(options: CallOptions = {}): Promise<void> {

@@ -52,7 +52,11 @@ export function healthOf(
  *
  * @param holders - those that hold replicas. The others may be dead and replaced, and do not affect the status.
  */
-export function withMissingAddresses(health: HostHealth, holders: readonly NodeId[], others: readonly NodeId[]): HostHealth {
+export function withMissingAddresses(
+  health: HostHealth,
+  holders: readonly NodeId[],
+  others: readonly NodeId[],
+): HostHealth {
   if (holders.length + others.length === 0) return health
   const status = health.status === 'ok' && holders.length > 0 ? 'degraded' : health.status
   return { ...health, status, missingAddresses: [...new Set([...holders, ...others])].sort() }
