@@ -49,7 +49,7 @@ import { kvAdmin } from './placement/admin.ts'
 import { MANAGED, RANGES } from './placement/managed-options.ts'
 import type { ManagedOptions } from './placement/managed-options.ts'
 import { decodeAdmin } from './protocol/admin.ts'
-import type { AdminContext, KvAdmin } from './placement/admin.ts'
+import type { AdminContext, KvAdmin, ReconfigurableKv } from './placement/admin.ts'
 import type { KvAccess, KvCaller } from './access/access.ts'
 import { storeFor } from './embedded/caller-store.ts'
 import type { KvUserStore, UserStoreContext } from './embedded/caller-store.ts'
@@ -364,7 +364,7 @@ export function storeOf(kv: object): Store {
  * @throws `CONFLICT` if the host already has a store of this name.
  * @throws The errors of `Host.createReplica`.
  */
-export async function createKv(options: KvOptions): Promise<HostedKv> {
+export async function createKv(options: KvOptions): Promise<HostedKv & ReconfigurableKv> {
   checkNames(options)
   const { host, partitioner, name = 'kv' } = options
   checkOptions(name, partitioner)
@@ -560,7 +560,7 @@ interface EmbeddedParts {
 class KvOnHost extends LockingOperations implements HostedKv {
   readonly name: string
   readonly host: NodeId
-  readonly admin: KvAdmin
+  readonly admin: KvAdmin & ReconfigurableKv['admin']
   readonly access: KvAccess
   readonly identity: HostIdentity
   readonly cluster: HostCluster | undefined

@@ -4,6 +4,7 @@ import type { AbortOptions, ConsensusFactory, NodeId } from '@quorate/core'
 import { checkOptionNames, requirePart, rejectStringForList } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
+import type { Reconfigurable } from '../api/admin.ts'
 import type { Cluster } from '../api/cluster.ts'
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from '../backup/api.ts'
 import { backUpCluster, restoreCluster } from '../backup/without-keys.ts'
@@ -179,7 +180,9 @@ const OPTIONS: OptionNames<ClusterOptions> = {
  * await host.close()
  * ```
  */
-export async function createCluster(options: ClusterOptions): Promise<StandaloneCluster> {
+export async function createCluster(
+  options: ClusterOptions,
+): Promise<StandaloneCluster & Reconfigurable> {
   checkOptions(options)
   checkBootstrapQuorum(options.bootstrapQuorum)
   checkQuotaBytes(options.quotaBytes ?? Infinity)

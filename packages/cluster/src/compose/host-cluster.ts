@@ -54,7 +54,7 @@ export interface HostClusterParts {
 export class HostCluster implements Cluster {
   readonly name: string
   readonly host: Host
-  readonly admin: ClusterAdmin
+  readonly admin: Required<ClusterAdmin>
   /** See `readinessRuleOf`. */
   readonly readiness: ReadinessRule
   /** Its gauges, outage log and probes. */
