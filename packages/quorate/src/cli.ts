@@ -70,7 +70,8 @@ ${Object.values(exitCodes)
   .map(([code, meaning]) => `  ${String(code).padEnd(4)} ${meaning}`)
   .join('\n')}
 
-A cluster is found by its file in the data directory (./data), or with --connect.`,
+A cluster is found by its file in the data directory (./data), or with --connect.
+For a store of createCluster, connect to the listener of serveStores, which needs allowCluster.`,
     )
   await addCommands(program, args)
   for (const command of [program, ...program.commands.flatMap((one) => [one, ...one.commands])]) {

@@ -73,7 +73,7 @@ export function SwapDialog({
         </p>
         <pre class="diff" tabIndex={0}>
           {isConsensus ? (
-            <ins class="good">{`await store.kv.admin.setConsensus?.('${to.consensus}')`}</ins>
+            <ins class="good">{`await store.kv.admin.setConsensus('${to.consensus}')`}</ins>
           ) : (
             programOf(to, view.hashShards).map((line, at) =>
               line === before[at] ? (

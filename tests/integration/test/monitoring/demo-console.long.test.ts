@@ -189,7 +189,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await eventually(chartPoints, (all) => all.some(({ writes }) => writes > 0))
     await click('Paxos')
     expect(await page.locator('ins').allTextContents()).toEqual([
-      "await store.kv.admin.setConsensus?.('paxos')",
+      "await store.kv.admin.setConsensus('paxos')",
     ])
     expect(await act('Swap')).toBeUndefined()
     await see('Every shard runs the new algorithm.')

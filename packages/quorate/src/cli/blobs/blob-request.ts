@@ -10,7 +10,7 @@ import { httpOrigin, httpPrefix } from '../../net/address.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { clientAddresses } from '../options/cluster-file.ts'
 import type { ClientOptions } from '../options/options.ts'
-import { credentialsOf } from '../options/options.ts'
+import { credentialsOf, refuseComposed } from '../options/options.ts'
 
 const JSON_BYTES_MAX = 16_777_216
 const NEXT_HOST_AFTER = ['UNAVAILABLE', 'NOT_SUPPORTED', 'TIMEOUT', 'NO_QUORUM', 'CLOSED'] as const
@@ -53,6 +53,7 @@ export async function requestBlobs(
       failure = error
     }
   }
+  if (isQuorateError(failure, 'NOT_SUPPORTED')) await refuseComposed(options)
   throw failure
 }
 

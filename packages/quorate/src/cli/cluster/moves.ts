@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { setShards, shardName } from '@quorate/cluster/internal'
 import type { KvClient, ShardMap, PlannedMove, ShardPlacement } from '@quorate/kv'
+import { isKeyless } from '../../membership/availability.ts'
 import { readOverview } from '../../membership/overview.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { printResult, table } from '../../output/report.ts'
@@ -128,7 +129,7 @@ async function pendingMove(
 }
 
 async function show(options: ClientOptions): Promise<void> {
-  const [{ overview }, planned, placement] = await withCluster(options, (client, keys) =>
+  const [{ overview, status }, planned, placement] = await withCluster(options, (client, keys) =>
     Promise.all([
       readOverview(client, options.timeout),
       keys?.admin.plan({ timeoutMs: options.timeout }) ?? [],
@@ -159,9 +160,8 @@ async function show(options: ClientOptions): Promise<void> {
       }
       if (lines.length === 0) lines.push('no moves')
       if (silent.length > 0) {
-        lines.push(
-          `${silent.join(', ')} cannot be reached: replaced once --replace-after has passed`,
-        )
+        const delay = isKeyless(status) ? 'replaceAfterMs' : '--replace-after'
+        lines.push(`${silent.join(', ')} cannot be reached: replaced once ${delay} has passed`)
       }
       if (paused) lines.push('paused: no move begins before "plan resume", and shards do not split')
       return lines.at(-1) === '' ? lines.slice(0, -1) : lines

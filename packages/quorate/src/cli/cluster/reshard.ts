@@ -35,8 +35,10 @@ export function addReshard(program: Command): void {
     .option('--store <name>', 'reshard this custom store with perKey, instead of the keys')
     .option('--force', 'begin although clients of an earlier release are connected, and will fail')
   withWait(command, 'all data is in the new shards').action((shards: number, flags: ReshardFlags) =>
-    withCluster(flags, async (client) => {
+    withCluster(flags, async (client, keys) => {
       const { store, force, timeout: timeoutMs } = flags
+      if (keys === undefined && store === undefined)
+        throw new CommandEnd('usage', 'this cluster has no keys: name a custom store with --store')
       await client.admin.reshard(shards, { store, force, timeoutMs })
       const result = await (flags.wait === true ? untilComplete : readResult)(client, shards, flags)
       printResult(flags, result, () => textOf(result))

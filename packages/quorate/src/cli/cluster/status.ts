@@ -98,9 +98,12 @@ function standing({
   return suspect ? 'suspect: does not answer' : 'does not answer'
 }
 
-function exceededQuotas({ hosts }: KvStatus): string | undefined {
+function exceededQuotas(status: KvStatus): string | undefined {
+  const { hosts } = status
   const full = hosts.filter(({ usedBytes = 0, quotaBytes = Infinity }) => usedBytes >= quotaBytes)
   if (full.length === 0) return undefined
+  if (isKeyless(status))
+    return `quota exceeded on ${full.map(({ id }) => id).join(', ')}: ${STORE_REMEDY}, and raise quotaBytes of createCluster if it is set`
   if (full.some(({ stores, usedBytes = 0 }) => 2 * (stores?.bytes ?? 0) > usedBytes))
     return `quota exceeded on ${full.map(({ id }) => id).join(', ')}, mostly by custom stores: ${STORE_REMEDY}, and raise --quota-bytes if it is set`
   return `quota exceeded on ${full.map(({ id }) => id).join(', ')}: writes that add data are refused; delete keys, add hosts, raise memory and --quota-bytes, or use --state disk without --quota-bytes`

@@ -2,24 +2,25 @@
 import { QuorateError } from '@quorate/core'
 
 const NO_KEYS = 'it has no keys; use "quorate stores" for its records, or createKv for keys'
-const NO_USERS = 'it has no users; use authenticate of webSocketListener, and allow of serveStores'
+const NO_USERS =
+  'it has no users; pass authenticate to webSocketListener, such as bearerTokens(), and policies to serveStores'
 const NO_KEY_SHARDS =
-  'it is for the shards of keys; the cluster balances custom stores by itself, and cluster.admin.drain() empties a host'
+  'it balances replicas and leaders by itself; "quorate status" shows them, and "quorate drain" or cluster.admin.drain() empties a host'
 
 const REMEDIES: Readonly<Partial<Record<string, string>>> = {
   backup: 'call cluster.backup() on a host',
-  restore: 'call cluster.restore() on a host, or restore single records with --stores',
+  restore: 'call cluster.restore() on a host, or restore records with --stores',
   top: 'use "quorate status", or cluster.status() and the metrics of a host',
   user: NO_USERS,
   token: NO_USERS,
   leaders: NO_KEY_SHARDS,
   move: NO_KEY_SHARDS,
-  topic: 'it has no topics; use openStore with the option topics',
-  blob: 'it has no blobs; use openStore with the option blobs',
+  topic: 'this address serves no topics; call createLog and serveLog, and connect to that listener',
+  blob: 'it serves no blobs; use createBlobs with createKv, or openStore with the option blobs',
 }
 
 /** The error of the command with this first word. */
-export function notOnComposedStore(command: string): QuorateError {
+export function notOnComposedStore(command: string = ''): QuorateError {
   const message = `"quorate ${command}" does not work on a store of createCluster: ${REMEDIES[command] ?? NO_KEYS}`
   return new QuorateError('NOT_SUPPORTED', message)
 }

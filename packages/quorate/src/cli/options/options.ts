@@ -16,7 +16,7 @@ import type { HostCredentials } from '../../membership/ask-host.ts'
 import type { SignInOptions } from './authorization.ts'
 import { authorizationOf, preferCredentialFlags } from './authorization.ts'
 import { notOnComposedStore } from './composed-store.ts'
-import { reach } from './reach.ts'
+import { isComposed, reach } from './reach.ts'
 import type { KeysClient, Reached } from './reach.ts'
 
 /** Options of commands that connect to a cluster. */
@@ -104,7 +104,7 @@ export function withConnection<T>(
   job: (client: KeysClient) => Promise<T>,
 ): Promise<T> {
   return withCluster(options, (_, keys) =>
-    keys === undefined ? Promise.reject(notOnComposedStore(options.command ?? '')) : job(keys),
+    keys === undefined ? Promise.reject(notOnComposedStore(options.command)) : job(keys),
   )
 }
 
@@ -121,6 +121,11 @@ export async function withCluster<T>(
   } finally {
     await client.close()
   }
+}
+
+/** Rejects if the addresses lead to a composed store. For commands that have their own protocol. */
+export async function refuseComposed(options: ClientOptions): Promise<void> {
+  if (await connected(options, isComposed)) throw notOnComposedStore(options.command)
 }
 
 /** Opens a client with the addresses and credentials of a command; a failure says what to do. */

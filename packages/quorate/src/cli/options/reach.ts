@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Reconfigurable } from '@quorate/cluster'
 import { connectCluster } from '@quorate/cluster/internal'
 import type { RemoteCluster } from '@quorate/cluster/internal'
-import { isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
 import { connect } from '@quorate/kv'
 import type { KvClient } from '@quorate/kv'
@@ -13,6 +13,7 @@ import { withProxyPath } from '../../client/proxy-path.ts'
 
 /** How long one protocol is tried before the other begins, or before the other's refusal counts. */
 const GRACE_MS = 1_000
+const PATH_HINT = `if that is a listener of serveStores, give it the path '${STORES_PATH}'`
 
 /** The client of a key-value store. */
 export type KeysClient = KvClient & Reconfigurable
@@ -36,6 +37,7 @@ export async function reach(
   const { signal } = ended
   let composed: Promise<RemoteCluster | undefined> | undefined
   let refusal: unknown
+  let wasCutOff = false
   const tryComposed = (): void => {
     if (signal.aborted) return
     composed ??= connectComposed(addresses, dialer, timeoutMs, signal).then(
@@ -49,12 +51,18 @@ export async function reach(
     )
   }
   const connectKeys = async (): Promise<KeysClient> => {
-    if (addresses.every((address) => address.endsWith(STORES_PATH))) {
+    if (areStoreAddresses(addresses)) {
       tryComposed()
       await sleep(GRACE_MS, undefined, { signal })
     }
-    const keys = withProxyPath(withPlainPath(dialer), addresses, '/client')
-    return connect({ addresses, dialer: noticingNoKeys(keys, tryComposed), timeoutMs, signal })
+    const keys = noticingNoKeys(
+      withProxyPath(withPlainPath(dialer), addresses, '/client'),
+      (hasConnected) => {
+        wasCutOff ||= hasConnected
+        tryComposed()
+      },
+    )
+    return connect({ addresses, dialer: keys, timeoutMs, signal })
   }
   const [keys] = await Promise.allSettled([connectKeys()])
   ended.abort()
@@ -63,15 +71,31 @@ export async function reach(
     await client?.close()
     return { hasKeys: true, client: keys.value }
   }
-  if (client === undefined) throw refusal ?? keys.reason
-  return { hasKeys: false, client }
+  if (client !== undefined) return { hasKeys: false, client }
+  const cause: unknown = refusal ?? keys.reason
+  if (!wasCutOff || !isQuorateError(cause, 'UNAVAILABLE')) throw cause
+  throw new QuorateError('UNAVAILABLE', `${cause.message}; ${PATH_HINT}`, { cause })
+}
+
+/** Whether the addresses lead to a composed store. */
+export async function isComposed(
+  addresses: readonly string[],
+  dialer: ClientDialer,
+): Promise<boolean> {
+  const client = await connectComposed(addresses, dialer, GRACE_MS).catch(() => undefined)
+  await client?.close()
+  return client !== undefined
+}
+
+export function areStoreAddresses(addresses: readonly string[]): boolean {
+  return addresses.every((address) => address.endsWith(STORES_PATH))
 }
 
 function connectComposed(
   addresses: readonly string[],
   dialer: ClientDialer,
   timeoutMs: number,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<RemoteCluster> {
   return connectCluster(addresses.map(storesAddress), {
     dialer: withProxyPath(dialer, addresses, STORES_PATH),
@@ -86,7 +110,7 @@ function isRefusal(error: unknown): boolean {
 }
 
 /** A server of custom stores has no path for keys, or closes the connection of a key client without a response. */
-function noticingNoKeys(dialer: ClientDialer, onNoKeys: () => void): ClientDialer {
+function noticingNoKeys(dialer: ClientDialer, onNoKeys: (hasConnected: boolean) => void): ClientDialer {
   return {
     dial(address, handlers, options) {
       let hasResponded = false
@@ -95,11 +119,11 @@ function noticingNoKeys(dialer: ClientDialer, onNoKeys: () => void): ClientDiale
         handlers.onFrame(frame)
       }
       const onClose = (reason: string): void => {
-        if (!hasResponded) onNoKeys()
+        if (!hasResponded) onNoKeys(true)
         handlers.onClose(reason)
       }
       return dialer.dial(address, { onFrame, onClose }, options).catch((error: unknown) => {
-        if (isQuorateError(error) && error.details['status'] === 404) onNoKeys()
+        if (isQuorateError(error) && error.details['status'] === 404) onNoKeys(false)
         throw error
       })
     },

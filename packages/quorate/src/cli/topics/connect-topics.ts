@@ -6,7 +6,8 @@ import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
 import { withProxyPath } from '../../client/proxy-path.ts'
 import type { ClientOptions } from '../options/options.ts'
-import { connected } from '../options/options.ts'
+import { connected, refuseComposed } from '../options/options.ts'
+import { areStoreAddresses } from '../options/reach.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { TOPICS_PATH } from '../../server/topics/names.ts'
 
@@ -16,13 +17,18 @@ export async function withTopics<T>(
   name: string | undefined,
   job: (log: Log) => Promise<T>,
 ): Promise<T> {
-  const log = await connected(options, (given, dialer) => {
+  const log = await connected(options, async (given, dialer) => {
+    // That listener accepts the connection, so the client would retry until its timeout.
+    if (areStoreAddresses(given)) await refuseComposed(options)
     const addresses = [...new Set(given.map(topicsAddress))]
     return connectLog({
       addresses,
       dialer: amongHosts(withProxyPath(dialer, addresses, TOPICS_PATH), addresses),
       timeoutMs: options.timeout,
     })
+  }).catch(async (error: unknown) => {
+    if (isQuorateError(error, 'NOT_SUPPORTED')) await refuseComposed(options)
+    throw error
   })
   try {
     return await job(log)
