@@ -85,7 +85,7 @@ export async function joinPlacement(
   for (;;) {
     try {
       const { hosts } = await kv.admin.placement(options)
-      if (hosts[id] === undefined) await kv.admin.join(id, options)
+      if (!Object.hasOwn(hosts, id)) await kv.admin.join(id, options)
       return
     } catch (error) {
       const waits = isQuorateError(error) && (error.retryable || error.code === 'TIMEOUT')

@@ -1,6 +1,5 @@
 // The built command against three hosts of `createCluster` and `serveStores`: what it can do there, what it
 // cannot, and who may do it.
-import { appendFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +14,7 @@ import { memoryStorage } from '@quorate/storage-memory'
 import { bearerTokens, webSocketListener, webSockets } from '@quorate/transport-ws'
 import { openStore } from 'quorate'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { freePorts, runCommand } from '../support/processes.ts'
+import { freePort, freePorts, runCommand } from '../support/processes.ts'
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 60_000 })
 
@@ -50,7 +49,7 @@ async function start(id: string) {
   const cluster = await createCluster({ host, members: MEMBERS, consensus })
   const store = hostStore(cluster, counters)
   const authenticate = bearerTokens(TOKENS)
-  const listener = webSocketListener({ port: 0, path: '/stores', authenticate })
+  const listener = webSocketListener({ port: await freePort(), path: '/stores', authenticate })
   const server = await serveStores({
     cluster,
     stores: [store],
@@ -69,12 +68,10 @@ async function start(id: string) {
 }
 
 /** Runs a command as the operator, at host `a` unless `more` says otherwise. */
-async function quorate(line: string, ...more: string[]) {
+function quorate(line: string, ...more: string[]) {
   const [words, program] = line.split(' -- ') as [string, string?]
   const options = ['--connect', hostOf('a').address, '--token-file', join(folder, 'operator')]
-  const r = await runCommand(...words.split(' '), ...options, ...more, ...(program ? ['--', program] : []))
-  appendFileSync('/tmp/remote-work/log', `$ ${line} ${more.join(' ')} => ${r.code}\n${r.out}${r.err}\n`) // TEMP
-  return r
+  return runCommand(...words.split(' '), ...options, ...more, ...(program ? ['--', program] : []))
 }
 
 async function output(line: string, ...more: string[]): Promise<string> {
@@ -90,7 +87,7 @@ const counts = () => Promise.all(KEYS.map((key) => hostOf('a').store.key(key).re
 /** Another server on host `a`, without a token. */
 async function serveWith(options: Partial<ServeStoresOptions>, path = '/stores'): Promise<string> {
   const { cluster, store } = hostOf('a')
-  const listener = webSocketListener({ port: 0, path })
+  const listener = webSocketListener({ port: await freePort(), path })
   const server = await serveStores({ ...options, cluster, stores: [store], listener })
   onTestFinished(() => server.close())
   return `ws://127.0.0.1:${listener.port}`
@@ -172,7 +169,7 @@ describe('permissions', () => {
     expect(actions).toEqual([])
   })
 
-  it('a read-only identity lists hosts, but neither cordons nor restores replicas', async () => {
+  it('a read-only identity verifies, but neither cordons nor restores replicas', async () => {
     const viewer = ['--token-file', join(folder, 'viewer')]
     await output('verify --no-restore', ...viewer)
     for (const line of ['verify', 'members cordon b'])
@@ -182,9 +179,14 @@ describe('permissions', () => {
   })
 
   it('the stores of a key-value store take no cluster commands', async () => {
-    const own = await openStore({ storage: memoryStorage(), shards: 1, clients: 0, stores: [counters] })
+    const own = await openStore({
+      storage: memoryStorage(),
+      shards: 1,
+      clients: await freePort(),
+      stores: [counters],
+    })
     onTestFinished(() => own.close())
-    const listener = webSocketListener({ port: 0 })
+    const listener = webSocketListener({ port: await freePort() })
     const options = { cluster: own.kv.cluster, stores: [own.use(counters)], listener }
     await expect(serveStores({ ...options, allowCluster: yes })).rejects.toThrow('createCluster')
     expect(await quorate('plan pause', '--connect', `${own.clientAddress}/stores`)).toMatchObject(
@@ -197,30 +199,27 @@ describe('commands that need keys, users, topics or blobs', () => {
   it.each([
     ['get k', 'createKv'],
     ['lock name -- true', 'createKv'],
-    [`import ${lines}`, 'createKv'],
-    [`backup ${join(folder, 'new')}`, 'cluster.backup()'],
-    [`restore ${backup}`, 'cluster.restore()'],
+    ['import LINES', 'createKv'],
+    ['backup -', 'cluster.backup()'],
+    ['restore BACKUP', 'cluster.restore()'],
     ['top', 'cluster.status()'],
     ['user list', 'bearerTokens()'],
     ['token', 'bearerTokens()'],
     ['leaders balance', 'cluster.admin.drain()'],
     ['move 0 --to b', 'cluster.admin.drain()'],
     ['topic', 'serveLog'],
-    ['blob ls', 'createBlobs'],
+    ['blob put name LINES', 'createBlobs'],
   ])('%s names %s', async (line, call) => {
-    const result = await quorate(line)
+    const result = await quorate(line.replace('LINES', lines).replace('BACKUP', backup))
     expect(result).toMatchObject(failure(NOT_SUPPORTED, call))
     expect(result.err).toContain(`"quorate ${line.split(' ')[0]}" does not work`)
   })
 
   it('topic names serveLog at an address without a path', async () => {
     const bare = hostOf('a').address.replace('/stores', '')
-    expect(await quorate('topic', '--connect', bare)).toMatchObject(failure(NOT_SUPPORTED, 'serveLog'))
-  })
-
-  it('TEMP', async () => {
-    for (const line of ['put k v','del k','scan','count','watch',`load ${lines} --key key`,`export ${folder}/x`,`restore ${backup} --dry-run`,`restore ${backup} --stores counters --dry-run`,'stores','stores keys counters','stores timers counters','user add x --no-password','token create x', 'leaders','leaders move 0 --to a','topic create t','blob get x -',`blob put x ${lines}`,'verify --shard 0','members forget store-counters --delete-data','members forget x --delete-data','members replace a --with z','members add z --address nonsense','members add z --address '+peerOf('d')+' --timeout 2000','members leave b','members cordon zz','reshard 4 --store nope','consensus nope','replicas 9','members --json','plan --json','status --json','verify --json', 'members cordon __proto__', 'members uncordon constructor'])
-      await quorate(line)
+    expect(await quorate('topic', '--connect', bare)).toMatchObject(
+      failure(NOT_SUPPORTED, 'serveLog'),
+    )
   })
 })
 
@@ -234,6 +233,7 @@ describe('changes', () => {
   })
 
   it('members cordon and uncordon change the state of a host', async () => {
+    expect(await quorate('members cordon constructor')).toMatchObject(failure(USAGE, 'no host'))
     await output('members cordon b')
     expect((await placement()).hosts['b']).toBe('cordoned')
     await output('members uncordon b')
@@ -274,10 +274,10 @@ describe('changes', () => {
 it('status and members show an outage, and status exits with 6 without a quorum', async () => {
   await hostOf('b').close()
   await expect.poll(() => output('members'), POLL).toMatch(/^b +active +(no|suspect) /m)
-  await quorate('status'); await quorate('plan') // TEMP
   await hostOf('d').close()
   const { code, out } = await quorate('status')
   expect(code).toBe(UNAVAILABLE)
   expect(out).toContain('a quorum is already lost')
-  for (const l of ['members', 'verify', 'plan pause', 'plan', 'consensus']) await quorate(l + ' --timeout 2000') // TEMP
+  expect(await output('members --timeout 2000')).toContain('the map cannot be read')
+  expect((await quorate('plan pause --timeout 1000')).code).toBe(UNAVAILABLE)
 })

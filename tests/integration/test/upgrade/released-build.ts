@@ -32,7 +32,9 @@ export { sqliteStorage } from '@quorate/storage-sqlite'
 `
 const SINCE_0_4_0 = `
 export { connect, connectStore } from './packages/quorate/src/index.ts'
-export { withTasks } from '@quorate/cluster'
+export { createCluster, hostStore, serveStores, withTasks } from '@quorate/cluster'
+export { memoryStorage } from '@quorate/storage-memory'
+export { webSocketListener, webSockets } from '@quorate/transport-ws'
 `
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))

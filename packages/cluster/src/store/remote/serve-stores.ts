@@ -89,7 +89,8 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    * Decides on an operator's request about the cluster, as by `quorate status`, `members`, `drain` or `reshard`.
    *
    * Only `true` allows the request. These requests can remove hosts and data, so check `connection.identity`, which the
-   * listener's `authenticate` sets. The cluster must come from `createCluster`; a key-value store takes them through `serveKv`.
+   * listener's `authenticate` sets, as with `bearerTokens`. The command line expects the listener's path to be `/stores`.
+   * The cluster must come from `createCluster`; a key-value store takes them through `serveKv`.
    *
    * @defaultValue These requests are refused.
    *

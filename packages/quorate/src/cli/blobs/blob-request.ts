@@ -49,8 +49,8 @@ export async function requestBlobs(
         return sendUnder('')
       })
     } catch (error) {
-      if (isBodyUsed || !NEXT_HOST_AFTER.some((code) => isQuorateError(error, code))) throw error
       failure = error
+      if (isBodyUsed || !NEXT_HOST_AFTER.some((code) => isQuorateError(error, code))) break
     }
   }
   if (isQuorateError(failure, 'NOT_SUPPORTED')) await refuseComposed(options)

@@ -130,7 +130,7 @@ async function activate(host: string, options: AddOptions, known: boolean): Prom
       throw new CommandEnd('usage', message)
     }
     const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
-    if (hosts[host] === undefined && address === undefined) {
+    if (!Object.hasOwn(hosts, host) && address === undefined) {
       if (known) throw unknownHost(host, Object.keys(hosts))
       await checkRuns(host, options, keys !== undefined)
     }
@@ -163,7 +163,7 @@ async function leave(host: string, options: ClientOptions): Promise<void> {
     const credentials = await credentialsOf(options)
     const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
     // After an interrupted removal or a recovery, only the address tables still have the host.
-    if (hosts[host] === undefined && !(await isListed(addresses, host, credentials))) {
+    if (!Object.hasOwn(hosts, host) && !(await isListed(addresses, host, credentials))) {
       throw unknownHost(host, Object.keys(hosts))
     }
     await client.admin.leave(host, { timeoutMs: options.timeout })
@@ -202,7 +202,7 @@ async function replace(
   await withCluster(options, async (client, keys) => {
     await knownHost(client, host, options)
     const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
-    if (hosts[next] === undefined) await checkRuns(next, options, keys !== undefined)
+    if (!Object.hasOwn(hosts, next)) await checkRuns(next, options, keys !== undefined)
     await client.admin.join(next, { timeoutMs: options.timeout })
     await client.admin.drain(host, { timeoutMs: options.timeout })
     await tellOfDrain(client, host, options)
@@ -302,7 +302,7 @@ async function knownHost(
   options: ClientOptions,
 ): Promise<void> {
   const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
-  if (hosts[host] === undefined) throw unknownHost(host, Object.keys(hosts))
+  if (!Object.hasOwn(hosts, host)) throw unknownHost(host, Object.keys(hosts))
 }
 
 /** An unknown name would get replicas that no host has. */

@@ -76,7 +76,7 @@ function checkMove(placement: ShardMap, shard: number, options: MoveOptions): st
     throw new CommandEnd('usage', `shard ${shard} no longer exists; "status" lists the shards`)
   const there = Object.keys(placement.hosts)
   for (const id of [options.to, options.from]) {
-    if (id !== undefined && placement.hosts[id] === undefined) {
+    if (id !== undefined && !Object.hasOwn(placement.hosts, id)) {
       throw new CommandEnd(
         'usage',
         `the cluster has no host ${JSON.stringify(id)}; its hosts are ${there.join(', ')}`,

@@ -37,7 +37,6 @@ export async function reach(
   const { signal } = ended
   let composed: Promise<RemoteCluster | undefined> | undefined
   let refusal: unknown
-  let wasCutOff = false
   const tryComposed = (): void => {
     if (signal.aborted) return
     composed ??= connectComposed(addresses, dialer, timeoutMs, signal).then(
@@ -55,14 +54,8 @@ export async function reach(
       tryComposed()
       await sleep(GRACE_MS, undefined, { signal })
     }
-    const keys = noticingNoKeys(
-      withProxyPath(withPlainPath(dialer), addresses, '/client'),
-      (hasConnected) => {
-        wasCutOff ||= hasConnected
-        tryComposed()
-      },
-    )
-    return connect({ addresses, dialer: keys, timeoutMs, signal })
+    const keys = withProxyPath(withPlainPath(dialer), addresses, '/client')
+    return connect({ addresses, dialer: noticingNoKeys(keys, tryComposed), timeoutMs, signal })
   }
   const [keys] = await Promise.allSettled([connectKeys()])
   ended.abort()
@@ -73,7 +66,8 @@ export async function reach(
   }
   if (client !== undefined) return { hasKeys: false, client }
   const cause: unknown = refusal ?? keys.reason
-  if (!wasCutOff || !isQuorateError(cause, 'UNAVAILABLE')) throw cause
+  if (!isQuorateError(cause, 'UNAVAILABLE') || !cause.message.includes('malformed frame'))
+    throw cause
   throw new QuorateError('UNAVAILABLE', `${cause.message}; ${PATH_HINT}`, { cause })
 }
 
@@ -110,7 +104,7 @@ function isRefusal(error: unknown): boolean {
 }
 
 /** A server of custom stores has no path for keys, or closes the connection of a key client without a response. */
-function noticingNoKeys(dialer: ClientDialer, onNoKeys: (hasConnected: boolean) => void): ClientDialer {
+function noticingNoKeys(dialer: ClientDialer, onNoKeys: () => void): ClientDialer {
   return {
     dial(address, handlers, options) {
       let hasResponded = false
@@ -119,11 +113,11 @@ function noticingNoKeys(dialer: ClientDialer, onNoKeys: (hasConnected: boolean) 
         handlers.onFrame(frame)
       }
       const onClose = (reason: string): void => {
-        if (!hasResponded) onNoKeys(true)
+        if (!hasResponded) onNoKeys()
         handlers.onClose(reason)
       }
       return dialer.dial(address, { onFrame, onClose }, options).catch((error: unknown) => {
-        if (isQuorateError(error) && error.details['status'] === 404) onNoKeys(false)
+        if (isQuorateError(error) && error.details['status'] === 404) onNoKeys()
         throw error
       })
     },
