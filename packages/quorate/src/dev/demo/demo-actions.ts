@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connectStore } from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
-import type { KvClient } from '@quorate/kv'
+import type { ConnectOptions, KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
@@ -20,6 +20,8 @@ import { sampleSeats } from './sample-seats.ts'
 import type { Traffic } from './sample-traffic.ts'
 import { startTraffic } from './sample-traffic.ts'
 
+type Connect = (options: ConnectOptions) => Promise<KvClient>
+
 const ATTEMPTS = 5
 
 /** The `authorization` header of a user; empty without users. */
@@ -28,14 +30,14 @@ export type Credentials = Readonly<Record<string, string>>
 /** The controls of one demo. */
 export class DemoActions {
   readonly #cluster: DemoCluster
-  readonly #connectKv: typeof connect
+  readonly #connectKv: Connect
   #step: string | undefined
   #lastSwap: SwapResult | undefined
   #swaps = 0
   #traffic: Traffic | undefined
   #isClosed = false
 
-  constructor(cluster: DemoCluster, connectKv: typeof connect = connect) {
+  constructor(cluster: DemoCluster, connectKv: Connect = connect) {
     this.#connectKv = connectKv
     this.#cluster = cluster
   }
