@@ -1,9 +1,9 @@
 // All choices of the app. Each host process runs this file.
-import { createCluster, hostStore } from '@quorate/cluster'
+import { createCluster, hostStore, operate } from '@quorate/cluster'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
-import { createHost, switchable } from '@quorate/runtime'
+import { createHost, prometheusMetrics, switchable } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryStorage } from '@quorate/storage-memory'
 import { sqliteStorage } from '@quorate/storage-sqlite'
@@ -23,9 +23,9 @@ export const partitioner = hashRing({ members: [], shards: 8 })
 
 export async function compose(setup: Setup) {
   const { id, members, listen, peers, secret } = setup
-  const storage = storages[setup.storage](setup.path)
+  const [storage, metrics] = [storages[setup.storage](setup.path), prometheusMetrics()]
   const transport = webSockets({ listen, peers, secret })
-  const host = await createHost({ id, storage, transport })
+  const host = await createHost({ id, storage, transport, metrics })
   const cluster = await createCluster({
     host,
     members, // the first hosts; cluster.admin.join adds more
@@ -35,5 +35,6 @@ export async function compose(setup: Setup) {
     replaceAfterMs: 8000, // then a lost host's replicas are rebuilt
   })
   const links = hostStore(cluster, linkStore(partitioner))
-  return { host, transport, cluster, links }
+  const ops = operate({ cluster, stores: [links], metrics }) // probes, metrics, shutdown
+  return { host, transport, cluster, links, ops }
 }

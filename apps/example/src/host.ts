@@ -1,18 +1,21 @@
 // One host process. It runs `compose.ts`, and serves the parent's calls. Any host reaches any shard.
 import {
   removeHost,
+  serveStores,
   untilCaughtUp,
   type JoinOptions,
   type StoreCallOptions,
   type StoreKeysOptions,
 } from '@quorate/cluster'
 import type { CallOptions } from '@quorate/core'
+import { webSocketListener } from '@quorate/transport-ws'
 import { compose } from './compose.ts'
 import type { Link } from './links.ts'
 import type { Setup } from './setup.ts'
 
 const PATIENT = { timeoutMs: 90_000 }
 let self: Awaited<ReturnType<typeof compose>>
+const listener = webSocketListener({ port: 0, path: '/stores' })
 
 const api = {
   // The links
@@ -28,19 +31,29 @@ const api = {
   // The cluster
   join: (id: string, options: JoinOptions) => self.cluster.admin.join(id, options),
   remove: (id: string) => removeHost(self.cluster, id, PATIENT),
-  setConsensus: async (name: string) => self.cluster.admin.setConsensus?.(name, PATIENT),
-  reshard: async (shards: number) =>
-    self.cluster.admin.reshard?.(shards, { ...PATIENT, store: 'links' }),
+  setConsensus: (name: string) => self.cluster.admin.setConsensus(name, PATIENT),
+  reshard: (shards: number) => self.cluster.admin.reshard(shards, { ...PATIENT, store: 'links' }),
   consensus: async () => (await self.cluster.status()).consensus,
   placement: (options: CallOptions) => self.cluster.admin.placement(options),
 
   // This host
   async open(setup: Setup): Promise<string> {
     self = await compose(setup)
-    self.host.on('replicaFailed', ({ error }) => {
+    const { cluster, links, ops } = self
+    void ops.failed.then((error) => {
       console.error(`Host ${setup.id} has failed: ${error.message}`)
       process.exit(1)
     })
+    // The quorate command may only look, because the app keeps its own record of the hosts.
+    ops.add(
+      await serveStores({
+        cluster,
+        stores: [links],
+        listener,
+        allow: () => false,
+        allowCluster: ({ isReadOnly }) => isReadOnly,
+      }),
+    )
     return `ws://127.0.0.1:${self.transport.port}`
   },
   setPeer: async (id: string, address: string) => self.host.setPeer(id, address),
@@ -52,18 +65,17 @@ const api = {
     })
     return { isJoining: self.cluster.identity.status().state === 'joining', replicas }
   },
-  async close(): Promise<void> {
-    await self.links.close()
-    await self.cluster.close()
-    await self.host.close()
-  },
+  probe: async (path: string) => self.ops.respond(path),
+  commandPort: async () => listener.port,
+  close: () => self.ops.close(),
 }
 export type Api = typeof api
 
 // The parent process calls the API over Node's IPC channel.
 for (const parentLost of ['disconnect', 'error']) process.on(parentLost, () => process.exit())
 process.on('message', ([callId, name, args]: [string, keyof Api, unknown[]]) => {
-  Reflect.apply(api[name], api, args).then(
+  const run = async (): Promise<unknown> => Reflect.apply(api[name], api, args)
+  run().then(
     (result: unknown) => process.send!({ callId, result }),
     ({ code, message }: Error & { code?: string }) =>
       process.send!({ callId, error: { code, message } }),

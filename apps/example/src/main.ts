@@ -5,10 +5,12 @@ import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { addHost, killHost, removeHost, restartHost, swap } from './changes.ts'
 import { add, click, list } from './client.ts'
+import { forwardToHost } from './command-proxy.ts'
 import { hostIds, open, record, save, usesMemory } from './deployment.ts'
 import { newLink } from './links.ts'
 import { choiceOf, fail, oneOf, port } from './options.ts'
 import { noteLink, openPicture, picture, runAction } from './picture.ts'
+import { call } from './processes.ts'
 import { reshard, shardCountOf } from './reshard.ts'
 
 type Reply = [status: number, body?: string, headers?: Record<string, string>]
@@ -51,9 +53,9 @@ async function route(request: IncomingMessage): Promise<Reply> {
   const { host = '', origin = `http://${host}` } = request.headers
   if (!/^(127\.0\.0\.1|localhost)(:\d+)?$/.test(host) || origin !== `http://${host}`)
     return [403, 'requests must come from this page, at 127.0.0.1 or localhost']
-  const { pathname, searchParams } = new URL(origin + request.url)
+  const { pathname, search, searchParams } = new URL(origin + request.url)
   const query = Object.fromEntries(searchParams)
-  const [, action, name = ''] = pathname.split('/')
+  const [, action, name = '', probe = ''] = pathname.split('/')
 
   switch (`${request.method} /${action}`) {
     case 'GET /go': {
@@ -86,6 +88,12 @@ async function route(request: IncomingMessage): Promise<Reply> {
       return changeHost('remove', name, removeHost)
     case 'POST /add':
       return [201, await change('add host', addHost)]
+    case 'GET /hosts': {
+      const reply = await call(oneOf('the host', name, hostIds()), 'probe', `/${probe}${search}`)
+      return reply
+        ? [reply.status, reply.body, { 'content-type': reply.type }]
+        : [404, 'no such page']
+    }
     case 'GET /picture':
       return json(await picture())
     case 'GET /':
@@ -109,6 +117,7 @@ const server = createServer((request, response) => {
     response.writeHead(status, { ...HEADERS, ...headers }).end(body)
   route(request).then(send, (error) => send([STATUS[error.code] ?? 503, error.message]))
 })
+server.on('upgrade', (request, socket) => void forwardToHost(request, socket))
 await once(server.listen(port, '127.0.0.1'), 'listening').catch(fail)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   process.on(signal, () => {

@@ -115,11 +115,11 @@ const manual: DefaultTheme.SidebarItem[] = [
     text: 'Extend',
     items: pages('extend', [
       'build-a-sharded-store',
+      'operate-a-composed-store',
       'compose-a-store',
       'swap-a-part',
       'state-machines',
       'operate-a-group',
-      'own-shards',
       'simulation',
       'storage',
       'transport',

@@ -24,6 +24,13 @@ export const redirects = {
       '#test-it': '/extend/state-machines#durable-state-machines',
     },
   },
+  '/extend/own-shards': {
+    to: '/extend/state-machines',
+    sections: {
+      '': '/extend/state-machines#your-own-kind-of-shards',
+      '#without-a-key-value-store': '/extend/build-a-sharded-store',
+    },
+  },
   '/extend/tasks': { to: '/custom-stores/tasks' },
   '/extend/end-users': { to: '/custom-stores/end-users' },
   '/extend/test-a-store': { to: '/custom-stores/testing' },

@@ -1,5 +1,5 @@
 // The documented programs that need several processes or a browser, run as their pages say.
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -10,6 +10,7 @@ import { build } from 'esbuild'
 import { freePorts } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished } from 'vitest'
 import { lacksBrowser, launchBrowser } from '../support/console-page.ts'
+import { CLI } from '../support/processes.ts'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 const PATIENT = { timeout: 60_000 }
@@ -32,15 +33,16 @@ async function bundle(contents: string, platform: 'node' | 'browser'): Promise<s
   return outputFiles[0]!.text
 }
 
-/** Runs a program once per ID, with free ports in place of 7001 to 7004. */
-async function startAll(code: string, ids: readonly string[]) {
-  const ports = await freePorts(4)
-  const local = (text: string) => text.replaceAll(/700([1-4])/g, (_, n) => String(ports[n - 1]))
+/** Runs a program once per ID, with free ports in place of 7001 to 7004 and 8001 to 8004. */
+async function startAll(code: string, ids: readonly string[], env = process.env) {
+  const ports = await freePorts(8)
+  const local = (text: string) =>
+    text.replaceAll(/([78])00([1-4])/g, (_, row, n) => String(ports[(row - 7) * 4 + (n - 1)]))
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-guide-'))
   const banner = "const require = process.getBuiltinModule('module').createRequire(import.meta.url)"
   writeFileSync(join(cwd, 'main.mjs'), `${banner}\n${await bundle(local(code), 'node')}`)
   const hosts = ids.map((id) => {
-    const child = spawn(process.execPath, ['main.mjs', local(id)], { cwd })
+    const child = spawn(process.execPath, ['main.mjs', ...local(id).split(' ')], { cwd, env })
     const host = { id: local(id), child, output: '', closed: once(child, 'close') }
     for (const stream of [child.stdout, child.stderr])
       stream.on('data', (text) => (host.output += text))
@@ -114,6 +116,31 @@ it('the sharded store guide grows by a host, and repairs a lost host', async () 
   await expect.poll(() => type(fourth, 'stock apples'), PATIENT).toBe(5)
   await expect.poll(replicas, { ...PATIENT, interval: 500 }).toEqual([8, 8, 8])
   expect(await type(second, `remove ${first!.id}`)).toBe('done')
+})
+
+it('the operations guide serves probes, metrics and the command line, and stops on SIGTERM', async () => {
+  const [code] = blocksOf('docs/extend/operate-a-composed-store.md', 'ts')
+  const env = { ...process.env, PEER_SECRET: 's'.repeat(32), QUORATE_TOKEN: 't'.repeat(32) }
+  const [first, ...others] = await startAll(code!, ['7001 8001', '7002 8002', '7003 8003'], env)
+  const address = `127.0.0.1:${first!.id.split(' ')[1]}`
+  const get = (path: string) => fetch(`http://${address}${path}`)
+  const text = async (path: string) => (await get(path)).text()
+  const status = (token: string) =>
+    spawnSync(process.execPath, [CLI, 'status', '--connect', address], {
+      env: { ...env, QUORATE_TOKEN: token },
+      encoding: 'utf8',
+    })
+  await expect.poll(async () => (await get('/readyz?strict')).status, PATIENT).toBe(200)
+  await expect.poll(() => text('/apples'), PATIENT).toMatch(/^\d+$/)
+  expect(await text('/metrics')).toMatch(/^quorate_ready 1$/m)
+  expect(status(env.QUORATE_TOKEN).stdout).toContain('inventory')
+  expect(status('x'.repeat(32)).status).not.toBe(0)
+
+  for (const { child, closed } of others) {
+    child.kill('SIGTERM')
+    expect(await closed).toEqual([0, null])
+  }
+  await expect.poll(async () => (await get('/readyz')).status, PATIENT).toBe(503)
 })
 
 // Needs the Debian package chromium.
