@@ -39,12 +39,14 @@ export function linkStore(partitioner: Partitioner & { ranges?: readonly unknown
   })
 }
 
+export const isName = (name: string): boolean => /^[\w-]{1,32}$/.test(name)
+
 /** Validates user input, and makes a link of it. */
 export function newLink(name: string, target: string): Link {
   const url = URL.canParse(target) ? new URL(target).href : ''
   if (!/^https?:.{1,2000}$/.test(url))
     throw new QuorateError('INVALID_ARGUMENT', 'the URL must be HTTP(S), up to 2,000 characters')
-  if (!/^[\w-]{1,32}$/.test(name))
+  if (!isName(name))
     throw new QuorateError('INVALID_ARGUMENT', 'the name must be 1 to 32 of A-Z a-z 0-9 _ -')
   return { name, url, clicks: 0 }
 }

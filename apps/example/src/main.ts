@@ -7,7 +7,7 @@ import { addHost, killHost, removeHost, restartHost, swap } from './changes.ts'
 import { add, click, list } from './client.ts'
 import { forwardToHost } from './command-proxy.ts'
 import { hostIds, open, record, save, usesMemory } from './deployment.ts'
-import { newLink } from './links.ts'
+import { isName, newLink } from './links.ts'
 import { choiceOf, fail, oneOf, port } from './options.ts'
 import { noteLink, openPicture, picture, runAction } from './picture.ts'
 import { call } from './processes.ts'
@@ -59,7 +59,7 @@ async function route(request: IncomingMessage): Promise<Reply> {
 
   switch (`${request.method} /${action}`) {
     case 'GET /go': {
-      const location = await click(name)
+      const location = isName(name) && (await click(name))
       return location ? [302, '', { location }] : [404, 'no such link']
     }
     case 'POST /links': {

@@ -101,7 +101,9 @@ it('serves probes, metrics and quorate status, and refuses changes by the comman
   expect(await (await fetch(`${app.origin}/hosts/b/metrics`)).text()).toContain('quorate_ready')
   const cli = join(import.meta.dirname, '../../../packages/quorate/dist/cli.js')
   const quorate = (...args: string[]) =>
-    spawnSync(process.execPath, [cli, ...args, '--connect', app.origin], { encoding: 'utf8' })
+    spawnSync(process.execPath, [cli, ...args, '--connect', app.origin.replace('http', 'ws')], {
+      encoding: 'utf8',
+    })
   expect(quorate('status')).toMatchObject({ status: 0, stdout: expect.stringContaining('links') })
   expect(quorate('drain', 'a').stderr).toContain('allowCluster')
 })
@@ -116,7 +118,7 @@ it('refuses other origins, other host names, invalid input and a second copy', a
   expect(await post('/swap?storage=constructor')).toMatch(/^400 storage must be fs/)
   for (const shards of ['1', '33', '2.5', ''])
     expect(await post(`/reshard?shards=${shards}`)).toMatch(/^400 shards must be 2 to 32/)
-  expect((await fetch(`${app.origin}/go/${'x'.repeat(9_000)}`)).status).toBeLessThan(500)
+  expect((await fetch(`${app.origin}/go/${'x'.repeat(9_000)}`)).status).toBe(404)
   expect(await post('/links?url=javascript:1')).toMatch(/^400 the URL/)
   expect(await post(`/links?url=${TARGET}${'x'.repeat(2_000)}`)).toMatch(/^400 the URL/)
   expect(await post(`/links?url=${TARGET}&name=<b>`)).toMatch(/^400 the name/)

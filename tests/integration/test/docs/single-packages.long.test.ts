@@ -126,7 +126,7 @@ it('the operations guide serves probes, metrics and the command line, and stops 
   const get = (path: string) => fetch(`http://${address}${path}`)
   const text = async (path: string) => (await get(path)).text()
   const status = (token: string) =>
-    spawnSync(process.execPath, [CLI, 'status', '--connect', address], {
+    spawnSync(process.execPath, [CLI, 'status', '--connect', `ws://${address}`], {
       env: { ...env, QUORATE_TOKEN: token },
       encoding: 'utf8',
     })
