@@ -8,7 +8,7 @@ import type { DialerOf, StoreClientOptions } from './client/connect-with.ts'
 
 export { withTasks } from '@quorate/cluster'
 export type { TaskContext, WithTasksOptions } from '@quorate/cluster'
-export { ApplicationError, defineStore, taskTypes } from '@quorate/cluster'
+export { ApplicationError, defineStore, storeAdmin, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
 

@@ -11,7 +11,7 @@
  */
 export { withTasks } from '@quorate/cluster'
 export type { TaskContext, WithTasksOptions } from '@quorate/cluster'
-export { ApplicationError, defineStore, taskTypes } from '@quorate/cluster'
+export { ApplicationError, defineStore, storeAdmin, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'
 export type { KvClient, KvEntry, KvKey, KvPage, KvTransaction } from '@quorate/kv'
@@ -27,6 +27,7 @@ export type {
   PerKeyClient,
   PerKeyDefinition,
   RemoteClientOf,
+  StoreAdmin,
   StoreCallOptions,
   StoreClient,
   StoreDefinition,

@@ -24,6 +24,16 @@ export interface StoreAccess {
   ): Promise<void>
 }
 
+/** What an operator's requests about timers and records need. A test's store has no cluster. */
+export interface AdminAccess extends Omit<StoreAccess, 'cluster'> {
+  readonly cluster: { readonly host: Pick<Cluster['host'], 'clock' | 'limits'> }
+}
+
+/** What an operator's reads need of a shard's replica. */
+export interface ReadReplica {
+  readBarrier(consistency: 'quorum', options: CallOptions): Promise<unknown>
+}
+
 /** The shards that serve at one moment. Operators know them by their positions, which start at 0 also after a reshard. */
 export interface ServingShards {
   readonly shards: number
@@ -33,7 +43,7 @@ export interface ServingShards {
 }
 
 export function servingUnder(
-  { spec, send, checkSizes }: StoreAccess,
+  { spec, send, checkSizes }: AdminAccess,
   layouts: Layouts | undefined,
 ): ServingShards {
   const { partitioner } = spec

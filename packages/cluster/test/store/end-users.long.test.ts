@@ -7,6 +7,7 @@ import {
   hostStore,
   serveEndUsers,
   serveStores,
+  storeAdmin,
 } from '../../src/index.ts'
 import type { Cluster, EndUser, RemoteStoreOptions, ServeEndUsersOptions } from '../../src/index.ts'
 import { connectByName } from '../../src/store/remote/connect-store.ts'
@@ -179,6 +180,7 @@ test('an end user lists nothing, and has limits that span connections and spare 
     const named = await connectByName('counters', ['a'], { ...partsOf(world), token: 'eve' })
     expect(named.description.commands).toEqual(['add', 'report'])
     expect(await failure(named.timers.list({ limit: 1 }, 1_000))).toMatch(/^UNAUTHORIZED/)
+    expect(await failure(storeAdmin(named.client).getRecord('eve'))).toMatch(/^UNAUTHORIZED/)
     const signIn = (token: string) => connect(world, { token, timeoutMs: 1_000 })
     const [first, second, bob] = await Promise.all([signIn('ada'), signIn('ada'), signIn('bob')])
     expect(await failure(bob.keys())).toMatch(/^UNAUTHORIZED/)

@@ -63,7 +63,7 @@ function parse(bytes: Uint8Array): Readonly<Record<string, unknown>> {
   }
 }
 
-function checkedKey(key: unknown): string {
+export function checkedKey(key: unknown): string {
   if (isCallKey(key)) return key
   throw invalid(`a key or prefix must be a string of at most ${KEY_BYTES_MAX} bytes`)
 }

@@ -1,7 +1,7 @@
 // Reads and writes the stored records of one shard for an operator. Reads run no function of the store, so any version of
 // the state will do.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
-import type { CallOptions, Replica } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
 import { EXPIRED, documentForCopy, documentForEdit, planWrites } from '@quorate/runtime/internal'
 import type { ProgramMachine, ProgramReplica } from '@quorate/runtime/internal'
 import { fromJson, toJson } from '../../backup/section-protocol.ts'
@@ -9,13 +9,14 @@ import { PAGE_KEYS_MAX } from '../keys/key-range.ts'
 import type { StoreKeysPage } from '../keys/key-range.ts'
 import type { ShardKeys } from '../keys/shard-keys.ts'
 import type { WhileServing } from '../reshard/shard-handover.ts'
+import type { ReadReplica } from '../store-access.ts'
 import { RECORD_BYTES_MAX, RECORD_PAGE_BYTES, recordsNotSupported } from './protocol.ts'
 import type { RecordRequest } from './protocol.ts'
 
 interface Shard {
-  readonly replica: Replica
-  readonly program: ProgramReplica
-  readonly keys: ShardKeys
+  readonly replica: ReadReplica
+  readonly program: Pick<ProgramReplica, 'machine' | 'writeRecords'>
+  readonly keys: Pick<ShardKeys, 'list'>
   readonly whileServing: WhileServing
 }
 

@@ -9,23 +9,23 @@ import { protocolOf } from '../form-protocol.ts'
 import { followingMoves } from '../reshard/routes.ts'
 import { inGroups } from '../section-import.ts'
 import { servingUnder } from '../store-access.ts'
-import type { ServingShards, StoreAccess } from '../store-access.ts'
+import type { AdminAccess, ServingShards } from '../store-access.ts'
 import { TAGS, tagged } from '../tags.ts'
 import { RECORD_BYTES_MAX } from './protocol.ts'
 import type { RecordAdmin, RecordPage, RecordRequest, RecordResponses } from './protocol.ts'
 
 type Writes = Extract<RecordRequest, { readonly documents: unknown }>
 
-export function storeRecords(store: StoreAccess): RecordAdmin {
+export function storeRecords(store: AdminAccess): RecordAdmin {
   return (request, timeoutMs) => new RecordCall(store, timeoutMs).run(request) as Promise<never>
 }
 
 /** One request, whose steps share a deadline. */
 class RecordCall {
-  readonly #store: StoreAccess
+  readonly #store: AdminAccess
   readonly #untilMs: number
 
-  constructor(store: StoreAccess, timeoutMs: number) {
+  constructor(store: AdminAccess, timeoutMs: number) {
     this.#store = store
     this.#untilMs = store.cluster.host.clock.now() + timeoutMs
   }

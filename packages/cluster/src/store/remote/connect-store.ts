@@ -27,6 +27,7 @@ import type { OptionNames } from '@quorate/core/internal'
 import { hashRing } from '@quorate/ring'
 import { linesOf, messageOf } from '@quorate/runtime/internal'
 import { fingerprint } from '../../routing/fingerprint.ts'
+import { adminLinks } from '../admin-link.ts'
 import type { StoreDefinition } from '../definition.ts'
 import type { RecordAdmin } from '../records/protocol.ts'
 import { remoteRecords } from '../records/remote-records.ts'
@@ -271,6 +272,12 @@ class RemoteCalls extends ShardCalls {
       },
     })
     this.#hosts = hosts
+    adminLinks().set(this, {
+      hasRecords: protocolOf(spec).hasRecords,
+      timers: remoteTimers(hosts),
+      records: remoteRecords(hosts),
+      locate: (key, options) => this.locate(key, options),
+    })
   }
 
   /** Asks a host for the shard of a key. */

@@ -40,7 +40,7 @@ export class LocalStore {
         query: async (shard, query) => this.#query(user, shard, sized([query])[0]),
         subscribe: (shard, query, subscriber) =>
           this.#subscribe(() => this.#query(user, shard, query), subscriber),
-        listKeys: async (range) => this.#listKeys(range),
+        listKeys: async (range) => this.listKeys(range, [...this.shards.values()]),
       })
     this.#clients.set(user, client)
     return client
@@ -113,8 +113,8 @@ export class LocalStore {
     return this.onChange(update)
   }
 
-  #listKeys({ prefix, after, limit }: KeyRange): StoreKeysPage {
-    const all = [...this.shards.values()]
+  listKeys({ prefix, after, limit }: KeyRange, shards: readonly LocalProgram[]): StoreKeysPage {
+    const all = shards
       .flatMap(({ machine: { records } }) => [...records.keys()].filter((key) => records.has(key)))
       .filter((key) => key.startsWith(prefix) && (after === undefined || key > after))
     const keys = all.sort().slice(0, limit)

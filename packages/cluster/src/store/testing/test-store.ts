@@ -1,10 +1,12 @@
 // The test helper for custom stores: checks its options, and adds the controls of a test to a client.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
+import { adminLinks } from '../admin-link.ts'
 import type { StoreDefinition } from '../definition.ts'
 import { withTasks } from '../tasks/with-tasks.ts'
 import type { TaskContext } from '../tasks/with-tasks.ts'
 import type { ClientOf, HostClientOf, TaskFunctions } from '../typing/clients.ts'
+import { localAdmin } from './local-admin.ts'
 import { TestHost } from './test-host.ts'
 
 /**
@@ -135,5 +137,6 @@ function handleOf<Definition extends StoreDefinition>(
       return handleOf(host, next)
     },
   }
+  adminLinks().set(store.clientOf(), localAdmin(store, host.clock))
   return Object.assign(store.clientOf(), controls) as never
 }

@@ -1,8 +1,9 @@
 // Lists and cancels the timers and tasks of one shard, on its leader.
 import { encodeUtf8 } from '@quorate/core'
-import type { CallOptions, Replica } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
 import { EXPIRED, messageOf, timerRows, withKeptWork } from '@quorate/runtime/internal'
 import type { CancelRequest, ProgramReplica } from '@quorate/runtime/internal'
+import type { ReadReplica } from '../store-access.ts'
 import {
   cursorAfter,
   matchesFilter,
@@ -17,8 +18,8 @@ const IDS_LENGTH_MAX = 65_536
 
 /** Responds with a linearizable page. It runs no function of the store, so any version of the state will do. */
 export async function listShardTimers(
-  replica: Replica,
-  { machine }: ProgramReplica,
+  replica: ReadReplica,
+  { machine }: Pick<ProgramReplica, 'machine'>,
   request: Uint8Array,
   options: CallOptions,
 ): Promise<Uint8Array> {
@@ -41,7 +42,7 @@ export async function listShardTimers(
 
 /** Cancels in a batch of commands. A separate entry would always be stale on a busy shard. */
 export async function cancelShardTimer(
-  program: ProgramReplica,
+  program: Pick<ProgramReplica, 'submit'>,
   request: Uint8Array,
   options: CallOptions,
 ): Promise<Uint8Array> {

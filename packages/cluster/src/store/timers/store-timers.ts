@@ -33,14 +33,14 @@ import type {
 import { pageOf } from './shard-timers.ts'
 import { followingMoves } from '../reshard/routes.ts'
 import { positionOf, servingUnder } from '../store-access.ts'
-import type { ServingShards, StoreAccess } from '../store-access.ts'
+import type { AdminAccess, ServingShards } from '../store-access.ts'
 
 const PARALLEL_SHARDS_MAX = 32
 
 export class StoreTimers implements TimerAdmin {
-  readonly #context: StoreAccess
+  readonly #context: AdminAccess
 
-  constructor(context: StoreAccess) {
+  constructor(context: AdminAccess) {
     this.#context = context
   }
 

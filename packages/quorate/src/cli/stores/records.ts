@@ -1,6 +1,7 @@
 // stores get, put and delete: one stored record of a custom store, without the store's functions.
 import { Readable } from 'node:stream'
 import type { Command } from 'commander'
+import { isQuorateError } from '@quorate/core'
 import { openSource } from '../../import/files/open-source.ts'
 import { shownKey } from '../../output/keys.ts'
 import { printNote, printResult, writeEscapedLine } from '../../output/report.ts'
@@ -38,8 +39,8 @@ export function addRecords(stores: Command): void {
 }
 
 async function get(store: string, key: string, flags: ClientOptions): Promise<void> {
-  const { document } = await withStoreClient(store, flags, ({ records }) =>
-    records({ op: 'get', key }, flags.timeout),
+  const document = await withStoreClient(store, flags, ({ admin }) =>
+    admin.getRecord(key, { timeoutMs: flags.timeout }),
   )
   if (document === undefined) throw notFound(store, key)
   await writeEscapedLine(recordLine(document, process.stdout.isTTY))
@@ -84,12 +85,12 @@ async function write(
   flags: ClientOptions,
 ): Promise<string> {
   checkedSize(record)
-  const { outcomes } = await withStoreClient(store, flags, ({ records }) =>
-    records({ op: 'write', documents: [record.document], overwrite }, flags.timeout),
-  )
-  const [outcome] = outcomes
-  if (typeof outcome === 'object') throw refusalOf(record, outcome)
-  return outcome as string
+  return withStoreClient(store, flags, ({ admin }) =>
+    admin.putRecord(record.document, { overwrite, timeoutMs: flags.timeout }),
+  ).catch((error: unknown) => {
+    if (!isQuorateError(error) || typeof error.details?.['refusal'] !== 'string') throw error
+    throw refusalOf(record, { code: error.code, message: error.details['refusal'] })
+  })
 }
 
 function notFound(store: string, key: string): CommandEnd {

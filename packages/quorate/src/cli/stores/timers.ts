@@ -1,7 +1,9 @@
 // stores timers, cancel, retry and dismiss: the timers and tasks of custom stores, for operators.
 import type { Command } from 'commander'
+import { storeAdmin } from '@quorate/cluster'
+import type { StoreAdmin, StoreTimer, StoreTimersPage } from '@quorate/cluster'
 import { TIMER_ROWS_MAX, connectByName, listStores } from '@quorate/cluster/internal'
-import type { FailureAction, TimerPage, TimerRow } from '@quorate/cluster/internal'
+import type { FailureAction } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import { STORES_PATH, storesAddress } from '../../client/addresses.ts'
 import { withProxyPath } from '../../client/proxy-path.ts'
@@ -16,7 +18,6 @@ import { withTuples } from '../options/tuples.ts'
 /** The timers per store that `user remove` shows. */
 const USER_ROWS = 10
 
-const RESOLVED_ROWS = 250
 const ACTIONS = {
   retry: { done: 'retried', description: 'run failed timers, tasks and outcome commands again' },
   dismiss: { done: 'dismissed', description: 'delete failed timers and tasks permanently' },
@@ -46,9 +47,11 @@ interface CancelFlags extends ClientOptions {
 }
 
 /** The first timers of a user in one store. */
-interface UserTimers extends TimerPage {
+interface UserTimers extends StoreTimersPage {
   readonly store: string
 }
+
+type Connection = Awaited<ReturnType<typeof connectByName>> & { readonly admin: StoreAdmin }
 
 function withFilters(command: Command): Command {
   return withTuples(withClient(command), '--key')
@@ -88,7 +91,7 @@ export function addTimers(stores: Command): void {
 export async function withStoreClient<Result>(
   store: string,
   options: ClientOptions,
-  job: (connection: Awaited<ReturnType<typeof connectByName>>) => Promise<Result>,
+  job: (connection: Connection) => Promise<Result>,
 ): Promise<Result> {
   const connection = await connected(options, (addresses, dialer) =>
     connectByName(store, addresses.map(storesAddress), {
@@ -97,7 +100,7 @@ export async function withStoreClient<Result>(
     }),
   )
   try {
-    return await job(connection)
+    return await job({ ...connection, admin: storeAdmin(connection.client) })
   } finally {
     await connection.client.close()
   }
@@ -105,8 +108,10 @@ export async function withStoreClient<Result>(
 
 async function list(store: string, flags: ListFlags): Promise<void> {
   const { shard, key, prefix, owner: user, function: name, failed, limit, after, timeout } = flags
-  const filter = { shard, key, prefix, user, name, state: failed && 'failed', limit, after }
-  const page = await withStoreClient(store, flags, ({ timers }) => timers.list(filter, timeout))
+  const filter = { shard, key, prefix, user, name, limit, after, timeoutMs: timeout }
+  const page = await withStoreClient(store, flags, ({ admin }) =>
+    admin.listTimers({ ...filter, state: failed && 'failed' }),
+  )
   printResult(flags, page, () => (page.rows.length === 0 ? 'no timers found' : tableOf(page.rows)))
   if (page.next !== undefined && flags.json !== true)
     printNote(`more timers follow: add --after ${page.next}`)
@@ -114,7 +119,7 @@ async function list(store: string, flags: ListFlags): Promise<void> {
 
 function cancel(store: string, id: string, flags: CancelFlags): Promise<void> {
   const { key, timeout: timeoutMs } = flags
-  return withStoreClient(store, flags, async ({ client, description, timers }) => {
+  return withStoreClient(store, flags, async ({ client, description, admin }) => {
     if (description.perKey === true && key === undefined)
       throw new QuorateError(
         'INVALID_ARGUMENT',
@@ -125,10 +130,10 @@ function cancel(store: string, id: string, flags: CancelFlags): Promise<void> {
       '--shard': flags.shard,
     }) as number
     const where = { shard, key: description.perKey && key }
-    const { rows } = await timers.list({ ...where, prefix: id, limit: 1 }, timeoutMs)
+    const { rows } = await admin.listTimers({ ...where, prefix: id, limit: 1, timeoutMs })
     const timer = { kind: rows[0]?.kind ?? 'timer', ...where, id }
     const owner = where.key === undefined ? `shard ${shard}` : `key ${shownText(where.key)}`
-    if (!(await timers.cancel(timer, timeoutMs))) {
+    if (!(await admin.cancelTimer(id, { ...where, timeoutMs }))) {
       const message = `${owner} has no timer ${JSON.stringify(id)}; see "quorate stores timers ${store}"`
       throw new CommandEnd('notFound', message)
     }
@@ -145,18 +150,12 @@ async function resolve(
   const { shard, key, prefix, owner: user, function: name, all, timeout } = flags
   if (id === undefined && all !== true)
     throw new CommandEnd('usage', `pass the id of a failure, or --all to ${action} many`)
-  const filter = { shard, key, prefix, user, name, id, state: 'failed', limit: RESOLVED_ROWS }
-  const total = { count: 0, skipped: 0 }
-  await withStoreClient(store, flags, async ({ timers }) => {
-    if (all !== true && (await timers.list({ ...filter, limit: 1 }, timeout)).next !== undefined)
-      throw new CommandEnd('usage', 'several failures have this id: add --key, --shard or --all')
-    let after: string | undefined
-    do {
-      const page = await timers.resolve(action, { ...filter, after }, timeout)
-      total.count += page.count
-      total.skipped += page.skipped
-      after = page.next
-    } while (after !== undefined)
+  const filter = { shard, key, prefix, user, name, id, all, timeoutMs: timeout }
+  const total = await withStoreClient(store, flags, ({ admin }) =>
+    admin[`${action}Failures`](filter),
+  ).catch((error: unknown) => {
+    if (!isQuorateError(error) || error.details?.['isAmbiguous'] !== true) throw error
+    throw new CommandEnd('usage', 'several failures have this id: add --key, --shard or --all')
   })
   const { count, skipped } = total
   const reason = `${skipped} cannot be retried: a command has handled the failure, or it occurred before all hosts were upgraded`
@@ -193,8 +192,8 @@ export async function timersOfUser(
   )
   const found: UserTimers[] = []
   for (const { name: store } of stores) {
-    const page = await withStoreClient(store, options, ({ timers }) =>
-      timers.list({ user, state: 'waiting', limit: USER_ROWS }, timeoutMs),
+    const page = await withStoreClient(store, options, ({ admin }) =>
+      admin.listTimers({ user, state: 'waiting', limit: USER_ROWS, timeoutMs }),
     ).catch((error: Error) => ({ rows: unchecked(`store "${store}"`, error) }))
     if (page.rows.length > 0) found.push({ store, ...page })
   }
@@ -211,7 +210,7 @@ export function userTimerLines(user: string, found: readonly UserTimers[]): Line
   ])
 }
 
-function tableOf(rows: readonly TimerRow[]): readonly string[] {
+function tableOf(rows: readonly StoreTimer[]): readonly string[] {
   const cells = rows.map((row) => {
     const { kind, shard, key, id, name, state, attempt = 0, atMs, user = '', error = '' } = row
     // A delay can lead beyond the last date that JavaScript has.

@@ -31,6 +31,11 @@ export class LocalProgram {
     this.#apply(this.machine.declaration)
   }
 
+  /** Failed timers and tasks can be retried, as in a cluster of current hosts. */
+  keepsWork(): boolean {
+    return true
+  }
+
   /** Returns the response to a request in JSON. */
   run(request: string, nowMs?: number): string {
     return this.#inBatch((batch) => batch.run(JSON.parse(request) as BatchRequest), nowMs)

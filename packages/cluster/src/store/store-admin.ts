@@ -1,0 +1,196 @@
+// The operations of `quorate stores` for programs. It validates arguments; the hosts check the permissions of remote clients.
+import { QuorateError, abortError, encodeUtf8, exactJson, flatKey } from '@quorate/core'
+import type { CallOptions, KeyPart, ShardId } from '@quorate/core'
+import {
+  activeCalls,
+  checkSignal,
+  checkTimeout,
+  rejectUnknownOptions,
+} from '@quorate/core/internal'
+import { checkedDocument } from '@quorate/runtime/internal'
+import type { RecordDocument } from '@quorate/runtime/internal'
+import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
+import { adminLinks } from './admin-link.ts'
+import type { AdminLink } from './admin-link.ts'
+import { RECORD_BYTES_MAX } from './records/protocol.ts'
+import { checkedKey } from './records/record-requests.ts'
+import type { StoreClient } from './store-client.ts'
+import type { FailureAction } from './timers/protocol.ts'
+import type { FailureFilter, FailureTotals, RecordWrite, StoreAdmin } from './typing/admin.ts'
+import type { PerKeyClient } from './typing/clients.ts'
+
+const FILTERS = ['id', 'prefix', 'key', 'shard', 'name', 'user']
+const STATES = [undefined, 'waiting', 'running', 'failed']
+const RESOLVED_ROWS = 250
+
+/** Sends one request of an operation. */
+type Send = <T>(request: (timeoutMs: number) => Promise<T>) => Promise<T>
+
+/**
+ * Returns the operator's functions for a custom store: its failed timers and tasks, and its records.
+ *
+ * The functions bypass the store's commands and their checks. A host needs no permission. A remote client needs
+ * `allowAdmin` of `serveStores` for timers and tasks, and `allowRecords` for records, or under `quorate serve`
+ * the permission `admin` on the store. An end-user port refuses all of them with `UNAUTHORIZED`.
+ *
+ * @param store The result of `hostStore`, `connectStore` or `testStore`, or of `use` of `openStore`.
+ * @throws `INVALID_ARGUMENT` for any other client, such as the result of `this.use` in a task.
+ *
+ * @example
+ * ```ts
+ * import { defineStore, storeAdmin } from '@quorate/cluster'
+ * import { testStore } from '@quorate/cluster/testing'
+ *
+ * const likes = defineStore({
+ *   name: 'likes',
+ *   perKey: { count: 0 },
+ *   commands: { add: (post) => ++post.count },
+ * })
+ * const store = testStore(likes)
+ * await store.key('post-1').add()
+ *
+ * const admin = storeAdmin(store)
+ * const record = await admin.getRecord('post-1')
+ * if (record) await admin.putRecord({ ...record, state: { count: 0 } })
+ * console.log(await admin.retryFailures({ all: true })) // { count: 0, skipped: 0 }
+ * ```
+ */
+export function storeAdmin(
+  store: Pick<StoreClient<unknown, unknown> | PerKeyClient<unknown, unknown>, 'shards'>,
+): StoreAdmin {
+  const link = adminLinks().get(store)
+  if (link === undefined)
+    throw invalid(
+      'storeAdmin needs the result of hostStore, connectStore or testStore, or of use of openStore',
+    )
+  const sender = (of: string, options: CallOptions, names: readonly string[]): Send =>
+    senderOf(store, of, options, names)
+  return {
+    async listTimers(options = {}) {
+      const send = sender('listTimers', options, [...FILTERS, 'state', 'limit', 'after'])
+      const { state, limit = 100, after } = options
+      if (!STATES.includes(state)) throw invalid('state must be "waiting", "running" or "failed"')
+      const filter = { ...filterOf(options), state, limit, after }
+      return send((timeoutMs) => link.timers.list(filter, timeoutMs))
+    },
+    async cancelTimer(id, options = {}) {
+      const send = sender('cancelTimer', options, ['key', 'shard'])
+      const key = options.key === undefined ? undefined : checkedKey(flatKey(options.key))
+      const shard = await shardOfTimer(link, send, key, options.shard ?? soleShard(store))
+      const timer = { kind: 'timer', shard, id, key: link.hasRecords ? key : undefined } as const
+      return send((timeoutMs) => link.timers.cancel(timer, timeoutMs))
+    },
+    retryFailures: async (filter) =>
+      resolve(link, sender('retryFailures', filter, [...FILTERS, 'all']), 'retry', filter),
+    dismissFailures: async (filter) =>
+      resolve(link, sender('dismissFailures', filter, [...FILTERS, 'all']), 'dismiss', filter),
+    async getRecord(key, options = {}) {
+      const request = { op: 'get', key: checkedKey(flatKey(key)) } as const
+      const send = sender('getRecord', options, [])
+      return (await send((timeoutMs) => link.records(request, timeoutMs))).document as never
+    },
+    putRecord: async (record, options = {}) =>
+      write(link, sender('putRecord', options, ['overwrite']), record, options.overwrite === true),
+    async deleteRecord(key, options = {}) {
+      const send = sender('deleteRecord', options, ['etag'])
+      return (await write(link, send, { key, state: null, etag: options.etag }, true)) === 'deleted'
+    },
+  }
+}
+
+/** Checks the options of an operation. A misspelt filter would otherwise select too much. */
+function senderOf(store: object, of: string, options: CallOptions, names: readonly string[]): Send {
+  rejectUnknownOptions(options, [...names, 'timeoutMs', 'signal'], of)
+  const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
+  checkTimeout(timeoutMs)
+  checkSignal(signal)
+  return (request) =>
+    new Promise((fulfil, reject) => {
+      const abort = (): void => reject(abortError(signal as AbortSignal, of))
+      if (signal?.aborted === true) return abort()
+      const sent = activeCalls(store).run(() => request(timeoutMs))
+      signal?.addEventListener('abort', abort)
+      sent.finally(() => signal?.removeEventListener('abort', abort)).then(fulfil, reject)
+    })
+}
+
+function filterOf({ id, prefix, key, shard, name, user }: FailureFilter): object {
+  return { id, prefix, key: flatKey(key), shard, name, user }
+}
+
+function soleShard({ shards }: { readonly shards: number }): ShardId | undefined {
+  return shards === 1 ? 0 : undefined
+}
+
+async function shardOfTimer(
+  link: AdminLink,
+  send: Send,
+  key: string | undefined,
+  shard: ShardId | undefined,
+): Promise<ShardId> {
+  if (!link.hasRecords && shard !== undefined) return shard
+  if (key !== undefined) return send(async (timeoutMs) => link.locate(key, { timeoutMs }))
+  throw invalid(`cancelTimer needs the ${link.hasRecords ? 'key' : 'key or shard'} of the timer`)
+}
+
+async function resolve(
+  { timers }: AdminLink,
+  send: Send,
+  action: FailureAction,
+  given: FailureFilter,
+): Promise<FailureTotals> {
+  const filter = { ...filterOf(given), state: 'failed', limit: RESOLVED_ROWS }
+  if (given.all !== true) {
+    if (given.id === undefined)
+      throw invalid(`pass the id of a failure, or all: true to ${action} many`)
+    const { next } = await send((timeoutMs) => timers.list({ ...filter, limit: 1 }, timeoutMs))
+    if (next !== undefined)
+      throw invalid('several failures have this id: add key, shard or all', { isAmbiguous: true })
+  }
+  const totals = { count: 0, skipped: 0 }
+  let after: string | undefined
+  do {
+    const request = { ...filter, after }
+    const page = await send((timeoutMs) => timers.resolve(action, request, timeoutMs))
+    totals.count += page.count
+    totals.skipped += page.skipped
+    after = page.next
+  } while (after !== undefined)
+  return totals
+}
+
+async function write(
+  { records }: AdminLink,
+  send: Send,
+  record: RecordWrite,
+  overwrite: boolean,
+): ReturnType<StoreAdmin['putRecord']> {
+  const document = documentOf(record)
+  const request = { op: 'write', documents: [document], overwrite } as const
+  const [outcome] = (await send((timeoutMs) => records(request, timeoutMs))).outcomes
+  if (typeof outcome !== 'object') return outcome as NonNullable<typeof outcome>
+  const { code, message: refusal } = outcome
+  const remedy = document.etag === undefined ? 'pass its etag, or overwrite: true' : 'read it again'
+  const message = code === 'CONFLICT' ? `${refusal}; ${remedy}` : refusal
+  throw new QuorateError(code, message, { details: { refusal } })
+}
+
+/** A checked copy. Replicas trust their records, and a host's own requests pass no other validation. */
+function documentOf(record: RecordWrite): RecordDocument {
+  const key = flatKey((record as RecordWrite | undefined)?.key as string | readonly KeyPart[])
+  const document = checkedDocument({ ...record, key })
+  let json: string
+  try {
+    json = JSON.stringify({ ...document, state: JSON.parse(exactJson(document.state, 'state')) })
+  } catch (cause) {
+    throw new QuorateError('INVALID_ARGUMENT', (cause as Error).message, { cause })
+  }
+  if (json.length <= RECORD_BYTES_MAX && encodeUtf8(json).length <= RECORD_BYTES_MAX)
+    return JSON.parse(json) as RecordDocument
+  const message = `a record must have at most ${RECORD_BYTES_MAX} bytes of JSON`
+  throw new QuorateError('LIMIT_EXCEEDED', message)
+}
+
+function invalid(message: string, details?: Record<string, unknown>): QuorateError {
+  return new QuorateError('INVALID_ARGUMENT', message, details && { details })
+}
