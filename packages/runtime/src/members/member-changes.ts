@@ -9,7 +9,12 @@ import {
   membersOf,
 } from '@quorate/core'
 import type { CallOptions, GroupId, Membership, NodeId, Replica } from '@quorate/core'
-import { checkSignal, checkTimeout, rejectUnknownOptions } from '@quorate/core/internal'
+import {
+  checkSignal,
+  checkTimeout,
+  rejectUnknownOptions,
+  shownAddress,
+} from '@quorate/core/internal'
 import { lacksService } from '../rpc/calls.ts'
 import { isTransient, retry } from '../time/retry.ts'
 import { ignore, timeoutOf, within } from '../time/waiting.ts'
@@ -133,7 +138,7 @@ export class MemberChanges {
       },
     )
     if (failure === undefined) return
-    const message = `host ${id} is not reachable at ${address}: ${failure}; correct the address, or start the host first`
+    const message = `host ${id} is not reachable at ${shownAddress(address)}: ${failure}; correct the address, or start the host first`
     throw new QuorateError('UNAVAILABLE', message)
   }
 
