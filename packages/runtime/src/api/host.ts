@@ -344,6 +344,12 @@ export interface HostHealth {
    * Unreachable peers alone leave the status `ok`, because the groups may still have their quorums.
    */
   readonly unreachablePeers?: readonly UnreachablePeer[] | undefined
+  /**
+   * The usage and the remedy, if keys and custom stores have filled this host's quota.
+   *
+   * The status is then `degraded`. Writes that add data fail with `NO_SPACE`, but the host stays ready.
+   */
+  readonly quotaExceeded?: string | undefined
 }
 
 /**

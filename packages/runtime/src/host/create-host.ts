@@ -46,7 +46,7 @@ import { answerLeaderless, LEADERLESS_SERVICE } from '../snapshot/leaderless.ts'
 import { answerReadiness, SUCCESSOR_SERVICE } from '../replica/successor.ts'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
 import { defaultLogger } from '../health/default-logger.ts'
-import { registerDiagnostics } from '../time/diagnostics.ts'
+import { exceededQuota, registerDiagnostics } from '../time/diagnostics.ts'
 import { ADMISSION_SERVICE, answerAdmission } from '../health/joining-voters.ts'
 import { Liveness } from '../health/liveness.ts'
 import { PeerFaults } from '../health/peer-faults.ts'
@@ -58,6 +58,7 @@ import {
   healthOf,
   withMissingAddresses,
   withPendingGroups,
+  withQuota,
   withUnreachablePeers,
 } from './health.ts'
 import type {
@@ -593,7 +594,10 @@ class RunningHost implements StartedHost {
     const missing = [...this.#replicas.values()].flatMap((replica) => replica.missingAddresses)
     missing.push(...this.#addresses.unknownAmong(this.#guards.holders()))
     const idle = this.#addresses.unknownAmong(this.#guards.hosts())
-    const withPeers = withUnreachablePeers(health, this.#faults.unreachable())
+    const withPeers = withUnreachablePeers(
+      withQuota(health, exceededQuota(this.clock)),
+      this.#faults.unreachable(),
+    )
     return withMissingAddresses(
       withPendingGroups(withPeers, this.#replicas.values()),
       missing,

@@ -82,3 +82,9 @@ export function withPendingGroups(
   const status = health.status === 'failed' ? 'failed' : 'degraded'
   return { ...health, status, pendingGroups: pending }
 }
+
+/** Adds a quota that is used up. It has no reason code either, and the host still serves reads and deletes. */
+export function withQuota(health: HostHealth, quotaExceeded: string | undefined): HostHealth {
+  if (quotaExceeded === undefined) return health
+  return { ...health, status: health.status === 'failed' ? 'failed' : 'degraded', quotaExceeded }
+}
