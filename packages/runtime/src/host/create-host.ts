@@ -722,7 +722,11 @@ class RunningHost implements StartedHost {
     const { storage } = this.#options
     if (storage.rolledBack?.has(group) === true) {
       const stored = openLog(storage, options)
-      await withdrawVote(this.#context, options, stored).finally(() => stored.close())
+      try {
+        await withdrawVote(this.#context, options, stored)
+      } finally {
+        await stored.close()
+      }
       storage.rolledBack.delete(group)
     }
     const log = openLog(storage, options)

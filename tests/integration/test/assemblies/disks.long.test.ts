@@ -1,7 +1,11 @@
 // Every assembly keeps its acknowledged writes when a disk is replaced, damaged or repaired.
 import { readFile, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { repairStore, verifyStore } from '@quorate/storage-fs'
+import { clusterRecoveryReport, recoverCluster } from '@quorate/cluster'
+import { kvRecoveryReport, recoverKv } from '@quorate/kv'
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
+import { fsStorage, repairStore, verifyStore } from '@quorate/storage-fs'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { recoverStore, recoveryReport } from 'quorate'
 import { PATIENCE, caughtUp, replicatedOn, scenario } from './assemblies.ts'
@@ -96,11 +100,33 @@ scenario('a truncated log has no vote until it is readmitted', {}, async (deploy
   expect(await cut.has(KEY, PATIENCE)).toBe(true)
 })
 
-const BY_GROUP = 'it is recovered group by group, as in recovery/rolled-back-replica.long.test.ts'
+/** Recovers a stopped store with the call of its assembly, and with all hosts as survivors. */
+async function recoverAll(members: readonly Member[]): Promise<void> {
+  const [consensus, lost] = [raft(), []]
+  const partitioner = hashRing({ members: members.map(({ id }) => id), shards: 2, replicas: 3 })
+  const partsOf = (member: Member) => ({
+    id: member.id,
+    storage: fsStorage(directoryOf(member)),
+    consensus,
+  })
+  const reports = await Promise.all(
+    members.map((member) => {
+      if (member.store !== undefined) return recoveryReport({ data: member.plan.data })
+      if (member.kv !== undefined) return kvRecoveryReport({ ...partsOf(member), partitioner })
+      return clusterRecoveryReport(partsOf(member))
+    }),
+  )
+  for (const member of members) {
+    if (member.store !== undefined) await recoverStore({ data: member.plan.data, reports })
+    else if (member.kv !== undefined)
+      await recoverKv({ ...partsOf(member), partitioner, lost, reports })
+    else await recoverCluster({ ...partsOf(member), lost, reports })
+  }
+}
 
 scenario(
   'a store whose logs were all truncated is recovered without a lost host',
-  { createKv: BY_GROUP, createCluster: BY_GROUP, replicate: BY_GROUP },
+  { replicate: 'a group is recovered with offlineGroups, in rolled-back-replica.long.test.ts' },
   async (deployment, expect) => {
     const members = await deployment.bootstrap('a', 'b', 'c')
     const startAll = (): Promise<Member[]> =>
@@ -114,10 +140,7 @@ scenario(
     for (const member of leaderless) await logged(member, 'recover from quorum loss')
     await Promise.all(leaderless.map((member) => member.close()))
 
-    const reports = await Promise.all(
-      members.map(({ plan }) => recoveryReport({ data: plan.data })),
-    )
-    for (const { plan } of members) await recoverStore({ data: plan.data, reports })
+    await recoverAll(members)
     const [recovered] = await startAll()
     await recovered!.set('later', PATIENCE)
     expect(await recovered!.has('first', PATIENCE)).toBe(true)

@@ -267,7 +267,7 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
       await world.start(['c'])
       await startOn('old')
       await expect(add('b')).rejects.toThrow('its disk was replaced')
-      expect(world.hosts['c']!.stored()).toEqual(['g'])
+      expect(world.hosts['c']!.stored?.()).toEqual(['g'])
     })
 
     test('returns to the replaced disk after setPeer', async () => {
@@ -384,6 +384,24 @@ describe.each([raft(), paxos()])('$name', (consensus) => {
     }
     await expect(add('b')).rejects.toThrow('call dropReplica on host a')
     await world.run(world.hosts['a']!.dropReplica('g'))
+    expect(await add('b')).toBe(1)
+  })
+
+  test('a former member that still runs a dropped group is named', async () => {
+    await world.start(VOTERS)
+    await world.run(world.counters['b']!.removeMember('a'))
+    await world.clock.advance(500)
+    const createAgain = async (): Promise<void> => {
+      for (const id of ['b', 'c']) await world.run(world.hosts[id]!.dropReplica('g'))
+      for (const id of ['b', 'c']) {
+        const options = { group: 'g', consensus, voters: ['b', 'c'], ...counter }
+        world.counters[id] = await world.run(replicate(world.hosts[id]!, options))
+      }
+    }
+    await createAgain()
+    await expect(add('b')).rejects.toThrow('call dropReplica on its former member a')
+    await world.run(world.hosts['a']!.dropReplica('g'))
+    await createAgain()
     expect(await add('b')).toBe(1)
   })
 
