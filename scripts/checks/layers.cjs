@@ -31,7 +31,7 @@ const layers = {
   cluster: [
     'index.ts internal.ts testing.ts',
     'compose store',
-    'backup rebalance recovery',
+    'backup rebalance recovery operate',
     'reconcile',
     'sets identity+compat/host-mark.ts',
     'hosts plan time',

@@ -140,8 +140,7 @@ export {
   mebibytes,
 } from './hosts/memory-limits.ts'
 export { isCutOff, watchRedundancy } from './hosts/redundancy.ts'
-export { isAvailable, reachesQuorum } from './hosts/availability.ts'
-export { hasJoined, isStrictlyReady, readinessRuleOf } from './sets/readiness.ts'
+export { isStrictlyReady, readinessRuleOf } from './sets/readiness.ts'
 export type { Obstacle, Readiness, ReadinessRule } from './sets/readiness.ts'
 export { confirmedReshards } from './sets/confirmed-reshards.ts'
 export { soleReplicas } from './sets/sole-replicas.ts'

@@ -4,6 +4,7 @@ import {
   HostCluster,
   HostIdentity,
   LocalSets,
+  OperatedStore,
   StartingAdministration,
   checkBootstrapQuorum,
   checkQuotaBytes,
@@ -67,6 +68,7 @@ import type { LockingContext } from './locks/locks.ts'
 import { shownShard } from './operations/operations.ts'
 import { offerServiceAccess } from './embedded/service-access.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
+import { tokenGauge } from './embedded/token-gauge.ts'
 import { usersObstacle } from './embedded/users-readiness.ts'
 import { hostsOf, shardsOf } from './replica/initial-placement.ts'
 import { Store } from './replica/store.ts'
@@ -568,6 +570,7 @@ class KvOnHost extends LockingOperations implements HostedKv {
   readonly #shards: ShardReplicas
   readonly #managed: EmbeddedParts['managed']
   readonly #forUsers: UserStoreContext
+  readonly #operated: OperatedStore
   #stopping: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #lifecycle: Lifecycle = 'open'
@@ -601,7 +604,13 @@ class KvOnHost extends LockingOperations implements HostedKv {
     this.admin = kvAdmin(admin)
     this.cluster =
       parts.options && new HostCluster({ ...parts, options: parts.options, members: store.hosts })
-    this.cluster?.readiness.add(() => usersObstacle(store.access))
+    const operated = this.cluster?.operated ?? new OperatedStore({ ...parts, members: store.hosts })
+    this.#operated = operated
+    operated.owner = this
+    operated.register(this)
+    operated.readiness.add(() => usersObstacle(store.access))
+    if (this.cluster === undefined) operated.readiness.optionalGroups.add(`${store.name}-map`)
+    operated.gauges.add(tokenGauge(store.host, store.access))
     this.access = store.access
     this.#forUsers = { access: store.access, store: { ...context, router: store.router }, admin }
     offerServiceAccess(this, this.#forUsers, () => responseBudget(store.host), store)
@@ -662,6 +671,7 @@ class KvOnHost extends LockingOperations implements HostedKv {
     // Calls and services end first, because closing may wait for a disk that never responds.
     this.#store.stopServices(error)
     this.cluster?.stop(error)
+    this.#operated.stop(error)
     this.#stopping ??= this.#close()
     return this.#stopping
   }
@@ -670,6 +680,7 @@ class KvOnHost extends LockingOperations implements HostedKv {
     this.#lifecycle = 'closing'
     this.#store.router.close()
     this.cluster?.stop()
+    this.#operated.stop(new QuorateError('CLOSED', 'the store is closed'))
     await this.identity.stop()
     await this.#managed()?.stop()
     const replicas = this.#store.replicas()

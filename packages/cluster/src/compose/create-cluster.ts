@@ -313,6 +313,7 @@ class OwnCluster extends HostCluster implements StandaloneCluster {
     super(parts)
     this.#parts = parts
     this.identity = parts.identity
+    this.operated.owner = this
   }
 
   backup(options: BackupOptions = {}): AsyncIterable<Uint8Array> {

@@ -53,7 +53,7 @@ export function readinessRuleOf(cluster: Cluster | undefined): ReadinessRule | u
 
 /** Judges a host by its health, its replicas and the shard map. Stores and services add what only they know. */
 export class ReadinessRule {
-  /** Groups that may lack a quorum on a ready host. */
+  /** Groups that a ready host does not need. */
   readonly optionalGroups: Set<GroupId> = new Set()
   readonly #store: PlacedStore
   readonly #sets: LocalSets
@@ -143,7 +143,11 @@ export class ReadinessRule {
       // The host can forward requests, once it has compared its custom stores with the shard map.
       const group = sets.isConfirmed || sets.stores.size === 0 ? map : undefined
       yield { code: 'JOINING', group, message: 'this host does not have all of its replicas yet' }
-    } else if (!sets.isConfirmed && host.replica(map) === undefined)
+    } else if (
+      !sets.isConfirmed &&
+      host.replica(map) === undefined &&
+      !this.optionalGroups.has(map)
+    )
       yield { code: 'CATCHING_UP', group: map, message: 'this host has not read the shard map yet' }
     for (const [shard, { voters }] of sets.placement.shards.entries()) {
       const group = store.group(shard)
