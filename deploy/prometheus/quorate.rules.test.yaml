@@ -164,6 +164,37 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: a is close to its memory limit }
 
+  # Custom stores have a heap limit even if keys have no quota. Host b raises each alert once.
+  - interval: 1m
+    input_series:
+      - { series: 'quorate_store_bytes{instance="a",store="x"}', values: 45x9 60x5 }
+      - { series: 'quorate_store_bytes{instance="a",store="y"}', values: 40x15 }
+      - { series: 'quorate_store_limit_bytes{instance="a"}', values: 100x15 }
+      - { series: 'kv_quota_used_bytes{instance="a",store="kv"}', values: 85x9 100x5 }
+      - { series: 'kv_quota_bytes{instance="a",store="kv"}', values: 0x15 }
+      - { series: 'quorate_store_bytes{instance="b",store="x"}', values: 90x9 100x5 }
+      - { series: 'quorate_store_limit_bytes{instance="b"}', values: 100x15 }
+      - { series: 'kv_quota_used_bytes{instance="b",store="kv"}', values: 90x9 100x5 }
+      - { series: 'kv_quota_bytes{instance="b",store="kv"}', values: 100x15 }
+      - { series: 'quorate_store_bytes{instance="unlimited",store="x"}', values: 500x15 }
+      - { series: 'quorate_store_limit_bytes{instance="unlimited"}', values: 0x15 }
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: QuorateQuotaNearlyReached
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: a uses 85% of its quota }
+          - exp_labels: { severity: warning, instance: b, store: kv }
+            exp_annotations: { summary: b uses 90% of its quota }
+      - { eval_time: 6m, alertname: QuorateQuotaExceeded }
+      - eval_time: 12m
+        alertname: QuorateQuotaExceeded
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: Shards of a refuse writes that add data }
+          - exp_labels: { severity: critical, instance: b, store: kv }
+            exp_annotations: { summary: Shards of b refuse writes that add data }
+
   - interval: 1m
     input_series:
       - { series: 'quorate_blobs_under_replicated{instance="a",store="default"}', values: 1x20 }

@@ -1,16 +1,18 @@
 // Starts a host of each assembly as its guide does: with defaults, on disk and over WebSockets.
+import { once } from 'node:events'
+import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createCluster, hostStore } from '@quorate/cluster'
+import { createCluster, hostStore, operate } from '@quorate/cluster'
 import type { Cluster, HostClientOf } from '@quorate/cluster'
 import type { CallOptions, Logger, NodeId } from '@quorate/core'
 import { createKv } from '@quorate/kv'
 import type { EmbeddedKv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
-import { createHost, replicate } from '@quorate/runtime'
-import type { Host } from '@quorate/runtime'
+import { createHost, prometheusMetrics, replicate } from '@quorate/runtime'
+import type { Host, PrometheusMetrics } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { webSockets } from '@quorate/transport-ws'
 import { openStore } from 'quorate'
@@ -30,6 +32,12 @@ export interface Settings {
   readonly replaceAfterMs?: number
   /** The option of a composed host's `fsStorage`. */
   readonly onDamage?: 'repair'
+  readonly quotaBytes?: number
+  /** Serves the probes on the client port: with `http`, or with `operate`. `serve` always does. */
+  readonly hasProbes?: boolean
+  readonly shutdownDelayMs?: number
+  /** Ends the waiting of `close`. */
+  readonly closeSignal?: AbortSignal
 }
 
 /** Everything that a host is started with. */
@@ -83,6 +91,8 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
       stores: fileURLToPath(new URL('marks.ts', import.meta.url)),
       replicas: 3,
       join: member,
+      'quota-bytes': settings.quotaBytes,
+      'shutdown-delay': settings.shutdownDelayMs,
       peers: member === undefined ? list.join() : undefined,
       'suspect-after': settings.suspectAfterMs,
       'replace-after': settings.replaceAfterMs,
@@ -94,7 +104,7 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
     )
     await resolveSettings(command, undefined, {})
     const running = await runHost(servedHost(command.opts()), logger)
-    return ofStore(running as unknown as ServingStore)
+    return ofStore(running as unknown as ServingStore, settings)
   },
 
   async openStore({ id, data, clientPort, peers, join: member, logger, settings }) {
@@ -107,10 +117,13 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
       clients: clientPort,
       replicas: 3,
       stores: [marks],
-      host: { logger },
+      quotaBytes: settings.quotaBytes,
+      http: settings.hasProbes,
+      shutdownDelayMs: settings.shutdownDelayMs,
+      host: { logger, metrics: prometheusMetrics() },
       kv: { managed: { suspectAfterMs, replaceAfterMs } },
     })
-    return ofStore(store)
+    return ofStore(store, settings)
   },
 
   createKv: (plan) =>
@@ -121,18 +134,18 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
         consensus: raft(),
         partitioner: hashRing({ members: [...plan.members], shards: 2, replicas: 3 }),
         managed: { suspectAfterMs, replaceAfterMs },
+        quotaBytes: plan.settings.quotaBytes,
       })
-      const cluster = kv.cluster as Cluster
-      return { ...ofCluster(cluster, hostStore(cluster, marks)), kv, close: () => kv.close() }
+      return { ...(await withMarks(plan, kv.cluster as Cluster, () => kv.close())), kv }
     }),
 
   createCluster: (plan) =>
     onHost(plan, async (host) => {
       const { members, settings } = plan
       const { suspectAfterMs, replaceAfterMs } = settings
-      const timing = { suspectAfterMs, replaceAfterMs }
-      const cluster = await createCluster({ host, consensus: raft(), members, ...timing })
-      return { ...ofCluster(cluster, hostStore(cluster, marks)), close: () => cluster.close() }
+      const options = { suspectAfterMs, replaceAfterMs, quotaBytes: settings.quotaBytes }
+      const cluster = await createCluster({ host, consensus: raft(), members, ...options })
+      return withMarks(plan, cluster, () => cluster.close())
     }),
 
   replicate: (plan) =>
@@ -154,10 +167,27 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
     }),
 }
 
-function ofStore(store: ServingStore): StartedHost {
+function ofStore(store: ServingStore, { closeSignal: signal }: Settings): StartedHost {
   const { kv } = store
   const calls = ofCluster(kv.cluster as Cluster, store.use(marks))
-  return { ...calls, kv, store, close: () => store.close() }
+  return { ...calls, kv, store, close: () => store.close({ signal }) }
+}
+
+/** Hosts the custom store on a composed cluster, with `operate` if the scenario needs probes. */
+async function withMarks(
+  { clientPort, settings }: HostPlan,
+  cluster: Cluster,
+  close: () => Promise<void>,
+): Promise<StartedHost> {
+  const store = hostStore(cluster, marks)
+  const calls = ofCluster(cluster, store)
+  if (settings.hasProbes !== true) return { ...calls, close }
+  const { shutdownDelayMs, closeSignal: signal } = settings
+  const metrics = cluster.host.metrics as PrometheusMetrics
+  const ops = operate({ cluster, stores: [store], metrics, shutdownDelayMs })
+  const server = createServer((req, res) => ops.handle(req, res) || res.writeHead(404).end())
+  await once(ops.add(server).listen(clientPort, '127.0.0.1'), 'listening')
+  return { ...calls, close: () => ops.close({ signal }) }
 }
 
 function ofCluster(
@@ -180,7 +210,7 @@ async function onHost(
 ): Promise<StartedHost> {
   const transport = webSockets({ listen: peerPort, peers })
   const storage = fsStorage(join(data, id), { onDamage: settings.onDamage })
-  const host = await createHost({ id, logger, transport, storage })
+  const host = await createHost({ id, logger, transport, storage, metrics: prometheusMetrics() })
   try {
     const started = await open(host)
     return { ...started, close: () => started.close().finally(() => host.close()) }
