@@ -33,7 +33,7 @@ import {
   layoutOf,
   tablePath,
 } from './layout.ts'
-import { checkDirectory, checkNewStore } from './new-store.ts'
+import { checkDirectory, checkNewStore, checkNotComposed } from './new-store.ts'
 import { planStore } from './plan.ts'
 import type { Services } from './services.ts'
 import { planServices } from './services.ts'
@@ -77,6 +77,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     failure.watchStorage(host)
     if (options.isVolatile !== true)
       await checkPairing(plan.host.storage, options.data && join(options.data, host.id))
+    await checkNotComposed(plan.host.storage, options)
     checkNewStore(plan.host.storage, options, layout, host.logger)
     if (layout !== undefined) {
       await checkAlgorithm(plan.host.storage, options, layout)
