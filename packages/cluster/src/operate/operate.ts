@@ -33,6 +33,7 @@ const ORIGIN = /^https?:\/\/[^/]*/
  * as the stores exist.
  *
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
+ * @throws `TypeError` if a store, `metrics` or `process` is another kind of object.
  * @throws `CONFLICT` if the cluster is already operated, as that of `openStore` is.
  *
  * @example

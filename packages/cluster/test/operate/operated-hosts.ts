@@ -5,11 +5,11 @@ import { raft } from '@quorate/raft'
 import { createHost, prometheusMetrics } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
-import { memoryNetwork } from '@quorate/transport-memory'
+import { memoryNetwork } from '@quorate/test-support/cluster/memory-network'
 import { createCluster, defineStore, hostStore, operate } from '../../src/index.ts'
 import type { OperateOptions } from '../../src/index.ts'
 import type { Readiness } from '../../src/internal.ts'
-import { SlowLinks } from './slow-links.ts'
+import { SlowLinks } from '@quorate/test-support/cluster/slow-links'
 
 interface Settings {
   readonly consensus?: ConsensusFactory

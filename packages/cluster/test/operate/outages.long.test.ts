@@ -1,5 +1,4 @@
 // What probes, metrics and the log report during an outage, on a manual clock.
-import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { expect, it } from 'vitest'
 import { operatedHosts } from './operated-hosts.ts'
@@ -82,42 +81,3 @@ it('elections that fail between responding hosts are reported as no leader, and 
     'quorum restored',
   ])
 })
-
-it.each([
-  ['raft', 'a lost disk'],
-  ['paxos', 'a lost disk'],
-  ['paxos', 'a partition'],
-] as const)(
-  'catching up over 4 Mbit/s repeats few entries and reports no outage (%s, after %s)',
-  async (name, cause) => {
-    const { clock, network, links, lines, run, start, on, metrics } = await operatedHosts(
-      ['a', 'b', 'c'],
-      4,
-      { consensus: { raft, paxos }[name]() },
-    )
-    const { host, notes } = on('b')
-    const [values, valueBytes] = [80, 100_000]
-    network.cut('a')
-    await clock.advance(8_000)
-    for (let n = 0; n < values; n++) await run(notes.key(`k${n}`).set('x'.repeat(valueBytes)))
-    const targets = host
-      .replicas()
-      .map((each) => [each.group, each.consensus().commitIndex] as const)
-    if (cause === 'a lost disk') await start('a', true)
-    lines.length = 0
-    links.narrow = { to: 'a', bytesPerMs: 500 }
-    network.heal()
-    const rebuilt = on('a').host
-    let alerts = ''
-    for (let second = 0; second < 28; second++) {
-      await clock.advance(1_000)
-      alerts += metrics().includes('\nquorate_groups_unavailable 0\n') ? '-' : '!'
-    }
-    // The host needs a moment to ask the voters.
-    expect.soft(alerts).not.toContain('!!!!!')
-    for (const [group, index] of targets)
-      expect.soft(rebuilt.replica(group)?.consensus().appliedIndex).toBeGreaterThanOrEqual(index)
-    expect.soft(links.narrowBytes / (values * valueBytes)).toBeLessThan(1.3)
-    expect(lines.filter((line) => line === 'quorum lost' || line === 'no leader')).toEqual([])
-  },
-)

@@ -104,7 +104,8 @@ export class Deployment {
 
   async close(): Promise<void> {
     await Promise.allSettled([...this.#running].map((started) => started.close()))
-    await rm(this.#root, { recursive: true, force: true })
+    // After an aborted close, a storage may still write.
+    await rm(this.#root, { recursive: true, force: true, maxRetries: 10 })
   }
 
   #port(name: string): Promise<number> {

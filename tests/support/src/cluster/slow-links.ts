@@ -1,5 +1,5 @@
 // Adds latency and a bandwidth limit to the transports of a test.
-import type { Clock, NodeId, Transport } from '@quorate/core'
+import type { Clock, NodeId, Transport } from '../../../../packages/core/src/index.ts'
 
 /** The links between all hosts. */
 export class SlowLinks {
