@@ -33,7 +33,15 @@ async function threeHosts(consensus: ConsensusFactory, options: Partial<KvOption
     const logger = id === 'a' ? { ...silentLogger, error } : silentLogger
     const parts = { storage: memoryStorage(), transport: links.wrap(network.transport()) }
     const random = createRandom(++starts)
-    const host = await createHost({ id, clock, logger, metrics, random, drainTimeoutMs: 0, ...parts })
+    const host = await createHost({
+      id,
+      clock,
+      logger,
+      metrics,
+      random,
+      drainTimeoutMs: 0,
+      ...parts,
+    })
     const partitioner = hashRing({ members, shards: 4, replicas: 3 })
     const kv = await createKv({ host, consensus, partitioner, rejoin, ...options })
     return { host, kv, ops: operate({ cluster: kv, metrics }) }
@@ -81,7 +89,10 @@ it.each([
 ] as const)(
   'catching up over 4 Mbit/s repeats few entries and reports no outage (%s, after %s)',
   async (name, cause) => {
-    const { clock, network, links, errors, run, start, on } = await threeHosts({ raft, paxos }[name](), { managed: {} })
+    const { clock, network, links, errors, run, start, on } = await threeHosts(
+      { raft, paxos }[name](),
+      { managed: {} },
+    )
     const { host, kv } = on('b')
     const [values, valueBytes] = [80, 100_000]
     network.cut('a')
@@ -98,7 +109,9 @@ it.each([
     let alerts = ''
     for (let second = 0; second < 28; second++) {
       await clock.advance(1_000)
-      alerts += ops.respond('/metrics')?.body.includes('\nquorate_groups_unavailable 0\n') ? '-' : '!'
+      alerts += ops.respond('/metrics')?.body.includes('\nquorate_groups_unavailable 0\n')
+        ? '-'
+        : '!'
     }
     // The host needs a moment to ask the voters.
     expect.soft(alerts).not.toContain('!!!!!')

@@ -4,7 +4,10 @@ import { expect, it } from 'vitest'
 import { operatedHosts } from './operated-hosts.ts'
 
 it('with two of five hosts lost, a survivor stays ready and logs each event once', async () => {
-  const { clock, network, lines, readiness, metrics } = await operatedHosts(['a', 'b', 'c', 'd', 'e'], 8)
+  const { clock, network, lines, readiness, metrics } = await operatedHosts(
+    ['a', 'b', 'c', 'd', 'e'],
+    8,
+  )
   expect([readiness(), lines]).toEqual([{ ready: true, reasons: [] }, []])
   for (const id of ['d', 'e']) network.cut(id)
   await clock.advance(12_000)
@@ -27,7 +30,10 @@ it('with two of five hosts lost, a survivor stays ready and logs each event once
 })
 
 it('two lost disks of three are reported although every host is reachable', async () => {
-  const { clock, network, lines, start, readiness, metrics } = await operatedHosts(['a', 'b', 'c'], 1)
+  const { clock, network, lines, start, readiness, metrics } = await operatedHosts(
+    ['a', 'b', 'c'],
+    1,
+  )
   for (const id of ['b', 'c']) network.cut(id)
   await clock.advance(3_000)
   for (const id of ['b', 'c']) await start(id, true)
@@ -52,10 +58,7 @@ it('a host with a new disk fails the strict check until its replicas are admitte
   network.cut('c')
   await start('b', true)
   await clock.advance(3_000)
-  expect(
-    readiness('b')
-      .reasons.map(({ code }) => code),
-  ).toContain('JOINING')
+  expect(readiness('b').reasons.map(({ code }) => code)).toContain('JOINING')
   network.heal()
   await clock.advance(20_000)
   expect(readiness('b')).toEqual({ ready: true, reasons: [] })
@@ -70,7 +73,9 @@ it('two frozen hosts that stay connected are reported as a lost quorum within se
 
 it('elections that fail between responding hosts are reported as no leader, and match alerts on quorum lost', async () => {
   const hasty = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 100 })
-  const { clock, links, lines, messages } = await operatedHosts(['a', 'b', 'c'], 1, { consensus: hasty })
+  const { clock, links, lines, messages } = await operatedHosts(['a', 'b', 'c'], 1, {
+    consensus: hasty,
+  })
   links.delayMs = 400
   await clock.advance(12_000)
   links.delayMs = 0

@@ -54,7 +54,11 @@ function untilMetrics(
   member: Member,
   isMet: (value: (name: string) => number) => boolean,
 ): Promise<string> {
-  return eventually(() => scrape(member), (text) => isMet((name) => valueOf(text, name) ?? NaN), 100)
+  return eventually(
+    () => scrape(member),
+    (text) => isMet((name) => valueOf(text, name) ?? NaN),
+    100,
+  )
 }
 
 async function probe({ plan }: Member, path: string): Promise<readonly [number, unknown]> {
@@ -79,22 +83,27 @@ scenario('every alert that can apply has its series', {}, async (deployment, exp
   await expect.poll(silent, { timeout: 60_000, interval: 100 }).toEqual(exempt.map((e) => e.name))
 })
 
-scenario('a lost quorum shows in the gauges and the log', NO_CLUSTER, async (deployment, expect) => {
-  const [a, b, c] = await deployment.bootstrap('a', 'b', 'c')
-  await Promise.all([b.close(), c.close()])
-  const outages = (): string[] => a.log.flatMap((line) => /^(peer is|quorum) \w+/.exec(line)?.[0] ?? [])
-  await untilMetrics(
-    a,
-    (value) =>
-      value('quorate_groups_without_quorum') > 0 &&
-      value('quorate_groups_unavailable') > 0 &&
-      value('quorate_peers_unreachable') === 2 &&
-      value('quorate_ready') === 0,
-  )
-  await expect
-    .poll(() => new Set(outages()), { timeout: 120_000 })
-    .toEqual(new Set(['peer is unreachable', 'quorum lost']))
-})
+scenario(
+  'a lost quorum shows in the gauges and the log',
+  NO_CLUSTER,
+  async (deployment, expect) => {
+    const [a, b, c] = await deployment.bootstrap('a', 'b', 'c')
+    await Promise.all([b.close(), c.close()])
+    const outages = (): string[] =>
+      a.log.flatMap((line) => /^(peer is|quorum) \w+/.exec(line)?.[0] ?? [])
+    await untilMetrics(
+      a,
+      (value) =>
+        value('quorate_groups_without_quorum') > 0 &&
+        value('quorate_groups_unavailable') > 0 &&
+        value('quorate_peers_unreachable') === 2 &&
+        value('quorate_ready') === 0,
+    )
+    await expect
+      .poll(() => new Set(outages()), { timeout: 120_000 })
+      .toEqual(new Set(['peer is unreachable', 'quorum lost']))
+  },
+)
 
 scenario(
   'a full custom store raises the quota alerts and degrades health, but the host stays ready',
@@ -104,7 +113,10 @@ scenario(
     const [a] = await deployment.bootstrap('a')
     expect(a.host.health().quotaExceeded).toBeUndefined()
     const fill = async (): Promise<never> => {
-      for (let key = 0; ; key += 50) await Promise.all(Array.from({ length: 50 }, (_, at) => a.set(`${key + at}`.padEnd(500), PATIENCE)))
+      for (let key = 0; ; key += 50)
+        await Promise.all(
+          Array.from({ length: 50 }, (_, at) => a.set(`${key + at}`.padEnd(500), PATIENCE)),
+        )
     }
     await expect(fill()).rejects.toMatchObject({ code: 'NO_SPACE' })
     await untilMetrics(
@@ -130,7 +142,8 @@ scenario('probes follow the quorum and a shutdown', NO_CLUSTER, async (deploymen
     503,
     { ready: false, reasons: expect.arrayContaining([expect.objectContaining({ code })]) },
   ]
-  for (const path of ['/readyz', '/readyz?joined', '/readyz?strict']) await eventually(async () => (await probe(a, path))[0] === 200, Boolean, 50)
+  for (const path of ['/readyz', '/readyz?joined', '/readyz?strict'])
+    await eventually(async () => (await probe(a, path))[0] === 200, Boolean, 50)
   expect((await probe(a, '/readyz?strict=1'))[0]).toBe(400)
 
   const closing = Promise.allSettled([b.close(), c.close()])
