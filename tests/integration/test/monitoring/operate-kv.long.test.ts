@@ -7,12 +7,12 @@ import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { createHost, prometheusMetrics } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
-import { memoryNetwork } from '@quorate/test-support/cluster/memory-network'
+import { memoryNetwork } from '@quorate/transport-memory'
 import { SlowLinks } from '@quorate/test-support/cluster/slow-links'
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { expect, it } from 'vitest'
-import { createKv } from '../src/index.ts'
-import type { KvOptions } from '../src/index.ts'
+import { createKv } from '@quorate/kv'
+import type { KvOptions } from '@quorate/kv'
 
 /** Starts hosts a, b and c, and records the errors that host a logs. */
 async function threeHosts(consensus: ConsensusFactory, options: Partial<KvOptions>) {
