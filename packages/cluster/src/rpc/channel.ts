@@ -2,7 +2,7 @@
 // It does not time out calls. Their requests stay pending until the response arrives or the call has ended.
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, Timer } from '@quorate/core'
-import { CallTable } from '@quorate/core/internal'
+import { CallTable, shownAddress } from '@quorate/core/internal'
 import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts } from './call-spec.ts'
@@ -128,7 +128,9 @@ export class Channel<
     const { clock, codec } = this.#context
     const sentMs = clock.now()
     const timer = clock.setTimer(HANDSHAKE_TIMEOUT_MS, () =>
-      this.#onWelcome?.(unavailable(`${this.address} did not complete the handshake in time`)),
+      this.#onWelcome?.(
+        unavailable(`${shownAddress(this.address)} did not complete the handshake in time`),
+      ),
     )
     const reply = await new Promise<Reply>((resolve) => {
       this.#onWelcome = resolve
@@ -140,7 +142,7 @@ export class Channel<
     if (!reply.ok) throw errorOf(reply.error)
     // The end of the connection can follow the welcome in the same turn, and is not reported again.
     if (this.#connection !== connection) {
-      throw new QuorateError('UNAVAILABLE', `${this.address} closed the connection`)
+      throw new QuorateError('UNAVAILABLE', `${shownAddress(this.address)} closed the connection`)
     }
     this.#roundTripMs = this.#lastFrameMs - sentMs
     accept(codec.readWelcome(reply.body, this.address))
@@ -316,11 +318,11 @@ export class Channel<
   }
 
   #full(): Reply {
-    return unavailable(`the connection to ${this.address} is full`)
+    return unavailable(`the connection to ${shownAddress(this.address)} is full`)
   }
 
   #late(): Reply {
-    return unknown(`${this.address} gave no answer in time`)
+    return unknown(`${shownAddress(this.address)} gave no answer in time`)
   }
 
   #settle(id: number, reply: Reply): void {
@@ -366,13 +368,13 @@ export class Channel<
 
   onClose(reason: string): void {
     this.#connection = undefined
-    this.#onWelcome?.(unavailable(`${this.address} closed the connection: ${reason}`))
+    this.#onWelcome?.(unavailable(`${shownAddress(this.address)} closed the connection: ${reason}`))
     if (this.#queue === undefined) return
     this.#queue.clear()
     this.#heartbeat?.stop()
     this.#checkTimer?.cancel()
     this.#queue = this.#checkTimer = undefined
-    const why = `the connection to ${this.address} was lost: ${reason}`
+    const why = `the connection to ${shownAddress(this.address)} was lost: ${reason}`
     for (const { id, isSent } of this.#pending.matching())
       this.#settle(id, isSent ? unknown(why) : unavailable(why))
     this.#context.onChange()

@@ -2,7 +2,7 @@
 // dead connection from a slow one, so the link dials a second connection and uses the one that responds first (ADR 98).
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Clock, Connection, NodeId, Random, Timer } from '@quorate/core'
-import { backoffMs } from '@quorate/core/internal'
+import { backoffMs, shownAddress } from '@quorate/core/internal'
 import { errorReply } from '../protocol/reply.ts'
 import type { Attempts } from './call-spec.ts'
 import { Channel, unavailable } from './channel.ts'
@@ -104,7 +104,7 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
       if (this.open && attempts?.hasEnded !== true)
         this.#current?.send(request, target, respond, attempts)
       else if (this.refusal !== undefined) respond(errorReply(0, this.refusal))
-      else respond(unavailable(`${this.address} does not answer`))
+      else respond(unavailable(`${shownAddress(this.address)} does not answer`))
     }
     this.dial()
     if (this.#dialing === undefined) resume()

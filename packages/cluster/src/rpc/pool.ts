@@ -11,7 +11,7 @@ import type {
   Random,
   Timer,
 } from '@quorate/core'
-import { sleep } from '@quorate/core/internal'
+import { shownAddress, sleep } from '@quorate/core/internal'
 import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts, RequestExchange } from './call-spec.ts'
@@ -251,7 +251,8 @@ export class Pool<
     const reasons = [...this.#byAddress].map(([address, link]) => {
       const failure = this.#failures.get(link)
       const reason = failure instanceof Error ? failure.message.trim() : 'no response'
-      return reason.includes(address) ? reason : `${address}: ${reason}`
+      const shown = shownAddress(address)
+      return reason.includes(shown) ? reason : `${shown}: ${reason}`
     })
     return reasons.join('; ')
   }
@@ -308,7 +309,7 @@ export class Pool<
   }
 
   #onFailed(link: Link<Request, Welcome>, error: unknown): void {
-    const { address } = link
+    const address = shownAddress(link.address)
     this.#failures.set(link, error)
     const { logger } = this.#options
     this.#lastFailure = error
@@ -343,7 +344,7 @@ export class Pool<
     this.#options.verify?.(welcome, link.address, isReplaced)
     if (!this.#isKnownCluster(clusterIds)) {
       if (this.open.some((other) => other.isLive && other.clusterIds.length > 0)) {
-        const message = `${link.address} belongs to another cluster of the same name than the connected hosts`
+        const message = `${shownAddress(link.address)} belongs to another cluster of the same name than the connected hosts`
         throw new QuorateError('CLUSTER_MISMATCH', message)
       }
       for (const other of this.open) if (!other.isLive) other.disconnect('the cluster was replaced')

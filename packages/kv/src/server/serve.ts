@@ -8,7 +8,7 @@ import type {
   Lifecycle,
   Unsubscribe,
 } from '@quorate/core'
-import { checkInteger, checkOptionNames } from '@quorate/core/internal'
+import { checkInteger, checkOptionNames, warnOfWildcard } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import type { KvCaller } from '../access/access.ts'
 import { storeOf } from '../create-kv.ts'
@@ -165,6 +165,7 @@ class Server implements KvServer {
   async start(advertise: string | undefined): Promise<void> {
     const { access } = this.#store
     await this.#server.start()
+    warnOfWildcard(this.#store.host.logger, 'advertise of serveKv', advertise)
     this.#store.announce(advertise)
     this.#stopWatchingUsers = access.onChange(() => {
       for (const session of this.#server.sessions()) {

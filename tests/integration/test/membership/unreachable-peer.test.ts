@@ -2,12 +2,14 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { createCluster, defineStore, hostStore } from '@quorate/cluster'
+import { inspect } from 'node:util'
+import { connectStore, createCluster, defineStore, hostStore, serveStores } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
+import type { Logger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
-import { webSockets } from '@quorate/transport-ws'
+import { webSocketDialer, webSocketListener, webSockets } from '@quorate/transport-ws'
 import { expect, onTestFinished, test } from 'vitest'
 import { VOTERS, counter } from '../support/manual-hosts.ts'
 
@@ -53,4 +55,31 @@ test('a refused connection, an HTTP status and a loopback listener are named eve
     expect(text).not.toContain('password')
   }
   expect(messages[0]).toContain('to report whether the group exists')
+})
+
+test('a wildcard gets a warning as the address of a peer, and as advertise', async () => {
+  const warnings: string[] = []
+  const warn = (_fields: unknown, message: string): void => void warnings.push(message)
+  const logger: Logger = { ...silentLogger, warn, child: () => logger }
+  const [{ port }, listener] = [await rejectingServer(), webSocketListener({ port: 0 })]
+  const transport = webSockets({ peers: { b: `ws://127.0.0.1:${port}` } })
+  await using host = await createHost({ id: 'a', storage: memoryStorage(), transport, logger })
+  for (const peer of ['b', 'c']) host.setPeer(peer, `ws://0.0.0.0:${port}`)
+  await using cluster = await createCluster({ host, consensus: raft(), members: VOTERS })
+  const server = await serveStores({ cluster, stores: [], listener, advertise: 'ws://[::]:7401' })
+  await server.close()
+  expect(warnings.flatMap((warning) => /^(.*) is the wildcard/.exec(warning)?.[1] ?? [])).toEqual([
+    'the address of b',
+    'the address of c',
+    'advertise of serveStores',
+  ])
+})
+
+test('a client that reaches no host quotes the address without its password', async () => {
+  const { port } = await rejectingServer()
+  const address = `ws://ada:password@127.0.0.1:${port}/?token=password`
+  const options = { dialer: webSocketDialer(), timeoutMs: 300 }
+  const error = await connectStore('counter', address, options).catch((thrown) => inspect(thrown))
+  expect(error).toContain(`ws://***@127.0.0.1:${port}/?***`)
+  expect(error).not.toContain('password')
 })

@@ -1,6 +1,7 @@
 // The client with which the command line operates a cluster of `createCluster`, through `serveStores`.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
+import { shownAddress } from '@quorate/core/internal'
 import type { ClusterAdmin, OrderOptions, Reconfigurable } from '../../api/admin.ts'
 import { operationNames } from '../../compose/admin.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
@@ -65,7 +66,7 @@ function objectionTo({ hasKeys }: StoreWelcome, address: string): QuorateError |
   if (hasKeys === false) return undefined
   const isOldHost = hasKeys === undefined
   const message = isOldHost
-    ? `${address} serves only the commands "quorate stores …", since its host runs release 0.6.0 or earlier: upgrade the host, and pass allowCluster to serveStores`
-    : `${address} serves only the custom stores of a key-value store: connect to its client port`
+    ? `${shownAddress(address)} serves only the commands "quorate stores …", since its host runs release 0.6.0 or earlier: upgrade the host, and pass allowCluster to serveStores`
+    : `${shownAddress(address)} serves only the custom stores of a key-value store: connect to its client port`
   return new QuorateError('NOT_SUPPORTED', message, { details: { isOldHost } })
 }

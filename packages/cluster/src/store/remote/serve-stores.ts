@@ -8,7 +8,7 @@ import type {
   MaybePromise,
   NodeId,
 } from '@quorate/core'
-import { checkOptionNames, requirePart } from '@quorate/core/internal'
+import { checkOptionNames, requirePart, warnOfWildcard } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import type { Cluster } from '../../api/cluster.ts'
 import { FrameBuilder } from '../../rpc/frames.ts'
@@ -192,6 +192,7 @@ export async function serveStores(
   const { listener, advertise, cluster } = options
   const context = { ...contextOf('serveStores', options), ...operatorContextOf(options) }
   const { host } = context
+  warnOfWildcard(host.logger, 'advertise of serveStores', advertise)
   const stopAdvertising =
     advertise === undefined
       ? undefined

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { liveSets, registrationOf } from '@quorate/cluster/internal'
 import type { Command } from 'commander'
 import type { KvStatus, ShardMap, ShardPlacement } from '@quorate/kv'
+import { shownAddress } from '@quorate/core/internal'
 import { isKeyless, shardList } from '../../membership/availability.ts'
 import { clientAddresses, removeFromClusterFile } from '../options/cluster-file.ts'
 import { answers, isListed, tellOfLeaving } from '../../membership/join.ts'
@@ -92,7 +93,7 @@ function textOf(overview: ClusterOverview, status: KvStatus): Lines {
     String(shards.length),
     String(leads.length),
     String(shards.filter((shard) => underReplicated.includes(shard)).length),
-    address ?? '',
+    shownAddress(address ?? ''),
   ])
   const header = ['host', 'state', 'answers', 'replicas', 'leads', 'under-replicated', 'clients']
   const lines = [
