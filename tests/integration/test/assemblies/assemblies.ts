@@ -117,7 +117,7 @@ export class Deployment {
 /** Waits until the hosts have all of their data in service. */
 export async function caughtUp(...members: readonly Member[]): Promise<void> {
   for (const { cluster, host } of members) {
-    if (cluster === undefined) await host.ready(PATIENCE)
+    if (cluster === undefined) await host.ready?.(PATIENCE)
     else await eventually(() => cluster.hasCaughtUp(), Boolean, 50)
   }
 }
@@ -156,7 +156,7 @@ export function scenario(
   })
 }
 
-let lastPort: Promise<unknown> = Promise.resolve()
+let lastPort = Promise.resolve(0)
 
 /** One at a time, because a port that is being probed looks taken. */
 function nextPort(): Promise<number> {
