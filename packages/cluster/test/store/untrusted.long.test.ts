@@ -85,6 +85,7 @@ test('mutated frames get typed errors, and the store keeps working', () => {
       const store = hostStore(cluster, counter)
       await serveStores({
         authorizeAdmin() {},
+        allowCluster: () => true,
         cluster,
         stores: [store],
         listener: listenerOf(cluster),

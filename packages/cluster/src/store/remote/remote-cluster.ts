@@ -3,7 +3,6 @@ import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { shownAddress } from '@quorate/core/internal'
 import type { ClusterAdmin, OrderOptions, Reconfigurable } from '../../api/admin.ts'
-import { operationNames } from '../../compose/admin.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 import type { OperatorStatus } from '../../sets/operator-status.ts'
 import type { ClusterRequest } from './cluster-requests.ts'
@@ -29,7 +28,8 @@ export async function connectCluster(
 ): Promise<RemoteCluster> {
   const hosts = remoteHosts(addresses, options, undefined, objectionTo)
   await hosts.connect(options)
-  const newKey = operationNames(hosts.clock, hosts.context.random.fork('orders'))
+  const { random } = hosts.context
+  const newKey = (): string => Array.from({ length: 4 }, () => random.uint32()).join('-')
   const ask = <T>(request: ClusterRequest, { timeoutMs, signal }: CallOptions = {}): Promise<T> =>
     hosts.callJson('cluster', request, { timeoutMs, signal })
   const change = async (request: ClusterRequest, within?: OrderOptions): Promise<void> => {

@@ -98,9 +98,9 @@ function connectComposed(
   })
 }
 
-/** Whether a server of custom stores has responded. */
+/** Whether a server of custom stores has turned the command down. An end-user port refuses in another way, and is no such server. */
 function isRefusal(error: unknown): boolean {
-  return isQuorateError(error) && (error.code === 'UNAUTHORIZED' || 'isOldHost' in error.details)
+  return isQuorateError(error) && (error.details['status'] === 401 || 'isOldHost' in error.details)
 }
 
 /** A server of custom stores has no path for keys, or closes the connection of a key client without a response. */
