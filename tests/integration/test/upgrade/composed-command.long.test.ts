@@ -13,8 +13,15 @@ import { freePort, freePorts, runCommand } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 
 const current = {
-  ...{ createCluster, createHost, defineStore, hostStore, serveStores },
-  ...{ memoryStorage, raft, webSocketListener, webSockets },
+  createCluster,
+  createHost,
+  defineStore,
+  hostStore,
+  serveStores,
+  memoryStorage,
+  raft,
+  webSocketListener,
+  webSockets,
 }
 
 async function start(library: typeof current, id: 'a' | 'b', ports: readonly number[]) {
