@@ -71,7 +71,6 @@ export {
   checkBootstrapQuorum,
   reachedQuorum,
 } from './bootstrap/quorum.ts'
-export { bootstrapDelayOf } from './host/redial-wait.ts'
 export { BEFORE_DROP } from './snapshot/closing-snapshots.ts'
 export { defaultLogger } from './health/default-logger.ts'
 export { addHealthCheck, addQuotaCheck, withPeerFaults } from './time/diagnostics.ts'

@@ -6,6 +6,8 @@ import type { Hello } from './wire.ts'
 
 /** How long a process that has restarted on its disk waits for the previous connection to answer a ping. */
 const RESTART_WAIT_MS = 1_000
+/** How long a refusal counts. The refused process dials again sooner. */
+const REFUSAL_MS = 3_000
 
 /** The last ping that a new process has caused. */
 interface Challenge {
@@ -17,6 +19,8 @@ interface Challenge {
 export class Duplicates {
   readonly #clock: Clock
   readonly #challenges = new WeakMap<Channel, Challenge>()
+  /** When this process was last refused as a duplicate, by the run of the refusing peer. */
+  readonly #refusals = new Map<string, number>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -40,6 +44,28 @@ export class Duplicates {
       if (last?.run === run) throw new QuorateError('UNAUTHORIZED', alreadyConnected(hello.from))
     } else if (hello.store === connected.store && nowMs - last.atMs >= RESTART_WAIT_MS) return
     throw new QuorateError('CONFLICT', 'another connection stands')
+  }
+
+  /** A peer has refused this process as a duplicate. */
+  onRefused({ instance }: Hello): void {
+    this.#refusals.set(instance.join(), this.#clock.now())
+  }
+
+  /** A peer has accepted this process, so the other one is gone. */
+  onAccepted(): void {
+    this.#refusals.clear()
+  }
+
+  /**
+   * Lets a duplicate continue only with the peers that have refused it. A peer that has just restarted would accept it.
+   *
+   * @throws QuorateError `CONFLICT` for another peer
+   */
+  checkOwnTurn({ instance }: Hello): void {
+    for (const [run, atMs] of this.#refusals)
+      if (this.#clock.now() - atMs >= REFUSAL_MS) this.#refusals.delete(run)
+    if (this.#refusals.size > 0 && !this.#refusals.has(instance.join()))
+      throw new QuorateError('CONFLICT', 'another process with this ID is running')
   }
 }
 

@@ -92,6 +92,11 @@ export class Handshake {
     return this.#expected ?? this.#peer?.from
   }
 
+  /** The peer's hello once it has arrived, authenticated or not. */
+  get peerHello(): Hello | undefined {
+    return this.#peer
+  }
+
   /** The dialer's first message. */
   start(): Uint8Array {
     this.#mine = encodeHello(this.#hello(this.#expected as NodeId, this.#identity.keys(), EMPTY))

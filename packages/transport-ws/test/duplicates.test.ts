@@ -53,6 +53,18 @@ test('a restarted process replaces a half-open connection after a second', () =>
   ])
 })
 
+test('a refused duplicate avoids a restarted peer until the refusal has expired', () => {
+  const clock = new ManualClock(setImmediate)
+  const duplicates = new Duplicates(clock)
+  const [refusing, restarted] = [hello(1, 'disk-1'), hello(2, 'disk-1')]
+  duplicates.onRefused(refusing)
+  clock.advance(2_999)
+  duplicates.checkOwnTurn(refusing)
+  expect(() => duplicates.checkOwnTurn(restarted)).toThrow('another process')
+  clock.advance(1)
+  duplicates.checkOwnTurn(restarted)
+})
+
 test('a process on another disk does not replace a host that only pauses', () => {
   expect(verdicts(hello(2, 'disk-2'), false, [0, 8_000])).toEqual(['CONFLICT', 'CONFLICT'])
 })

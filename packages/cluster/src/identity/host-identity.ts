@@ -5,7 +5,7 @@ import { finishesWithin } from '@quorate/core/internal'
 import type { GuardHandle } from '@quorate/runtime'
 import { hostsInUse, hostsWithReplicas } from '../map/shards.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS, bootstrapDelayOf } from '@quorate/runtime/internal'
+import { BOOTSTRAP_GRACE_MS, BOOTSTRAP_WARN_MS } from '@quorate/runtime/internal'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import {
   adoptsPeer,
@@ -414,7 +414,7 @@ export class HostIdentity implements KvIdentity {
 
   /** The only initial member has no peer to ask whether its cluster exists, so it waits to be dialed. */
   #startDelayMs(): number {
-    const { options, store, bootstrapDelayMs = bootstrapDelayOf(store.host) } = this.#context
+    const { options, bootstrapDelayMs = this.#handle?.redialMs ?? 0 } = this.#context
     const isAlone = options.members.length === 1
     return isAlone && decideStart(this.#facts()).action === 'bootstrap' ? bootstrapDelayMs : 0
   }

@@ -93,8 +93,8 @@ export class ReadinessRule {
     if (replicas.length === 0 && custom.length === 0 && host.reachablePeers?.().length === 0)
       found.push({ code: 'NO_QUORUM', message: 'this host has no replicas and reaches no peer' })
     // The shard map alone serves no data: it counts only on a host without shards.
-    const shards = [...replicas.filter(({ group }) => !group.endsWith('-map')), ...custom]
-    const needed = shards.length > 0 ? shards : replicas
+    const keys = replicas.filter(({ group }) => !group.endsWith('-map'))
+    const needed = [keys, custom].find((shards) => shards.length > 0) ?? replicas
     // Only their quorum counts beside keys, or an election in a store with one shard would make all hosts unready.
     const serves =
       (needed.length === 0 || needed.some((replica) => isAvailable(host, replica))) &&

@@ -65,6 +65,8 @@ export interface GuardHandle {
   readonly rejoin: boolean
   /** The host's option `bootstrap`; `false` while its peers are connected to another process with its ID. */
   readonly bootstrap?: boolean | undefined
+  /** The `redialMs` of the host's transport. */
+  readonly redialMs?: number | undefined
   /** The host's option `bootstrapQuorum`. */
   readonly bootstrapQuorum?: 'majority' | 'all' | undefined
   /** Reads the service's host record. */

@@ -105,7 +105,6 @@ import { checkBootstrapQuorum } from '../bootstrap/quorum.ts'
 import { GroupStarts } from './group-starts.ts'
 import { PeerDisks } from './peer-disks.ts'
 import { untilReady } from './ready.ts'
-import { beginRedialWait } from './redial-wait.ts'
 import { ConsensusChanges } from '../members/consensus-changes.ts'
 
 const OPTIONS: readonly (keyof HostOptions)[] = [
@@ -445,7 +444,7 @@ class RunningHost implements StartedHost {
         onUnknownPeer: (peer, stores) => this.clock.defer(() => this.#onUnknownPeer(peer, stores)),
       },
     )
-    if (guards.wasEmpty) beginRedialWait(clock, transport.redialMs)
+    if (guards.wasEmpty) this.#starts.dialedByMs = clock.now() + (transport.redialMs ?? 0)
     connectNotices(clock, transport, storage.notices)
     this.#addresses.start()
     if (this.#status === 'opening') this.#status = 'open'

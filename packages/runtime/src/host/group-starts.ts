@@ -15,7 +15,6 @@ import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { ignore } from '../time/waiting.ts'
 import { GroupReports } from './group-reports.ts'
 import type { ReportsContext } from './group-reports.ts'
-import { bootstrapDelayOf } from './redial-wait.ts'
 import { ReportRequests } from './report-requests.ts'
 import type { Asker, RequestsContext } from './report-requests.ts'
 import { isSecondGroup, isUnawareOf, onSecondGroup } from './second-groups.ts'
@@ -41,6 +40,8 @@ export class GroupStarts implements Asker {
   readonly reports: GroupReports
   /** Whether a replica has opened whose members no store or simulator manages. */
   hasGroups = false
+  /** On an empty disk, the time by which running former peers have dialed this host. */
+  dialedByMs: number = -Infinity
   readonly #context: StartsContext
   readonly #requests: ReportRequests
   /** The replicas whose members no store or simulator manages. */
@@ -254,7 +255,7 @@ export class GroupStarts implements Asker {
     const waiting = this.#waiting.get(replica)
     if (waiting === undefined) return
     const { core, reports, sinceMs } = waiting
-    const mayBeDialed = bootstrapDelayOf({ clock }) > 0
+    const mayBeDialed = clock.now() < this.dialedByMs
     const decision = decideGroup({
       own: this.reports.own,
       voters: core.initial.voters,

@@ -92,6 +92,7 @@ export class Guards {
         return mayBootstrap() && bootstrap
       },
       bootstrapQuorum,
+      redialMs: transport.redialMs,
       ...this.record(guard.name),
       admitted,
       reportLoss: () => {

@@ -22,6 +22,7 @@ scenario('the first host of a grown store rejoins on an empty disk', {}, async (
   await hosts.wipe('a')
   // Its peers dial less often meanwhile.
   await sleep(3_000)
+  hosts.settings = { openAfterMs: 2_100 }
   const a = await hosts.start('a')
   expect(await a.has('first', PATIENCE)).toBe(true)
   await a.set('second', PATIENCE)
@@ -79,15 +80,19 @@ scenario(
   {},
   async (hosts, expect) => {
     const members = ['a', 'b', 'c'] as const
-    const [a, b, c] = await hosts.bootstrap(...members)
+    const [a, first, c] = await hosts.bootstrap(...members)
     const lost: string[] = []
-    for (const { host } of [a, b]) host.on('peer', ({ peer }) => void lost.push(peer))
+    for (const { host } of [a, first]) host.on('peer', ({ peer }) => void lost.push(peer))
     const twin = await hosts.start('c', { members, machine: 'twin' })
     const isRefused = (): boolean => twin.log.some((line) => line.includes('already connected'))
     await eventually(() => isRefused() || lost.length > 0, Boolean, 50)
     await expect(twin.set('twin', BRIEFLY)).rejects.toThrow()
     expect(lost).toEqual([])
+    await first.close()
+    const b = await hosts.start('b')
+    await replicatedOn(a, b, c)
     await c.set('second', PATIENCE)
+    expect(twin.host.reachablePeers?.()).toEqual([])
 
     await c.close()
     expect(await twin.has('second', PATIENCE)).toBe(true)

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createCluster, hostStore, operate } from '@quorate/cluster'
 import type { Cluster, HostClientOf } from '@quorate/cluster'
@@ -28,6 +29,8 @@ export type Assembly = (typeof ASSEMBLIES)[number]
 
 /** What a scenario may set. Everything else is a default. */
 export interface Settings {
+  /** How long a composed host takes between `createHost` and its store or group. */
+  readonly openAfterMs?: number
   readonly suspectAfterMs?: number
   readonly replaceAfterMs?: number
   /** The option of a composed host's `fsStorage`. */
@@ -212,6 +215,7 @@ async function onHost(
   const storage = fsStorage(join(data, id), { onDamage: settings.onDamage })
   const host = await createHost({ id, logger, transport, storage, metrics: prometheusMetrics() })
   try {
+    await sleep(settings.openAfterMs ?? 0)
     const started = await open(host)
     return { ...started, close: () => started.close().finally(() => host.close()) }
   } catch (error) {
