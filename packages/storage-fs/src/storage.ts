@@ -157,7 +157,8 @@ export async function dumpStore(
  * Truncates the log of a stopped host, and keeps the original files under other names.
  *
  * **This is a last resort.** The host loses everything that it acknowledged after the position.
- * In groups of three or more voters, it then has no vote until a leader has readmitted it.
+ * In groups that had three or more voters at that point, it then has no vote until a leader has
+ * readmitted it.
  *
  * @param options `truncateAt` is a log position, such as that of a finding of {@link verifyStore}.
  * @throws `STORAGE_LOCKED` if the directory is in use.

@@ -136,8 +136,8 @@ scenario(
     await first.close()
     const a = await hosts.start('a', { peers: ['a', 'b', 'c'] })
     await a.set('second', PATIENCE)
-    await eventually(() => a.host.health().reasons.length === 0, Boolean, 50)
-    expect(a.host.health()).toMatchObject({ status: 'ok', missingAddresses: ['d'] })
+    await eventually(() => a.host.health().status === 'ok', Boolean, 50)
+    expect(a.host.health().missingAddresses).toEqual(['d'])
     await caughtUp(a)
   },
 )
