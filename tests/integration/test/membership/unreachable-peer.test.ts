@@ -5,7 +5,6 @@ import type { AddressInfo } from 'node:net'
 import { inspect } from 'node:util'
 import { connectStore, createCluster, defineStore, hostStore, serveStores } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
-import type { Logger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
@@ -60,7 +59,7 @@ test('a refused connection, an HTTP status and a loopback listener are named eve
 test('a wildcard gets a warning as the address of a peer, and as advertise', async () => {
   const warnings: string[] = []
   const warn = (_fields: unknown, message: string): void => void warnings.push(message)
-  const logger: Logger = { ...silentLogger, warn, child: () => logger }
+  const logger = { ...silentLogger, warn }
   const [{ port }, listener] = [await rejectingServer(), webSocketListener({ port: 0 })]
   const transport = webSockets({ peers: { b: `ws://127.0.0.1:${port}` } })
   await using host = await createHost({ id: 'a', storage: memoryStorage(), transport, logger })
