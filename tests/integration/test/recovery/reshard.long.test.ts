@@ -8,10 +8,11 @@ import { noMetrics, silentLogger, systemClock } from '@quorate/core'
 import type { HostStorage, Logger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { fsStorage } from '@quorate/storage-fs'
-import { openStore, recoverStore } from 'quorate'
-import type { Store, StoreOptions } from 'quorate'
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { sampledCases } from '../simulation/sample.ts'
 import { freePorts } from '../support/processes.ts'
+import { openHost, recover } from './recoverable.ts'
+import type { Decisions, HostSetup, OpenHost, Recoverable } from './recoverable.ts'
 
 type Moment = 'before' | 'begun' | 'done' | 'merging' | 'merged'
 type Part = 'map' | 'table' | 'old' | 'new' | 'half' | 'single'
@@ -25,95 +26,28 @@ const tally = defineStore({
   perKey: { count: 0 },
   commands: { add: (state) => ++state.count },
 })
-/** The two old shards become four new ones, and those a single shard. `half` has two of the four. */
-const groups = {
-  map: ['kv-map'],
-  old: ['kv-0', 'kv-1'],
-  new: ['kv-2', 'kv-3', 'kv-4', 'kv-5'],
-  half: ['kv-2', 'kv-3'],
-  single: ['kv-6'],
-}
-let root = ''
-let peers: Record<string, string> = {}
 
-function open(id: string, data: string, more: Partial<StoreOptions> = {}): Promise<Store> {
-  const kv = { bootstrapDelayMs: 0, managed: { intervalMs: 30 } }
-  const host = { logger: silentLogger, drainTimeoutMs: 0 }
-  return openStore({
-    id,
-    data,
-    peers,
-    shards: 2,
-    replicas: 2,
-    consensus,
-    kv,
-    host,
-    stores: [tally],
-    ...more,
-  })
+/** Waits until the keys, if there are any, and the store have done these numbers of steps in their reshards. */
+async function untilResharded({ cluster, kv }: OpenHost, steps = [2]): Promise<void> {
+  const expected = steps.flatMap((count) => (kv ? [count, count] : [count]))
+  const done = async () =>
+    (await cluster.admin.placement()).reshards?.map(({ floors }) => floors.length)
+  await vi.waitFor(async () => expect(await done()).toEqual(expected), POLL)
 }
 
-async function untilResharded({ kv }: Store, expected = [2, 2]): Promise<void> {
-  const steps = async () =>
-    (await kv.admin.placement()).reshards?.map(({ floors }) => floors.length)
-  await vi.waitFor(async () => expect(await steps()).toEqual(expected), POLL)
+async function reshard({ cluster, kv }: OpenHost, shards: number): Promise<void> {
+  await kv?.admin.reshard?.(shards)
+  await cluster.admin.reshard?.(shards, { store: 'tally' })
 }
 
-/** Increments every key and record. Resolves with the distinct results of each kind. */
-async function addToAll(store: Store): Promise<{ keys: number[]; records: number[] }> {
-  const keys = await Promise.all(KEYS.map((key) => store.kv.increment(key)))
-  const records = await Promise.all(KEYS.map((key) => store.use(tally).key(key).add()))
-  return { keys: [...new Set(keys.map(Number))], records: [...new Set(records)] }
+/** Increments every record and key. Resolves with the distinct results, which must be the same for both. */
+async function addToAll(host: OpenHost): Promise<number[]> {
+  const { kv } = host
+  const distinct = (values: unknown[]) => [...new Set(values.map(Number))].sort((a, b) => a - b)
+  const records = distinct(await Promise.all(KEYS.map((key) => host.use(tally).key(key).add())))
+  if (kv) expect(distinct(await Promise.all(KEYS.map((key) => kv.increment(key))))).toEqual(records)
+  return records
 }
-
-beforeAll(async () => {
-  root = await mkdtemp(join(tmpdir(), 'quorate-reshard-'))
-  const [a, b] = await freePorts(2)
-  peers = { a: `ws://127.0.0.1:${a}`, b: `ws://127.0.0.1:${b}` }
-  const data = join(root, 'live')
-  async function reach(moment: Moment, work: (store: Store) => Promise<unknown>): Promise<void> {
-    const stores = await Promise.all([open('a', data), open('b', data)])
-    try {
-      await work(stores[0])
-    } finally {
-      await Promise.all(stores.map((store) => store.close()))
-    }
-    await cp(data, join(root, moment), { recursive: true })
-  }
-  await reach('before', addToAll)
-  await reach('begun', async ({ kv, host }) => {
-    await kv.admin.pause()
-    await kv.admin.reshard?.(4)
-    await kv.admin.reshard?.(4, { store: 'tally' })
-    const [old, added] = (await kv.admin.placement()).sets ?? []
-    groups.old.push(...[0, 1].map((shard) => `kv-s${old?.id}-${shard}`))
-    groups.new.push(...[0, 1, 2, 3].map((shard) => `kv-s${added?.id}-${shard}`))
-    await vi.waitUntil(() => groups.new.every((id) => host.replica(id)?.consensus().leader), POLL)
-  })
-  await reach('done', async (store) => {
-    await store.kv.admin.resume()
-    await untilResharded(store)
-    await addToAll(store)
-  })
-  await reach('merging', async ({ kv, host }) => {
-    await kv.admin.pause()
-    await kv.admin.reshard?.(1)
-    await kv.admin.reshard?.(1, { store: 'tally' })
-    groups.half.push(...groups.new.slice(4, 6))
-    groups.single.push(`kv-s${(await kv.admin.placement()).sets?.at(-1)?.id}-0`)
-    await vi.waitUntil(
-      () => groups.single.every((id) => host.replica(id)?.consensus().leader),
-      POLL,
-    )
-  })
-  await reach('merged', async (store) => {
-    await store.kv.admin.resume()
-    await untilResharded(store, [2, 2, 1, 1])
-    await addToAll(store)
-  })
-}, 120_000)
-
-afterAll(() => rm(root, { recursive: true, force: true }))
 
 async function storageIn(data: string): Promise<HostStorage & AsyncDisposable> {
   const storage = fsStorage(join(data, 'a'))
@@ -128,7 +62,8 @@ async function storageIn(data: string): Promise<HostStorage & AsyncDisposable> {
 }
 
 async function copyGroup(from: HostStorage, to: HostStorage, group: string): Promise<void> {
-  const algorithm = { name: consensus.name, format: consensus.format }
+  const algorithm = from.groups().find(({ id }) => id === group)?.algorithm
+  if (algorithm === undefined) return
   const [source, target] = [from.group(group, algorithm), to.group(group, algorithm)]
   const { hardState, snapshot, lastIndex: last } = await source.load({ tailBytesMax: 0 })
   await target.load({ tailBytesMax: 0 })
@@ -148,6 +83,79 @@ async function copyGroup(from: HostStorage, to: HostStorage, group: string): Pro
   await Promise.all([source.close(), target.close()])
 }
 
+// `createKv` combines the code of the other two, so CI leaves it out.
+describe.each(sampledCases<Recoverable>(['openStore', 'createCluster', 'createKv'], 2))('%s', (assembly) => {
+const hasKeys = assembly !== 'createCluster'
+const subjects = [...(hasKeys ? ['the keys'] : []), 'store "tally"']
+const ofKeys = (...shards: number[]) => (hasKeys ? shards.map((shard) => `kv-${shard}`) : [])
+/** The two old shards become four new ones, and those a single shard. `half` has two of the four. */
+const groups = {
+  map: ['kv-map'],
+  table: ['kv--reshards-host'],
+  old: ofKeys(0, 1),
+  new: ofKeys(2, 3, 4, 5),
+  half: ofKeys(2, 3),
+  single: ofKeys(6),
+}
+let root = ''
+let peers: Record<string, string> = {}
+
+function setup(id: string, data: string): HostSetup {
+  return { assembly, id, data, peers, consensus, shards: 2, replicas: 2, intervalMs: 30, stores: [tally] }
+}
+
+const recoverA = (data: string, more?: Partial<Decisions>) =>
+  recover(setup('a', data), { lost: ['b'], ...more })
+
+beforeAll(async () => {
+  root = await mkdtemp(join(tmpdir(), 'quorate-reshard-'))
+  const [a, b] = await freePorts(2)
+  peers = { a: `ws://127.0.0.1:${a}`, b: `ws://127.0.0.1:${b}` }
+  const data = join(root, 'live')
+  async function reach(moment: Moment, work: (store: OpenHost) => Promise<unknown>): Promise<void> {
+    const stores = await Promise.all([openHost(setup('a', data)), openHost(setup('b', data))])
+    try {
+      await work(stores[0])
+    } finally {
+      await Promise.all(stores.map((store) => store.close()))
+    }
+    await cp(data, join(root, moment), { recursive: true })
+  }
+  await reach('before', addToAll)
+  await reach('begun', async (store) => {
+ const { admin, host } = store.cluster
+    await admin.pause()
+await reshard(store, 4)
+    const [old, added] = (await admin.placement()).sets ?? []
+    groups.old.push(...[0, 1].map((shard) => `kv-s${old?.id}-${shard}`))
+    groups.new.push(...[0, 1, 2, 3].map((shard) => `kv-s${added?.id}-${shard}`))
+    await vi.waitUntil(() => groups.new.every((id) => host.replica(id)?.consensus().leader), POLL)
+  })
+  await reach('done', async (store) => {
+    await store.cluster.admin.resume()
+    await untilResharded(store)
+    await addToAll(store)
+  })
+  await reach('merging', async (store) => {
+ const { admin, host } = store.cluster
+    await admin.pause()
+await reshard(store, 1)
+    groups.half.push(...groups.new.slice(-4, -2))
+    groups.single.push(`kv-s${(await admin.placement()).sets?.at(-1)?.id}-0`)
+    await vi.waitUntil(
+      () => groups.single.every((id) => host.replica(id)?.consensus().leader),
+      POLL,
+    )
+  })
+  await reach('merged', async (store) => {
+    await store.cluster.admin.resume()
+    await untilResharded(store, [2, 1])
+    await addToAll(store)
+  })
+}, 120_000)
+
+afterAll(() => rm(root, { recursive: true, force: true }))
+
 /** The data directory of host a at its `last` moment, with some parts from earlier moments or lost. */
 async function survivor(
   parts: Partial<Record<Part, Moment | 'lost'>>,
@@ -155,9 +163,10 @@ async function survivor(
 ): Promise<string> {
   const data = await mkdtemp(join(root, 'survivor-'))
   await cp(join(root, last), data, { recursive: true })
-  if (parts.table) await cp(join(root, parts.table, 'a.hosts.json'), join(data, 'a.hosts.json'))
+  // A composed host keeps the committed reshards in its storage instead.
+  if (parts.table && assembly === 'openStore') await cp(join(root, parts.table, 'a.hosts.json'), join(data, 'a.hosts.json'))
   await using storage = await storageIn(data)
-  for (const part of ['map', 'old', 'new', 'half', 'single'] as const) {
+  for (const part of ['map', 'table', 'old', 'new', 'half', 'single'] as const) {
     const moment = parts[part]
     if (moment === undefined) continue
     for (const group of groups[part]) await storage.drop(group)
@@ -169,7 +178,7 @@ async function survivor(
 }
 
 /** Starts the survivor, and collects the subjects of its `reshard-loss` alarms. */
-async function restart(data: string): Promise<{ store: Store; alarms: Set<unknown> }> {
+async function restart(data: string): Promise<{ store: OpenHost; alarms: Set<unknown> }> {
   const alarms = new Set<unknown>()
   const logger: Logger = {
     ...silentLogger,
@@ -177,7 +186,7 @@ async function restart(data: string): Promise<{ store: Store; alarms: Set<unknow
       if (fields['alarm'] === 'reshard-loss') alarms.add(fields['subject'])
     },
   }
-  const store = await open('a', data, { host: { logger, drainTimeoutMs: 0 } })
+  const store = await openHost({ ...setup('a', data), logger })
   onTestFinished(() => store.close())
   return { store, alarms }
 }
@@ -201,33 +210,29 @@ test.each<[string, Parameters<typeof survivor>[0], number, boolean]>([
   'a survivor that has missed %s serves every key once, and logs the alarm only after a loss',
   async (_, parts, value, isLoss) => {
     const data = await survivor(parts)
-    const { warnings } = await recoverStore({ data, lost: ['b'] })
-    expect(warnings).toEqual([
-      expect.stringContaining('the reshard of the keys from 2 to 4 shards'),
-      expect.stringContaining('the reshard of store "tally" from 2 to 4 shards'),
-    ])
+    const { warnings } = await recoverA(data)
+    expect(warnings).toEqual(subjects.map((subject) => expect.stringContaining(`the reshard of ${subject} from 2 to 4 shards`)))
     const { store, alarms } = await restart(data)
     await untilResharded(store)
-    expect(await addToAll(store)).toEqual({ keys: [value + 1], records: [value + 1] })
-    expect(await store.kv.count()).toBe(KEYS.length)
-    await expect.poll(() => alarms.size, POLL).toBe(isLoss ? 2 : 0)
+    expect(await addToAll(store)).toEqual([value + 1])
+    if (store.kv) expect(await store.kv.count()).toBe(KEYS.length)
+    await expect.poll(() => alarms.size, POLL).toBe(isLoss ? subjects.length : 0)
   },
 )
 
-test('a survivor without the old shards or the map keeps the resharded keys, and can reshard again', async () => {
+// Custom stores do not survive without the map.
+test.runIf(hasKeys)('a survivor without the old shards or the map keeps the resharded keys, and can reshard again', async () => {
   const data = await survivor({ old: 'lost', map: 'lost' })
-  const { groups: kept } = await recoverStore({ data, lost: ['b'], allowEmpty: true })
+  const { groups: kept } = await recoverA(data, { allowEmpty: true })
   expect(kept.map(({ name }) => name).filter((name) => /^shard \d/.test(name))).toEqual([
     'shard 2',
     'shard 3',
     'shard 4',
     'shard 5',
   ])
-  expect((await recoverStore({ data, lost: ['b'] })).outcome).toBe('unchanged')
-  const {
-    store: { kv },
-    alarms,
-  } = await restart(data)
+  expect((await recoverA(data)).outcome).toBe('unchanged')
+  const { store, alarms } = await restart(data)
+  const kv = store.kv!
   await kv.admin.reshard?.(1)
   await expect
     .poll(async () => (await kv.status()).shards.map(({ shard }) => shard), POLL)
@@ -237,32 +242,32 @@ test('a survivor without the old shards or the map keeps the resharded keys, and
 })
 
 test('a recovery needs allowEmpty if serving shards are lost, or no survivor has recorded their reshard', async () => {
-  await expect(
-    recoverStore({ data: await survivor({ new: 'lost' }), lost: ['b'] }),
-  ).rejects.toThrow('no replica survives of shard 2, ')
-  const options = { data: await survivor({ map: 'before', table: 'before' }), lost: ['b'] }
-  await expect(recoverStore(options)).rejects.toThrow('shard 2 (not in the surviving shard map)')
-  const { warnings } = await recoverStore({ ...options, dryRun: true })
-  expect(warnings).toEqual([expect.stringContaining('a reshard that none of them has recorded')])
+  await expect(recoverA(await survivor({ new: 'lost' }))).rejects.toThrow(
+    `no replica survives of ${hasKeys ? 'shard 2' : 'set tally shard 0'}, `,
+  )
+  const data = await survivor({ map: 'before', table: 'before' })
+  const unlisted = hasKeys ? 'shard 2' : `group ${groups.new[0]}`
+  await expect(recoverA(data)).rejects.toThrow(`${unlisted} (not in the surviving shard map)`)
+  const { warnings } = await recoverA(data, { dryRun: true })
+  if (hasKeys) expect(warnings).toEqual([expect.stringContaining('a reshard that none of them has recorded')])
 })
 
 test('a merge whose opening is lost keeps the keys of the old shards that are not cleared', async () => {
   const data = await survivor({ half: 'merging', single: 'merging' }, 'merged')
-  await recoverStore({ data, lost: ['b'] })
+  await recoverA(data)
   const { store, alarms } = await restart(data)
-  const { keys, records } = await addToAll(store)
   // The cleared half starts again from 0.
-  expect([new Set(keys), new Set(records)]).toEqual([new Set([1, 3]), new Set([1, 3])])
-  expect(alarms.size).toBe(2)
+  expect(await addToAll(store)).toEqual([1, 3])
+  expect(alarms.size).toBe(subjects.length)
 })
 
 test('shards that an unrecorded reshard has sealed are reported, and another reshard serves their keys', async () => {
   const data = await survivor({ map: 'before', table: 'before', new: 'lost' })
-  await recoverStore({ data, lost: ['b'] })
+  await recoverA(data)
   const { store, alarms } = await restart(data)
-  await expect.poll(() => alarms, POLL).toEqual(new Set(['the keys', 'store "tally"']))
-  await store.kv.admin.reshard?.(4)
-  await store.kv.admin.reshard?.(4, { store: 'tally' })
+  await expect.poll(() => alarms, POLL).toEqual(new Set(subjects))
+await reshard(store, 4)
   await untilResharded(store)
-  expect(await addToAll(store)).toEqual({ keys: [1], records: [1] })
+  expect(await addToAll(store)).toEqual([1])
+})
 })
