@@ -15,10 +15,20 @@ import type { Assembly, HostPlan } from './start-host.ts'
 const lost = ['b', 'c']
 
 /** Recovers a stopped host as the guide says. */
-async function recover(assembly: Assembly, { id, data, members }: HostPlan): Promise<ClusterRecoveryResult> {
+async function recover(
+  assembly: Assembly,
+  { id, data, members }: HostPlan,
+): Promise<ClusterRecoveryResult> {
   if (assembly === 'openStore') return recoverStore({ data, lost })
   if (assembly === 'serve') {
-    const { out, err } = await runCommand('recover', '--data', data, '--lost', lost.join(), '--json')
+    const { out, err } = await runCommand(
+      'recover',
+      '--data',
+      data,
+      '--lost',
+      lost.join(),
+      '--json',
+    )
     if (err !== '') throw new Error(err)
     return JSON.parse(out) as ClusterRecoveryResult
   }
@@ -30,12 +40,17 @@ async function recover(assembly: Assembly, { id, data, members }: HostPlan): Pro
 
 scenario(
   'two of three hosts lost: recover, keep the data, grow back, refuse a returning host',
-  { replicate: 'A single group has no host record to refuse a returning host; see recovery/lost-majority.' },
+  {
+    replicate:
+      'A single group has no host record to refuse a returning host; see recovery/lost-majority.',
+  },
   async (deployment, expect) => {
     const [first, b, c] = await deployment.bootstrap('a', 'b', 'c')
     await first.set('kept', PATIENCE)
     await first.kv?.put('key', 'kept', PATIENCE)
-    await Promise.all(first.host.replicas().map((replica) => replica.readBarrier('quorum', PATIENCE)))
+    await Promise.all(
+      first.host.replicas().map((replica) => replica.readBarrier('quorum', PATIENCE)),
+    )
     await Promise.all([b.close(), c.close()])
     await first.close()
 
@@ -49,7 +64,9 @@ scenario(
     await a.set('alone', PATIENCE)
 
     const failures: string[] = []
-    const old = await deployment.start('b').catch((error: Error) => void failures.push(error.message))
+    const old = await deployment
+      .start('b')
+      .catch((error: Error) => void failures.push(error.message))
     const said = (): string => [...failures, ...(old?.log ?? [])].join('\n')
     await eventually(said, (text) => text.includes('recovered without it'), 50)
     await old?.close()

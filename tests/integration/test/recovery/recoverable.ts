@@ -2,7 +2,12 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { clusterRecoveryReport, createCluster, hostStore, recoverCluster } from '@quorate/cluster'
-import type { Cluster, ClusterRecoveryResult, RecoverClusterOptions, StandaloneCluster } from '@quorate/cluster'
+import type {
+  Cluster,
+  ClusterRecoveryResult,
+  RecoverClusterOptions,
+  StandaloneCluster,
+} from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
 import type { ConsensusFactory, HostStorage, Logger } from '@quorate/core'
 import { createKv, kvRecoveryReport, recoverKv } from '@quorate/kv'
@@ -42,7 +47,10 @@ export interface OpenHost extends Pick<Store, 'use'>, Pick<StandaloneCluster, 'i
   close(): Promise<void>
 }
 
-export type Decisions = Pick<RecoverClusterOptions, 'lost' | 'reports' | 'dryRun' | 'allowEmpty'> & {
+export type Decisions = Pick<
+  RecoverClusterOptions,
+  'lost' | 'reports' | 'dryRun' | 'allowEmpty'
+> & {
   /** Replaces the storage of a composed host. */
   readonly storage?: HostStorage
 }
@@ -65,7 +73,13 @@ export async function openHost(setup: HostSetup): Promise<OpenHost> {
     const store = await openStore({ ...layout, state, kv: ofKv, host: ofHost })
     const kv = store.kv as HostedKv
     const { identity, cluster } = kv
-    return { kv, identity, cluster: cluster!, use: store.use.bind(store), close: () => store.close() }
+    return {
+      kv,
+      identity,
+      cluster: cluster!,
+      use: store.use.bind(store),
+      close: () => store.close(),
+    }
   }
   const transport = webSockets({ listen: Number(new URL(peers[id]!).port), peers })
   const host = await createHost({ id, transport, storage: fsStorage(join(data, id)), ...ofHost })
@@ -74,7 +88,8 @@ export async function openHost(setup: HostSetup): Promise<OpenHost> {
     for (const part of open.splice(0).toReversed()) await part.close()
   }
   try {
-    const database = onDisk && assembly === 'createKv' ? new ClassicLevel(join(data, 'keys')) : undefined
+    const database =
+      onDisk && assembly === 'createKv' ? new ClassicLevel(join(data, 'keys')) : undefined
     if (database !== undefined) open.unshift(database)
     const members = Object.keys(peers)
     const part =
@@ -84,9 +99,17 @@ export async function openHost(setup: HostSetup): Promise<OpenHost> {
     open.push(part)
     const kv = 'put' in part ? part : undefined
     const cluster = 'put' in part ? part.cluster! : part
-    const hosted = new Map([stores].flat().map((store) => [store, hostStore(cluster, store as never)]))
+    const hosted = new Map(
+      [stores].flat().map((store) => [store, hostStore(cluster, store as never)]),
+    )
     open.push(...hosted.values())
-    return { kv, cluster, identity: part.identity, use: (store) => hosted.get(store) as never, close }
+    return {
+      kv,
+      cluster,
+      identity: part.identity,
+      use: (store) => hosted.get(store) as never,
+      close,
+    }
   } catch (error) {
     await close()
     throw error

@@ -84,190 +84,220 @@ async function copyGroup(from: HostStorage, to: HostStorage, group: string): Pro
 }
 
 // `createKv` combines the code of the other two, so CI leaves it out.
-describe.each(sampledCases<Recoverable>(['openStore', 'createCluster', 'createKv'], 2))('%s', (assembly) => {
-const hasKeys = assembly !== 'createCluster'
-const subjects = [...(hasKeys ? ['the keys'] : []), 'store "tally"']
-const ofKeys = (...shards: number[]) => (hasKeys ? shards.map((shard) => `kv-${shard}`) : [])
-/** The two old shards become four new ones, and those a single shard. `half` has two of the four. */
-const groups = {
-  map: ['kv-map'],
-  table: ['kv--reshards-host'],
-  old: ofKeys(0, 1),
-  new: ofKeys(2, 3, 4, 5),
-  half: ofKeys(2, 3),
-  single: ofKeys(6),
-}
-let root = ''
-let peers: Record<string, string> = {}
-
-function setup(id: string, data: string): HostSetup {
-  return { assembly, id, data, peers, consensus, shards: 2, replicas: 2, intervalMs: 30, stores: [tally] }
-}
-
-const recoverA = (data: string, more?: Partial<Decisions>) =>
-  recover(setup('a', data), { lost: ['b'], ...more })
-
-beforeAll(async () => {
-  root = await mkdtemp(join(tmpdir(), 'quorate-reshard-'))
-  const [a, b] = await freePorts(2)
-  peers = { a: `ws://127.0.0.1:${a}`, b: `ws://127.0.0.1:${b}` }
-  const data = join(root, 'live')
-  async function reach(moment: Moment, work: (store: OpenHost) => Promise<unknown>): Promise<void> {
-    const stores = await Promise.all([openHost(setup('a', data)), openHost(setup('b', data))])
-    try {
-      await work(stores[0])
-    } finally {
-      await Promise.all(stores.map((store) => store.close()))
+describe.each(sampledCases<Recoverable>(['openStore', 'createCluster', 'createKv'], 2))(
+  '%s',
+  (assembly) => {
+    const hasKeys = assembly !== 'createCluster'
+    const subjects = [...(hasKeys ? ['the keys'] : []), 'store "tally"']
+    const ofKeys = (...shards: number[]) => (hasKeys ? shards.map((shard) => `kv-${shard}`) : [])
+    /** The two old shards become four new ones, and those a single shard. `half` has two of the four. */
+    const groups = {
+      map: ['kv-map'],
+      table: ['kv--reshards-host'],
+      old: ofKeys(0, 1),
+      new: ofKeys(2, 3, 4, 5),
+      half: ofKeys(2, 3),
+      single: ofKeys(6),
     }
-    await cp(data, join(root, moment), { recursive: true })
-  }
-  await reach('before', addToAll)
-  await reach('begun', async (store) => {
- const { admin, host } = store.cluster
-    await admin.pause()
-await reshard(store, 4)
-    const [old, added] = (await admin.placement()).sets ?? []
-    groups.old.push(...[0, 1].map((shard) => `kv-s${old?.id}-${shard}`))
-    groups.new.push(...[0, 1, 2, 3].map((shard) => `kv-s${added?.id}-${shard}`))
-    await vi.waitUntil(() => groups.new.every((id) => host.replica(id)?.consensus().leader), POLL)
-  })
-  await reach('done', async (store) => {
-    await store.cluster.admin.resume()
-    await untilResharded(store)
-    await addToAll(store)
-  })
-  await reach('merging', async (store) => {
- const { admin, host } = store.cluster
-    await admin.pause()
-await reshard(store, 1)
-    groups.half.push(...groups.new.slice(-4, -2))
-    groups.single.push(`kv-s${(await admin.placement()).sets?.at(-1)?.id}-0`)
-    await vi.waitUntil(
-      () => groups.single.every((id) => host.replica(id)?.consensus().leader),
-      POLL,
+    let root = ''
+    let peers: Record<string, string> = {}
+
+    function setup(id: string, data: string): HostSetup {
+      return {
+        assembly,
+        id,
+        data,
+        peers,
+        consensus,
+        shards: 2,
+        replicas: 2,
+        intervalMs: 30,
+        stores: [tally],
+      }
+    }
+
+    const recoverA = (data: string, more?: Partial<Decisions>) =>
+      recover(setup('a', data), { lost: ['b'], ...more })
+
+    beforeAll(async () => {
+      root = await mkdtemp(join(tmpdir(), 'quorate-reshard-'))
+      const [a, b] = await freePorts(2)
+      peers = { a: `ws://127.0.0.1:${a}`, b: `ws://127.0.0.1:${b}` }
+      const data = join(root, 'live')
+      async function reach(
+        moment: Moment,
+        work: (store: OpenHost) => Promise<unknown>,
+      ): Promise<void> {
+        const stores = await Promise.all([openHost(setup('a', data)), openHost(setup('b', data))])
+        try {
+          await work(stores[0])
+        } finally {
+          await Promise.all(stores.map((store) => store.close()))
+        }
+        await cp(data, join(root, moment), { recursive: true })
+      }
+      await reach('before', addToAll)
+      await reach('begun', async (store) => {
+        const { admin, host } = store.cluster
+        await admin.pause()
+        await reshard(store, 4)
+        const [old, added] = (await admin.placement()).sets ?? []
+        groups.old.push(...[0, 1].map((shard) => `kv-s${old?.id}-${shard}`))
+        groups.new.push(...[0, 1, 2, 3].map((shard) => `kv-s${added?.id}-${shard}`))
+        await vi.waitUntil(
+          () => groups.new.every((id) => host.replica(id)?.consensus().leader),
+          POLL,
+        )
+      })
+      await reach('done', async (store) => {
+        await store.cluster.admin.resume()
+        await untilResharded(store)
+        await addToAll(store)
+      })
+      await reach('merging', async (store) => {
+        const { admin, host } = store.cluster
+        await admin.pause()
+        await reshard(store, 1)
+        groups.half.push(...groups.new.slice(-4, -2))
+        groups.single.push(`kv-s${(await admin.placement()).sets?.at(-1)?.id}-0`)
+        await vi.waitUntil(
+          () => groups.single.every((id) => host.replica(id)?.consensus().leader),
+          POLL,
+        )
+      })
+      await reach('merged', async (store) => {
+        await store.cluster.admin.resume()
+        await untilResharded(store, [2, 1])
+        await addToAll(store)
+      })
+    }, 120_000)
+
+    afterAll(() => rm(root, { recursive: true, force: true }))
+
+    /** The data directory of host a at its `last` moment, with some parts from earlier moments or lost. */
+    async function survivor(
+      parts: Partial<Record<Part, Moment | 'lost'>>,
+      last: Moment = 'done',
+    ): Promise<string> {
+      const data = await mkdtemp(join(root, 'survivor-'))
+      await cp(join(root, last), data, { recursive: true })
+      // A composed host keeps the committed reshards in its storage instead.
+      if (parts.table && assembly === 'openStore')
+        await cp(join(root, parts.table, 'a.hosts.json'), join(data, 'a.hosts.json'))
+      await using storage = await storageIn(data)
+      for (const part of ['map', 'table', 'old', 'new', 'half', 'single'] as const) {
+        const moment = parts[part]
+        if (moment === undefined) continue
+        for (const group of groups[part]) await storage.drop(group)
+        if (moment === 'lost') continue
+        await using earlier = await storageIn(join(root, moment))
+        for (const group of groups[part]) await copyGroup(earlier, storage, group)
+      }
+      return data
+    }
+
+    /** Starts the survivor, and collects the subjects of its `reshard-loss` alarms. */
+    async function restart(data: string): Promise<{ store: OpenHost; alarms: Set<unknown> }> {
+      const alarms = new Set<unknown>()
+      const logger: Logger = {
+        ...silentLogger,
+        error(fields) {
+          if (fields['alarm'] === 'reshard-loss') alarms.add(fields['subject'])
+        },
+      }
+      const store = await openHost({ ...setup('a', data), logger })
+      onTestFinished(() => store.close())
+      return { store, alarms }
+    }
+
+    // Each key had the value 1 before the reshard, and 2 after it.
+    test.each<[string, Parameters<typeof survivor>[0], number, boolean]>([
+      ['nothing', {}, 2, false],
+      ['the seals', { old: 'begun' }, 2, true],
+      ['the seals and the openings', { old: 'begun', new: 'begun' }, 1, true],
+      ['the openings of shards whose sources are cleared', { new: 'begun' }, 0, true],
+      ['the step entries of the map', { map: 'begun', table: 'begun' }, 2, false],
+      ['the seals and the step entries', { old: 'begun', map: 'begun', table: 'begun' }, 2, true],
+      ['the whole reshard in its replica of the map', { map: 'before' }, 2, false],
+      [
+        'the creation of the new shards',
+        { old: 'begun', new: 'lost', map: 'begun', table: 'begun' },
+        1,
+        false,
+      ],
+    ])(
+      'a survivor that has missed %s serves every key once, and logs the alarm only after a loss',
+      async (_, parts, value, isLoss) => {
+        const data = await survivor(parts)
+        const { warnings } = await recoverA(data)
+        expect(warnings).toEqual(
+          subjects.map((subject) =>
+            expect.stringContaining(`the reshard of ${subject} from 2 to 4 shards`),
+          ),
+        )
+        const { store, alarms } = await restart(data)
+        await untilResharded(store)
+        expect(await addToAll(store)).toEqual([value + 1])
+        if (store.kv) expect(await store.kv.count()).toBe(KEYS.length)
+        await expect.poll(() => alarms.size, POLL).toBe(isLoss ? subjects.length : 0)
+      },
     )
-  })
-  await reach('merged', async (store) => {
-    await store.cluster.admin.resume()
-    await untilResharded(store, [2, 1])
-    await addToAll(store)
-  })
-}, 120_000)
 
-afterAll(() => rm(root, { recursive: true, force: true }))
+    // Custom stores do not survive without the map.
+    test.runIf(hasKeys)(
+      'a survivor without the old shards or the map keeps the resharded keys, and can reshard again',
+      async () => {
+        const data = await survivor({ old: 'lost', map: 'lost' })
+        const { groups: kept } = await recoverA(data, { allowEmpty: true })
+        expect(kept.map(({ name }) => name).filter((name) => /^shard \d/.test(name))).toEqual([
+          'shard 2',
+          'shard 3',
+          'shard 4',
+          'shard 5',
+        ])
+        expect((await recoverA(data)).outcome).toBe('unchanged')
+        const { store, alarms } = await restart(data)
+        const kv = store.kv!
+        await kv.admin.reshard?.(1)
+        await expect
+          .poll(async () => (await kv.status()).shards.map(({ shard }) => shard), POLL)
+          .toEqual([6])
+        expect((await kv.getMany(KEYS)).map((entry) => entry?.text())).toEqual(KEYS.map(() => '2'))
+        expect(alarms.size).toBe(0)
+      },
+    )
 
-/** The data directory of host a at its `last` moment, with some parts from earlier moments or lost. */
-async function survivor(
-  parts: Partial<Record<Part, Moment | 'lost'>>,
-  last: Moment = 'done',
-): Promise<string> {
-  const data = await mkdtemp(join(root, 'survivor-'))
-  await cp(join(root, last), data, { recursive: true })
-  // A composed host keeps the committed reshards in its storage instead.
-  if (parts.table && assembly === 'openStore') await cp(join(root, parts.table, 'a.hosts.json'), join(data, 'a.hosts.json'))
-  await using storage = await storageIn(data)
-  for (const part of ['map', 'table', 'old', 'new', 'half', 'single'] as const) {
-    const moment = parts[part]
-    if (moment === undefined) continue
-    for (const group of groups[part]) await storage.drop(group)
-    if (moment === 'lost') continue
-    await using earlier = await storageIn(join(root, moment))
-    for (const group of groups[part]) await copyGroup(earlier, storage, group)
-  }
-  return data
-}
+    test('a recovery needs allowEmpty if serving shards are lost, or no survivor has recorded their reshard', async () => {
+      await expect(recoverA(await survivor({ new: 'lost' }))).rejects.toThrow(
+        `no replica survives of ${hasKeys ? 'shard 2' : 'set tally shard 0'}, `,
+      )
+      const data = await survivor({ map: 'before', table: 'before' })
+      const unlisted = hasKeys ? 'shard 2' : `group ${groups.new[0]}`
+      await expect(recoverA(data)).rejects.toThrow(`${unlisted} (not in the surviving shard map)`)
+      const { warnings } = await recoverA(data, { dryRun: true })
+      if (hasKeys)
+        expect(warnings).toEqual([
+          expect.stringContaining('a reshard that none of them has recorded'),
+        ])
+    })
 
-/** Starts the survivor, and collects the subjects of its `reshard-loss` alarms. */
-async function restart(data: string): Promise<{ store: OpenHost; alarms: Set<unknown> }> {
-  const alarms = new Set<unknown>()
-  const logger: Logger = {
-    ...silentLogger,
-    error(fields) {
-      if (fields['alarm'] === 'reshard-loss') alarms.add(fields['subject'])
-    },
-  }
-  const store = await openHost({ ...setup('a', data), logger })
-  onTestFinished(() => store.close())
-  return { store, alarms }
-}
+    test('a merge whose opening is lost keeps the keys of the old shards that are not cleared', async () => {
+      const data = await survivor({ half: 'merging', single: 'merging' }, 'merged')
+      await recoverA(data)
+      const { store, alarms } = await restart(data)
+      // The cleared half starts again from 0.
+      expect(await addToAll(store)).toEqual([1, 3])
+      expect(alarms.size).toBe(subjects.length)
+    })
 
-// Each key had the value 1 before the reshard, and 2 after it.
-test.each<[string, Parameters<typeof survivor>[0], number, boolean]>([
-  ['nothing', {}, 2, false],
-  ['the seals', { old: 'begun' }, 2, true],
-  ['the seals and the openings', { old: 'begun', new: 'begun' }, 1, true],
-  ['the openings of shards whose sources are cleared', { new: 'begun' }, 0, true],
-  ['the step entries of the map', { map: 'begun', table: 'begun' }, 2, false],
-  ['the seals and the step entries', { old: 'begun', map: 'begun', table: 'begun' }, 2, true],
-  ['the whole reshard in its replica of the map', { map: 'before' }, 2, false],
-  [
-    'the creation of the new shards',
-    { old: 'begun', new: 'lost', map: 'begun', table: 'begun' },
-    1,
-    false,
-  ],
-])(
-  'a survivor that has missed %s serves every key once, and logs the alarm only after a loss',
-  async (_, parts, value, isLoss) => {
-    const data = await survivor(parts)
-    const { warnings } = await recoverA(data)
-    expect(warnings).toEqual(subjects.map((subject) => expect.stringContaining(`the reshard of ${subject} from 2 to 4 shards`)))
-    const { store, alarms } = await restart(data)
-    await untilResharded(store)
-    expect(await addToAll(store)).toEqual([value + 1])
-    if (store.kv) expect(await store.kv.count()).toBe(KEYS.length)
-    await expect.poll(() => alarms.size, POLL).toBe(isLoss ? subjects.length : 0)
+    test('shards that an unrecorded reshard has sealed are reported, and another reshard serves their keys', async () => {
+      const data = await survivor({ map: 'before', table: 'before', new: 'lost' })
+      await recoverA(data)
+      const { store, alarms } = await restart(data)
+      await expect.poll(() => alarms, POLL).toEqual(new Set(subjects))
+      await reshard(store, 4)
+      await untilResharded(store)
+      expect(await addToAll(store)).toEqual([1])
+    })
   },
 )
-
-// Custom stores do not survive without the map.
-test.runIf(hasKeys)('a survivor without the old shards or the map keeps the resharded keys, and can reshard again', async () => {
-  const data = await survivor({ old: 'lost', map: 'lost' })
-  const { groups: kept } = await recoverA(data, { allowEmpty: true })
-  expect(kept.map(({ name }) => name).filter((name) => /^shard \d/.test(name))).toEqual([
-    'shard 2',
-    'shard 3',
-    'shard 4',
-    'shard 5',
-  ])
-  expect((await recoverA(data)).outcome).toBe('unchanged')
-  const { store, alarms } = await restart(data)
-  const kv = store.kv!
-  await kv.admin.reshard?.(1)
-  await expect
-    .poll(async () => (await kv.status()).shards.map(({ shard }) => shard), POLL)
-    .toEqual([6])
-  expect((await kv.getMany(KEYS)).map((entry) => entry?.text())).toEqual(KEYS.map(() => '2'))
-  expect(alarms.size).toBe(0)
-})
-
-test('a recovery needs allowEmpty if serving shards are lost, or no survivor has recorded their reshard', async () => {
-  await expect(recoverA(await survivor({ new: 'lost' }))).rejects.toThrow(
-    `no replica survives of ${hasKeys ? 'shard 2' : 'set tally shard 0'}, `,
-  )
-  const data = await survivor({ map: 'before', table: 'before' })
-  const unlisted = hasKeys ? 'shard 2' : `group ${groups.new[0]}`
-  await expect(recoverA(data)).rejects.toThrow(`${unlisted} (not in the surviving shard map)`)
-  const { warnings } = await recoverA(data, { dryRun: true })
-  if (hasKeys) expect(warnings).toEqual([expect.stringContaining('a reshard that none of them has recorded')])
-})
-
-test('a merge whose opening is lost keeps the keys of the old shards that are not cleared', async () => {
-  const data = await survivor({ half: 'merging', single: 'merging' }, 'merged')
-  await recoverA(data)
-  const { store, alarms } = await restart(data)
-  // The cleared half starts again from 0.
-  expect(await addToAll(store)).toEqual([1, 3])
-  expect(alarms.size).toBe(subjects.length)
-})
-
-test('shards that an unrecorded reshard has sealed are reported, and another reshard serves their keys', async () => {
-  const data = await survivor({ map: 'before', table: 'before', new: 'lost' })
-  await recoverA(data)
-  const { store, alarms } = await restart(data)
-  await expect.poll(() => alarms, POLL).toEqual(new Set(subjects))
-await reshard(store, 4)
-  await untilResharded(store)
-  expect(await addToAll(store)).toEqual([1])
-})
-})
