@@ -106,7 +106,7 @@ export class Reconciler implements Administration {
 
   /** Starts the replicas that the known map has here, and follows it from now on. */
   async start(): Promise<void> {
-    this.#stopRecording = await recordReshards(this.#context.store, this.sets)
+    this.#stopRecording = recordReshards(this.#context.store, this.sets)
     if (this.#context.map() === undefined) {
       // Without the map's own log, only a quorum knows which replicas this host may create.
       this.refresh()

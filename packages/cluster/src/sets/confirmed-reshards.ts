@@ -17,18 +17,21 @@ export function confirmedReshards(cluster: Cluster | undefined): readonly Reshar
  *
  * @returns a function that stops recording
  */
-export async function recordReshards(
-  { host, name }: PlacedStore,
-  sets: LocalSets,
-): Promise<() => Promise<void>> {
+export function recordReshards({ host, name }: PlacedStore, sets: LocalSets): () => Promise<void> {
   const fact = new StoredFact<readonly Reshard[]>(host, name, 'reshards')
-  await fact.load(Array.isArray)
-  const unsubscribe = sets.events.on('change', () => {
-    if (sets.isConfirmed) fact.save(sets.placement.reshards)
+  let isLoaded = false
+  function save(): void {
+    if (isLoaded && sets.isConfirmed) fact.save(sets.placement.reshards)
+  }
+  const loaded = fact.load(Array.isArray).then(() => {
+    isLoaded = true
+    save()
   })
-  return () => {
+  const unsubscribe = sets.events.on('change', save)
+  return async () => {
     unsubscribe()
-    return fact.close()
+    await loaded
+    await fact.close()
   }
 }
 

@@ -11,14 +11,15 @@ import {
   recoverCluster,
   untilCaughtUp,
 } from '@quorate/cluster'
-import type { RecoverClusterOptions, StandaloneCluster } from '@quorate/cluster'
+import type { Cluster, RecoverClusterOptions, StandaloneCluster } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
 import type { ConsensusFactory, HostStorage, LogStorage } from '@quorate/core'
-import { recoverKv } from '@quorate/kv'
+import { createKv, recoverKv } from '@quorate/kv'
+import type { KvOptions } from '@quorate/kv'
 import { createLog } from '@quorate/log'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import { hashRing } from '@quorate/ring'
+import { hashRing, rangeTable } from '@quorate/ring'
 import { createHost, replicate, switchable } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
@@ -82,11 +83,9 @@ function memoryCluster(members: readonly string[], consensus: ConsensusFactory =
 }
 
 /** Waits until every replica has all committed entries. */
-async function settled(
-  clusters: readonly Pick<StandaloneCluster, 'host' | 'hasCaughtUp'>[],
-): Promise<void> {
+async function settled(clusters: readonly Cluster[]): Promise<void> {
   for (const cluster of clusters) {
-    await untilCaughtUp(cluster as StandaloneCluster, CALL)
+    await untilCaughtUp(cluster, CALL)
     await Promise.all(cluster.host.replicas().map((replica) => replica.readBarrier('quorum', CALL)))
   }
 }
@@ -181,7 +180,9 @@ test('recoverCluster recovers the topics that the cluster places, and warns of a
   const { bootstrap, startOne, recover: recoverOn } = memoryCluster(members)
   const [directory, hosts] = [await temporary(), await bootstrap()]
   const logs = await Promise.all(
-    hosts.map(({ host, cluster }) => createLog({ host, cluster, consensus: raft(TIMING), directory })),
+    hosts.map(({ host, cluster }) =>
+      createLog({ host, cluster, consensus: raft(TIMING), directory }),
+    ),
   )
   const own = { group: 'own', consensus: raft(TIMING), voters: members, initial: {}, commands: {} }
   await Promise.all(hosts.map(({ host }) => replicate(host, own)))
@@ -212,6 +213,64 @@ test('recoverCluster refuses a host with topics on fixed hosts', async () => {
   await expect(recoverOn('a', { lost: ['b', 'c'] })).rejects.toMatchObject(
     refusal('NOT_SUPPORTED', 'offlineLog'),
   )
+})
+
+describe('recoverKv', () => {
+  const members = ['a', 'b']
+  const ring = (shards: number) => hashRing({ members, shards, replicas: 2 })
+  const managed = { intervalMs: 30 }
+
+  function memoryKv() {
+    const [network, disks] = [memoryNetwork(), { a: memoryDisk(), b: memoryDisk() }]
+    const parts = (id: 'a' | 'b') => ({ id, storage: memoryStorage({ disk: disks[id] }) })
+    const consensus = raft(TIMING)
+    return {
+      async start(id: 'a' | 'b', options: Pick<KvOptions, 'partitioner' | 'managed'>) {
+        const quiet = { logger: silentLogger, drainTimeoutMs: 0 }
+        const host = await createHost({ ...parts(id), ...quiet, transport: network.transport() })
+        const kv = await createKv({ host, consensus, ...options })
+        const close = () => kv.close().then(() => host.close())
+        onTestFinished(close)
+        return { kv, close }
+      },
+      recoverA: (partitioner: KvOptions['partitioner']) =>
+        recoverKv({ ...parts('a'), consensus, partitioner, lost: ['b'] }),
+    }
+  }
+
+  test.each([
+    ['sorted ranges', rangeTable({ members, replicas: 2 }), undefined],
+    ['resharded keys whose options name the new number of shards', ring(2), 4],
+  ])('recovers %s', async (_, initial, shards) => {
+    const { start, recoverA } = memoryKv()
+    const options = { partitioner: initial, managed }
+    const hosts = await Promise.all([start('a', options), start('b', options)])
+    const [{ kv }] = hosts
+    for (const key of KEYS) await kv.put(key, 'kept', CALL)
+    if (shards !== undefined) {
+      await kv.admin.reshard?.(shards, CALL)
+      await expect
+        .poll(async () => (await kv.admin.placement()).reshards?.[0]?.floors.length, POLL)
+        .toBe(2)
+    }
+    await settled([kv.cluster!])
+    await closeAll(hosts)
+    const partitioner = shards === undefined ? initial : ring(shards)
+    expect(await recoverA(partitioner)).toMatchObject({ outcome: 'recovered', usersLost: false })
+    const survivor = await start('a', { partitioner, managed })
+    for (const key of KEYS) expect((await survivor.kv.get(key, CALL))?.text()).toBe('kept')
+  })
+
+  test('refuses a store that is not managed', async () => {
+    const { start, recoverA } = memoryKv()
+    const options = { partitioner: ring(2) }
+    const hosts = await Promise.all([start('a', options), start('b', options)])
+    await hosts[0].kv.put('key', 'kept', CALL)
+    await closeAll(hosts)
+    await expect(recoverA(ring(2))).rejects.toMatchObject(
+      refusal('NOT_SUPPORTED', 'recover-a-group.md'),
+    )
+  })
 })
 
 /** Stops the initial members of a new cluster after it has stored the count 1 in every record. */

@@ -11,7 +11,7 @@ import { fsStorage } from '@quorate/storage-fs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { sampledCases } from '../simulation/sample.ts'
 import { freePorts } from '../support/processes.ts'
-import { openHost, recover } from './recoverable.ts'
+import { openHost, recover, reportOf } from './recoverable.ts'
 import type { Decisions, HostSetup, OpenHost, Recoverable } from './recoverable.ts'
 
 type Moment = 'before' | 'begun' | 'done' | 'merging' | 'merged'
@@ -240,6 +240,21 @@ describe.each(sampledCases<Recoverable>(['openStore', 'createCluster', 'createKv
         expect(await addToAll(store)).toEqual([value + 1])
         if (store.kv) expect(await store.kv.count()).toBe(KEYS.length)
         await expect.poll(() => alarms.size, POLL).toBe(isLoss ? subjects.length : 0)
+      },
+    )
+
+    // Survivors may run different releases, and each identifies the recovery by the digest of the reports' JSON.
+    test.runIf(assembly === 'openStore')(
+      'a report has the fields of release 0.6.0, in their order',
+      async () => {
+        const text = await reportOf(setup('a', await survivor({})))
+        const [report] = (JSON.parse(text) as { reports: [{ map: object }] }).reports
+        expect(Object.keys(report).join(' ')).toBe(
+          'host layout peers hasTopics reshards initialShards cluster recoveries isRecovering isRejected hasUsers shards map partitions setGroups',
+        )
+        expect(Object.keys(report.map).slice(-8).join(' ')).toBe(
+          'host lastIndex hosts hasUsers kinds sets reshards deletedShards',
+        )
       },
     )
 
