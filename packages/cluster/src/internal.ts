@@ -72,7 +72,6 @@ export { StartingAdministration } from './hosts/administration.ts'
 export type { Administration, JobReport } from './hosts/administration.ts'
 export type { PlacedStore } from './hosts/placed-store.ts'
 export { createStoreReplica } from './hosts/store-groups.ts'
-export { conflictingSpans } from './identity/commit-history.ts'
 export { checkBootstrapQuorum } from '@quorate/runtime/internal'
 export { startingWith } from './identity/algorithms.ts'
 export { HostIdentity } from './identity/host-identity.ts'
@@ -91,16 +90,7 @@ export {
   hostTable,
   placementChanged,
 } from './map/map-machine.ts'
-export {
-  groupOfShard,
-  isBusy,
-  isHolder,
-  liveSets,
-  registrationOf,
-  setShards,
-  shardName,
-  shardNumber,
-} from './map/shards.ts'
+export { isBusy, isHolder, liveSets, registrationOf, setShards, shardName } from './map/shards.ts'
 export { decodeChangeResult } from './protocol/map-changes.ts'
 export type { PlacementChange, ShardMapResult } from './protocol/map-changes.ts'
 export { isRangeJson } from './protocol/shard-map.ts'
@@ -175,8 +165,6 @@ export {
   recordedAlgorithms,
   recoveryState,
 } from './identity/offline.ts'
-export { withMissedReshards } from './identity/missed-reshards.ts'
-export { MAP_VERSIONS_PER_GENERATION, withRecoveredSets } from './map/recovered-sets.ts'
 
 // Custom stores: what the server and the CLI need to host and call them.
 export { callBudgetOf } from './store/remote/call-budget.ts'

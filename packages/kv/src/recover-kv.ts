@@ -20,7 +20,7 @@ import {
   withStoppedHost,
 } from '@quorate/cluster/internal'
 import type { NodeId, Partitioner } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, systemClock } from '@quorate/core'
 import { rejectUnknownOptions, requirePart } from '@quorate/core/internal'
 import { layoutOf, withShardCount } from './embedded/layout.ts'
 import type { KeyPlan, KvReport } from './recovery/key-plan.ts'
@@ -146,7 +146,11 @@ async function survivorOf(
     ...(await reportKeys(groups, kv, isRanged(partitioner) ? 'ranges' : partitioner.shards)),
     ...(await reportSets(groups, kv.mapGroup, kv.shardGroups)),
   }
-  return { report, storage, apply: (plan) => kv.apply({ ...plan.kv, timeMs: Date.now() }) }
+  return {
+    report,
+    storage,
+    apply: (plan) => kv.apply({ ...plan.kv, timeMs: Math.floor(systemClock().wallNow()) }),
+  }
 }
 
 /** The partitioner that the store was created with. After a reshard, the options may name other shards. */

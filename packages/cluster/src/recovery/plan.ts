@@ -290,15 +290,16 @@ function checkHosts(
   placed: readonly NodeId[],
 ): void {
   const named = [...reports.map(({ host }) => host), ...new Set(lost)]
-  const known = [...new Set([...placed, ...reports.flatMap(({ peers }) => peers)])].toSorted(
+  const seen = reports.flatMap((report) => report.seen ?? [])
+  // Without a map, a host that has left cannot be told from one that `peers` does not list yet.
+  const listed = placed.length > 0 ? placed : seen
+  const known = [...new Set([...listed, ...reports.flatMap(({ peers }) => peers)])].toSorted(
     compareIds,
   )
   const twice = named.find((id, at) => named.indexOf(id) !== at)
   if (twice !== undefined)
     throw invalid(`host ${twice} is named twice; each host must either be lost or have one report`)
-  const unknown = lost.find(
-    (id) => !known.includes(id) && !reports.some(({ seen }) => seen?.includes(id)),
-  )
+  const unknown = lost.find((id) => !known.includes(id) && !seen.includes(id))
   if (unknown !== undefined)
     throw invalid(
       `the cluster has no host ${JSON.stringify(unknown)}; its hosts are ${known.join(', ')}`,

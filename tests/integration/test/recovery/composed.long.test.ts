@@ -25,7 +25,7 @@ import { fsStorage } from '@quorate/storage-fs'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { openStore, recoverStore } from 'quorate'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { freePorts } from '../support/processes.ts'
 import { openHost, recover, reportOf } from './recoverable.ts'
 import type { HostSetup, Recoverable } from './recoverable.ts'
@@ -249,9 +249,8 @@ describe('recoverKv', () => {
     for (const key of KEYS) await kv.put(key, 'kept', CALL)
     if (shards !== undefined) {
       await kv.admin.reshard?.(shards, CALL)
-      await expect
-        .poll(async () => (await kv.admin.placement()).reshards?.[0]?.floors.length, POLL)
-        .toBe(2)
+      const steps = async () => (await kv.admin.placement()).reshards?.[0]?.floors.length
+      await vi.waitUntil(async () => (await steps()) === 2, POLL)
     }
     await settled([kv.cluster!])
     await closeAll(hosts)
@@ -342,7 +341,7 @@ describe.each<[Recoverable, string[], string[]]>([
       // A single survivor has only the journal.
       const decisions = { lost, reports: survivors.length > 1 ? reports : undefined }
       const { groups } = await recover(setup('a'), { ...decisions, dryRun: true })
-      const seen = new Set<string>()
+      const [seen, plans] = [new Set<string>(), [] as unknown[]]
       for (let changes = 0, isDone = false; !isDone; changes++) {
         const copy = (id: string) => setup(id, `copy-${changes}`)
         await cp(setup('a').data, copy('a').data, { recursive: true })
@@ -363,13 +362,14 @@ describe.each<[Recoverable, string[], string[]]>([
         for (const id of survivors) {
           const result = await recover(copy(id), decisions)
           seen.add(result.outcome)
-          if (result.outcome === 'recovered') expect(result.groups).toEqual(groups)
+          if (result.outcome === 'recovered') plans.push(result.groups)
         }
         const hosts = await Promise.all(survivors.map((id) => openHost(copy(id))))
         try {
           for (const key of KEYS) {
             expect(await hosts.at(-1)!.use(tally).key(key, CALL).add()).toBe(2)
-            if (hosts[0]!.kv) expect((await hosts[0]!.kv.get(key, CALL))?.text()).toBe('kept')
+            const entry = await hosts[0]!.kv?.get(key, CALL)
+            expect(entry?.text()).toBe(assembly === 'createKv' ? 'kept' : undefined)
           }
           const ids = hosts.map(({ identity }) => identity.status().recoveryId)
           for (const id of ids) seen.add(`recovery ${id}`)
@@ -377,6 +377,7 @@ describe.each<[Recoverable, string[], string[]]>([
           await closeAll(hosts)
         }
       }
+      expect(plans).toEqual(plans.map(() => groups))
       expect([...seen].toSorted()).toEqual([
         'recovered',
         expect.stringMatching(/^recovery [\da-f]{32}$/),

@@ -168,8 +168,10 @@ describe.each(
       await cluster.write('lost', 'a')
       const lostVersions = await cluster.write('lost', 'a')
       // Only a data directory has the addresses to probe.
-      if (assembly === 'openStore')
-        await expect(cluster.recover('c', options)).rejects.toThrow('host a is still running')
+      const probed = await cluster
+        .recover('c', { ...options, dryRun: true })
+        .then(({ outcome }) => outcome, String)
+      expect(probed).toContain(assembly === 'openStore' ? 'host a is still running' : 'planned')
       await cluster.stop('a', 'b')
 
       const before = await cluster.report('c')

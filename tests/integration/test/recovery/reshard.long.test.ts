@@ -45,7 +45,8 @@ async function addToAll(host: OpenHost): Promise<number[]> {
   const { kv } = host
   const distinct = (values: unknown[]) => [...new Set(values.map(Number))].sort((a, b) => a - b)
   const records = distinct(await Promise.all(KEYS.map((key) => host.use(tally).key(key).add())))
-  if (kv) expect(distinct(await Promise.all(KEYS.map((key) => kv.increment(key))))).toEqual(records)
+  if (kv === undefined) return records
+  expect(distinct(await Promise.all(KEYS.map((key) => kv.increment(key))))).toEqual(records)
   return records
 }
 
@@ -238,7 +239,7 @@ describe.each(sampledCases<Recoverable>(['openStore', 'createCluster', 'createKv
         const { store, alarms } = await restart(data)
         await untilResharded(store)
         expect(await addToAll(store)).toEqual([value + 1])
-        if (store.kv) expect(await store.kv.count()).toBe(KEYS.length)
+        expect(await store.kv?.count()).toBe(hasKeys ? KEYS.length : undefined)
         await expect.poll(() => alarms.size, POLL).toBe(isLoss ? subjects.length : 0)
       },
     )
@@ -286,14 +287,14 @@ describe.each(sampledCases<Recoverable>(['openStore', 'createCluster', 'createKv
       await expect(recoverA(await survivor({ new: 'lost' }))).rejects.toThrow(
         `no replica survives of ${hasKeys ? 'shard 2' : 'set tally shard 0'}, `,
       )
+      // Host a is the only voter of the map, so unlisted groups of a store count as deleted.
+      if (!hasKeys) return
       const data = await survivor({ map: 'before', table: 'before' })
-      const unlisted = hasKeys ? 'shard 2' : `group ${groups.new[0]}`
-      await expect(recoverA(data)).rejects.toThrow(`${unlisted} (not in the surviving shard map)`)
+      await expect(recoverA(data)).rejects.toThrow('shard 2 (not in the surviving shard map)')
       const { warnings } = await recoverA(data, { dryRun: true })
-      if (hasKeys)
-        expect(warnings).toEqual([
-          expect.stringContaining('a reshard that none of them has recorded'),
-        ])
+      expect(warnings).toEqual([
+        expect.stringContaining('a reshard that none of them has recorded'),
+      ])
     })
 
     test('a merge whose opening is lost keeps the keys of the old shards that are not cleared', async () => {

@@ -13,6 +13,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: TESTS, name: 'the whole reshard' }],
   },
   {
+    id: 'recover-reshards-not-recorded',
+    file: 'packages/cluster/src/sets/confirmed-reshards.ts',
+    find: 'fact.save(sets.placement.reshards)',
+    replace: 'fact.save(undefined)',
+    breaks: 'A composed host whose map has missed a reshard routes keys to sealed shards.',
+    killedBy: [{ file: TESTS, name: 'the whole reshard' }],
+  },
+  {
     id: 'recover-reshards-old-shard-starts-empty',
     file: 'packages/kv/src/recovery/key-plan.ts',
     find: "role === 'retired' || role === 'replaced'",
