@@ -246,7 +246,8 @@ describe('a transport', () => {
   })
 
   test.each([
-    [undefined, [100, 200, 400, 800, 1_600, 3_200, 6_400, 10_000]],
+    [undefined, [100, 200, 400, 800, 1_000, 1_000]],
+    [{ maxMs: 10_000 }, [100, 200, 400, 800, 1_600, 3_200, 6_400, 10_000]],
     [{ baseMs: 30, maxMs: 100 }, [30, 60, 100, 100]],
   ])('with backoff %j waits at most %j ms', async (backoff, expected) => {
     const clock = new ManualClock(setImmediate)
