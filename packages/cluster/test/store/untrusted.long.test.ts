@@ -1,6 +1,7 @@
 // A host validates the requests of remote clients, and sets their user itself.
 import { createRandom, encodeUtf8 } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { WELCOME_RECORD } from '../../src/rpc/frames.ts'
 import { defineStore, hostStore, serveStores } from '../../src/index.ts'
 import { storeCodec } from '../../src/store/remote/protocol.ts'
 import type { StoreRequest } from '../../src/store/remote/protocol.ts'
@@ -52,6 +53,34 @@ test('requests of another shape are refused', () => {
       expect(() => checked({ ...CALL, [field]: value })).toThrow(/malformed|at most/)
   const many = Array.from({ length: 257 }, () => JSON.stringify(OPEN)).join('\n')
   expect(() => requestsIn(encodeUtf8(many))).toThrow('more than 256')
+})
+
+test("an operator's hello that names a store is refused by allow, despite allowCluster", () => {
+  const counter = defineStore({ name: 'counter', initial: { count: 0 }, commands: {} })
+  return simulated(
+    async (cluster) => {
+      const stores = [hostStore(cluster, counter)]
+      const policies = { allow: () => false, allowCluster: () => true }
+      await serveStores({ ...policies, cluster, stores, listener: listenerOf(cluster) })
+      return stores[0]!
+    },
+    async ({ sim, on, pass }) => {
+      await on('a').cluster.refresh()
+      const { dialer } = sim.client('client')
+      const outcomes: unknown[] = []
+      for (const store of ['', 'counter']) {
+        const codec = storeCodec(store, true)
+        const onFrame = (frame: Uint8Array): void =>
+          codec.read(frame, (id, reply) => {
+            if (id !== WELCOME_RECORD) return
+            outcomes.push(reply.ok ? codec.readWelcome(reply.body, 'a').stores : reply.error.code)
+          })
+        ;(await dialer.dial('a', { onFrame, onClose() {} })).send(codec.hello())
+        await pass(500)
+      }
+      expect(outcomes).toEqual([[], 'UNAUTHORIZED'])
+    },
+  )
 })
 
 test('mutated frames get typed errors, and the store keeps working', () => {

@@ -148,6 +148,7 @@ describe('permissions', () => {
   it.each([
     ['by default', {}],
     ['under every other policy', { allow: yes, allowAdmin: yes, allowRecords: yes }],
+    ['if allow refuses everything', { allow: () => false }],
     ['if allowCluster returns a truthy string', { allowCluster: () => 'yes' as never }],
   ])('cluster commands are refused %s, and the error names allowCluster', async (_, policies) => {
     const address = await serveWith(policies)
@@ -156,6 +157,15 @@ describe('permissions', () => {
         failure(UNAUTHORIZED, 'allowCluster'),
       )
     expect((await placement()).paused).toBe(false)
+  })
+
+  it('allowCluster admits an operator whom allow refuses, but not to stores or records', async () => {
+    const address = await serveWith({ allow: () => false, allowRecords: yes, allowCluster: yes })
+    expect(await output('status', '--connect', address)).toContain('1 custom store')
+    for (const line of ['stores', 'stores get counters ann'])
+      expect(await quorate(line, '--connect', address)).toMatchObject(
+        failure(UNAUTHORIZED, 'describe'),
+      )
   })
 
   it('a wrong or missing token is refused before the policy runs', async () => {

@@ -92,6 +92,8 @@ export interface ServeStoresOptions<Served = HostedStore<unknown, unknown>> {
    * listener's `authenticate` sets, as with `bearerTokens`. The command line expects the listener's path to be `/stores`.
    * The cluster must come from `createCluster`; a key-value store takes them through `serveKv`.
    *
+   * An operator whom `allow` refuses can still connect for these requests, if this function allows `status`.
+   *
    * @defaultValue These requests are refused.
    *
    * @example
@@ -280,7 +282,7 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
 /** Call it after {@link contextOf}, which checks the cluster. */
 function operatorContextOf(
   options: ServeStoresOptions<unknown>,
-): Pick<ServerContext, 'operate' | 'hasKeys'> {
+): Pick<ServerContext, 'operate' | 'admitOperator' | 'hasKeys'> {
   const cluster = options.cluster as Cluster
   const check = policyCheck<ClusterAction>(
     'serveStores',
@@ -288,14 +290,17 @@ function operatorContextOf(
     ['allowCluster'],
     cluster.host.logger,
   )
-  if (check === undefined) return { operate: refuseCluster, hasKeys: !isKeyless(cluster) }
   if (!isKeyless(cluster)) {
+    if (check === undefined) return { operate: refuseCluster, hasKeys: true }
     const message =
       'serveStores: allowCluster needs the result of createCluster; the command line operates a key-value store through serveKv'
     throw new QuorateError('INVALID_OPTIONS', message)
   }
+  if (check === undefined)
+    return { operate: refuseCluster, admitOperator: refuseCluster, hasKeys: false }
   return {
     hasKeys: false,
+    admitOperator: (connection) => check(clusterActionOf({ operation: 'status' }), connection),
     async operate(payload, connection, within) {
       const request = parseClusterRequest(payload)
       await check(clusterActionOf(request), connection)

@@ -137,7 +137,7 @@ export async function connected<Client>(
   const { authorization, ...tls } = await credentialsOf(options)
   const headers = authorization === undefined ? undefined : { authorization }
   return open(addresses, webSocketDialer({ tls, headers })).catch((error: unknown) => {
-    if (isQuorateError(error, 'UNAUTHORIZED') && error.details['reason'] !== 'credential-expired')
+    if (isQuorateError(error, 'UNAUTHORIZED') && !namesItsCause(error))
       throw notSignedIn(error, authorization, options.tlsCert)
     if (isTurnedAway(error)) throw turnedAway(error as Error)
     if (options.connect !== undefined || exitOf(error) !== 'unavailable') throw error
@@ -148,6 +148,10 @@ export async function connected<Client>(
       { cause: error },
     )
   })
+}
+
+function namesItsCause({ details, message }: QuorateError): boolean {
+  return details['reason'] === 'credential-expired' || message.includes('allowCluster')
 }
 
 function turnedAway(cause: Error): QuorateError {

@@ -98,9 +98,10 @@ function connectComposed(
   })
 }
 
-/** Whether a server of custom stores has turned the command down. An end-user port refuses in another way, and is no such server. */
+/** Whether a server of custom stores has turned the command down. An end-user port is no place for it at all. */
 function isRefusal(error: unknown): boolean {
-  return isQuorateError(error) && (error.details['status'] === 401 || 'isOldHost' in error.details)
+  if (isQuorateError(error, 'UNAUTHORIZED')) return !error.message.includes('end-user port')
+  return isQuorateError(error) && 'isOldHost' in error.details
 }
 
 /** A server of custom stores has no path for keys, or closes the connection of a key client without a response. */
