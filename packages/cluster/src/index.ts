@@ -65,6 +65,38 @@ export { serveStores } from './store/remote/serve-stores.ts'
 export type { ServeStoresOptions } from './store/remote/serve-stores.ts'
 export type { StoreRecordAction } from './store/records/record-requests.ts'
 export type { StoreAction, StoreAdminAction } from './store/remote/store-session.ts'
+export type {
+  OperateOptions,
+  OperatedProcess,
+  OperatedServer,
+  Operations,
+  ProbeRequest,
+  ProbeResponse,
+  ProbeResponseWriter,
+} from './operate/api.ts'
+export { operate } from './operate/operate.ts'
+export type { RecoveredGroup } from './recovery/plan.ts'
+export { clusterRecoveryReport, recoverCluster } from './recovery/recover-cluster.ts'
+export type { RecoverClusterOptions } from './recovery/recover-cluster.ts'
+export type { ClusterRecoveryResult } from './recovery/run-recovery.ts'
+export type { StoppedHostOptions } from './recovery/stopped-host.ts'
+export type { Reconfigurable } from './api/admin.ts'
+export type { ClusterAction } from './store/remote/cluster-requests.ts'
+export { storeAdmin } from './store/store-admin.ts'
+export type {
+  CancelTimerOptions,
+  DeleteRecordOptions,
+  FailureFilter,
+  FailureTotals,
+  ListTimersOptions,
+  PutRecordOptions,
+  RecordWrite,
+  StoreAdmin,
+  StoreRecord,
+  StoreTimer,
+  StoreTimerFilter,
+  StoreTimersPage,
+} from './store/typing/admin.ts'
 // Public signatures and emitted declarations refer to these types, which are marked `@internal`.
 export type { Defined, IfPerKey, InferNames, OneForm, SchemaLists } from './store/typing/options.ts'
 export type {
@@ -88,7 +120,3 @@ export type {
   Unchecked,
 } from './store/typing/values.ts'
 export type { StoreCallOptions } from './store/command-options.ts'
-export * from './exports/operate.ts'
-export * from './exports/recover.ts'
-export * from './exports/remote.ts'
-export * from './exports/admin.ts'

@@ -220,7 +220,39 @@ export type { ShardStage } from './protocol/record-handover.ts'
 export { forEvery, handOver } from './rebalance/handover.ts'
 export type { ReshardStep, ShardCopy, ShardHandovers } from './rebalance/handover.ts'
 export { Layouts, reshardableHash, routingVersion, tableOf } from './routing/layouts.ts'
-export * from './exports/operate-internal.ts'
-export * from './exports/recover-internal.ts'
-export * from './exports/remote-internal.ts'
-export * from './exports/admin-internal.ts'
+export { HostFailure } from './operate/failure.ts'
+export { groupPeers } from './operate/host-monitor.ts'
+export { OperatedStore, operatedStoreOf } from './operate/operated-store.ts'
+export { METRICS_TYPE, Probes, metricsRenderer } from './operate/probes.ts'
+export type { ProbedHost } from './operate/probes.ts'
+export { markShuttingDown, shutDown } from './operate/shutdown.ts'
+export { quotaMeters } from './sets/quota-meters.ts'
+export type { QuotaMeters } from './sets/quota-meters.ts'
+export { warningStart } from './operate/expiry.ts'
+export { storedLayouts } from './identity/offline.ts'
+export { layoutConflict } from './identity/layout.ts'
+export { applyMapPlan, recoveredPlacement } from './recovery/apply.ts'
+export { choose, completePlan, inRole, lostGroup, planMap } from './recovery/plan.ts'
+export type { Choice, MapPlan, PlanPart, RecoveryPlan } from './recovery/plan.ts'
+export { RECOVER_OPTIONS } from './recovery/recover-cluster.ts'
+export { decodeReports, digestOf, encodeReports, reportMap, reportSets } from './recovery/report.ts'
+export type { ClusterReport, SurvivingMap } from './recovery/report.ts'
+export { roleOf } from './recovery/reshards.ts'
+export { checkRecoveryInput, runRecovery } from './recovery/run-recovery.ts'
+export type { Journal, Survivor } from './recovery/run-recovery.ts'
+export {
+  STOPPED_HOST_OPTIONS,
+  otherGroupWarnings,
+  withStoppedHost,
+} from './recovery/stopped-host.ts'
+export type { StoppedHost } from './recovery/stopped-host.ts'
+export { healthFacts, mapVoters, placementStatus, shownHost } from './sets/host-status.ts'
+export type { HostFacts } from './sets/host-status.ts'
+export { connectCluster } from './store/remote/remote-cluster.ts'
+export type { RemoteCluster } from './store/remote/remote-cluster.ts'
+export {
+  areEqual,
+  comparisonInterval,
+  reportDifferences,
+  scheduleComparisons,
+} from './sets/comparisons.ts'
