@@ -9,8 +9,8 @@ import { memoryGauges } from './process-gauges.ts'
 import { QuorumCheck, isGroupUnavailable } from './quorum-check.ts'
 
 const CHECK_MS = 1_000
-/** Gauges cost more than a check, and are read less often. */
-const CHECKS_PER_MEASUREMENT = 5
+/** Listing the peers and measuring cost more than a check, so a host without an outage does both less often. */
+const CALM_CHECKS = 10
 
 /** What the monitor asks a store. */
 export interface MonitoredStore {
@@ -61,13 +61,18 @@ export class HostMonitor {
     this.#gauges =
       host.metrics === noMetrics ? [] : [this.#storeGauges(), memoryGauges(host.metrics)]
     const logOutages = outageLog(host, this.#quorums)
-    const check = (count: number): void => {
+    let peers: readonly NodeId[] = []
+    let checksToSkip = 0
+    const check = (): void => {
       if (host.status !== 'open') return
-      this.#timer = host.clock.setTimer(CHECK_MS, () => check(count + 1))
-      logOutages(this.peers())
-      if (count % CHECKS_PER_MEASUREMENT === 0) this.measure()
+      this.#timer = host.clock.setTimer(CHECK_MS, check)
+      const isDue = checksToSkip === 0
+      if (isDue) peers = this.peers()
+      const isCalm = logOutages(peers)
+      if (isDue) this.measure()
+      checksToSkip = isCalm ? (checksToSkip || CALM_CHECKS) - 1 : 0
     }
-    this.#timer = host.clock.setTimer(CHECK_MS, () => check(0))
+    this.#timer = host.clock.setTimer(CHECK_MS, check)
   }
 
   /** Updates the gauges now. */

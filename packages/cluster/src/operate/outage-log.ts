@@ -24,8 +24,14 @@ const GROUP_OUTAGES = [
   },
 ] as const
 
-/** Returns a check that logs the outages that a host sees. Call it once a second, with the peers that the host should reach. */
-export function outageLog(host: Host, quorums: QuorumCheck): (expected: readonly NodeId[]) => void {
+/**
+ * Returns a check that logs the outages that a host sees. Call it once a second, with the peers that the host should reach.
+ * The check returns whether it has reached all of them, and found a leader for every group.
+ */
+export function outageLog(
+  host: Host,
+  quorums: QuorumCheck,
+): (expected: readonly NodeId[]) => boolean {
   const { logger } = host
   const peers = new Outages()
   const kinds = GROUP_OUTAGES.map((kind) => ({ ...kind, outages: new Outages() }))
@@ -41,6 +47,7 @@ export function outageLog(host: Host, quorums: QuorumCheck): (expected: readonly
       if (lost.length > 0) logger.error(fieldsOf(lost), began)
       if (restored.length > 0) logger.warn(fieldsOf(restored), ended)
     }
+    return expected.every((id) => host.reachable(id)) && states.every(([, seen]) => seen === 'led')
   }
 }
 

@@ -2,7 +2,7 @@
 import { EventEmitter, once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { silentLogger } from '@quorate/core'
+import { closeAll, silentLogger } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { createHost, prometheusMetrics } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
@@ -26,7 +26,7 @@ async function soleCluster() {
   const parts = { storage: memoryStorage(), transport: memoryNetwork().transport() }
   const host = await createHost({ id: 'a', logger: silentLogger, ...parts })
   const cluster = await createCluster({ host, consensus: raft(), members: ['a'] })
-  onTestFinished(() => cluster.close().finally(() => host.close()))
+  onTestFinished(() => closeAll([host, cluster]))
   return cluster
 }
 
@@ -38,8 +38,8 @@ test('the handlers respond to GET and HEAD of their paths, and to nothing else',
   expect(served.map((path) => statusOf(path))).toEqual([200, 200, 200, 200])
   expect([statusOf('/readyz?strict=yes'), statusOf('/readyz?joined&joined')]).toEqual([400, 400])
   expect([statusOf('/livez', 'HEAD'), statusOf('/livez', 'POST')]).toEqual([200, undefined])
-  for (const path of ['/', '/livez/', '/app/readyz', '/?/metrics'])
-    expect(statusOf(path), path).toBeUndefined()
+  const others = ['/', '/livez/', '/app/readyz', '/?/metrics']
+  expect(others.filter((path) => statusOf(path) !== undefined)).toEqual([])
   expect(await ops.fetch(new Request('http://a/metrics'))?.text()).toMatch(/^quorate_ready 1$/m)
 })
 

@@ -75,7 +75,15 @@ export async function operatedHosts(members: string[], shards: number, settings:
   await clock.advance(6_000)
   const body = (path: string, id: string): string => defined(on(id).ops.respond(path), path).body
   return {
-    ...{ clock, network, links, broken, lines, messages, run, start, on },
+    clock,
+    network,
+    links,
+    broken,
+    lines,
+    messages,
+    run,
+    start,
+    on,
     readiness: (id = 'a') => JSON.parse(body('/readyz', id)) as Readiness,
     metrics: () => body('/metrics', 'a'),
   }

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { createCluster, hostStore, operate } from '@quorate/cluster'
 import type { Cluster, HostClientOf } from '@quorate/cluster'
+import { closeAll } from '@quorate/core'
 import type { CallOptions, Logger, NodeId } from '@quorate/core'
 import { createKv } from '@quorate/kv'
 import type { EmbeddedKv } from '@quorate/kv'
@@ -217,7 +218,7 @@ async function onHost(
   try {
     await sleep(settings.openAfterMs ?? 0)
     const started = await open(host)
-    return { ...started, close: () => started.close().finally(() => host.close()) }
+    return { ...started, close: () => closeAll([host, started]) }
   } catch (error) {
     await host.close()
     throw error

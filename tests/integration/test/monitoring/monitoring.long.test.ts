@@ -72,7 +72,9 @@ describe('metrics', () => {
     expect(asked.length).toBeGreaterThan(20)
     const missing = async (): Promise<string[]> => {
       const { body } = await ask('/metrics')
-      return asked.filter((name) => !body.includes(`# TYPE ${name} `))
+      // These hosts have no custom store. The assemblies of `operation.long.test.ts` do.
+      const needed = asked.filter((name) => !name.startsWith('quorate_store_'))
+      return needed.filter((name) => !body.includes(`# TYPE ${name} `))
     }
     // Some gauges appear only once the host has read the shard map.
     await expect.poll(missing, { timeout: 120_000, interval: 250 }).toEqual([])
