@@ -41,6 +41,9 @@ const systemUsers: ReadonlySet<string> = new Set([
   // Disk IDs of offline tools, and secret transaction IDs.
   'packages/cluster/src/identity/offline.ts',
   'packages/kv/src/transactions/attempts.ts',
+  // Offline recovery, which runs without a host.
+  'packages/cluster/src/recovery/stopped-host.ts',
+  'packages/kv/src/recover-kv.ts',
   // Waits in real time for the task stubs of an application's test.
   'packages/cluster/src/store/testing/test-host.ts',
   // Yields to the event loop, and reads no time.

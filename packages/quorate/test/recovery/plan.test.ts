@@ -126,6 +126,18 @@ test.each<[string, SurvivorReport[], string[]]>([
   expect(() => planRecovery(reports, lost)).toThrow(message)
 })
 
+test('plan accepts a former host as lost, and requires it only if no shard map survives', () => {
+  const composed = { peers: ['a', 'b'], seen: [...HOSTS, 'f'] }
+  for (const lost of [
+    ['b', ...LOST],
+    ['b', ...LOST, 'f'],
+  ])
+    expect(planRecovery([report('a', {}, composed)], lost).survivors).toEqual(['a'])
+  expect(() =>
+    planRecovery([report('a', {}, { ...composed, map: undefined })], ['b', ...LOST]),
+  ).toThrow('not accounted for: f')
+})
+
 test('a report survives reformatting, and is refused if edited or truncated', () => {
   const text = encodeReports([report('a')])
   expect(decodeReports(JSON.stringify(JSON.parse(text), null, 2), 'a.json')).toEqual([report('a')])
