@@ -3,11 +3,13 @@ import { createRandom, defined, silentLogger } from '@quorate/core'
 import type { ConsensusFactory } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { createHost, prometheusMetrics } from '@quorate/runtime'
+import type { Host, PrometheusMetrics } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
+import type { SettlingClock } from '@quorate/test-support/time/settling-clock'
 import { settlingClock } from '@quorate/test-support/time/settling-clock'
 import { memoryNetwork } from '@quorate/test-support/cluster/memory-network'
 import { createCluster, defineStore, hostStore, operate } from '../../src/index.ts'
-import type { OperateOptions } from '../../src/index.ts'
+import type { HostClientOf, OperateOptions, Operations } from '../../src/index.ts'
 import type { Readiness } from '../../src/internal.ts'
 import { SlowLinks } from '@quorate/test-support/cluster/slow-links'
 
@@ -25,14 +27,41 @@ export const notesOf = (shards: number) =>
     commands: { set: (note, text: string) => void (note.text = text) },
   })
 
+interface OperatedHost {
+  readonly host: Host
+  readonly metrics: PrometheusMetrics
+  readonly notes: HostClientOf<ReturnType<typeof notesOf>>
+  readonly ops: Operations
+}
+
+interface OperatedHosts {
+  readonly clock: SettlingClock
+  readonly network: ReturnType<typeof memoryNetwork>
+  readonly links: SlowLinks
+  /** The hosts whose disks fail. */
+  readonly broken: Set<string>
+  /** The outages that host a has logged. */
+  readonly lines: string[]
+  readonly messages: readonly string[]
+  readonly run: <T>(task: Promise<T>) => Promise<T>
+  /** Starts a host with an empty disk. */
+  readonly start: (id: string, rejoin?: boolean, shards?: number) => Promise<void>
+  readonly on: (id: string) => OperatedHost
+  readonly readiness: (id?: string) => Readiness
+  readonly metrics: () => string
+}
+
 /** Starts the hosts, and creates the shards. They have no real timers, so they need not be closed. */
-export async function operatedHosts(members: string[], shards: number, settings: Settings = {}) {
+export async function operatedHosts(
+  members: string[],
+  shards: number,
+  settings: Settings = {},
+): Promise<OperatedHosts> {
   const { consensus = raft(), options } = settings
   const clock = settlingClock()
   const network = memoryNetwork({ clock })
   const links = new SlowLinks(clock)
-  const hosts = new Map<string, Awaited<ReturnType<typeof open>>>()
-  /** The hosts whose disks fail. */
+  const hosts = new Map<string, OperatedHost>()
   const broken = new Set<string>()
   const lines: string[] = []
   const messages: string[] = []
@@ -61,9 +90,8 @@ export async function operatedHosts(members: string[], shards: number, settings:
     const cluster = await createCluster({ host, consensus, members, rejoin })
     const notes = hostStore(cluster, notesOf(count))
     const ops = operate({ cluster, stores: [notes], metrics, ...(id === 'a' && options) })
-    return { host, cluster, metrics, notes, ops }
+    return { host, metrics, notes, ops }
   }
-  /** Starts a host with an empty disk. */
   const start = async (id: string, rejoin = false, count = shards): Promise<void> => {
     const previous = hosts.get(id)
     if (previous !== undefined) await run(previous.ops.close({ signal: AbortSignal.abort() }))
