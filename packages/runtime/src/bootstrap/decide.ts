@@ -160,7 +160,7 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
   const { voters, isOverdue } = facts
   if (!facts.mayBootstrap)
     return wait(
-      'a host that has the group, since bootstrap is disabled; its transport must list that host in peers',
+      'a host that has the group, since bootstrap is disabled or another process has its ID; its transport must list that host in peers',
     )
   // A voter with other peers probably runs the group from before the list was edited.
   const stranger = facts.unlistedBy.find((host) => voters.includes(host))

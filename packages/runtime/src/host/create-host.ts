@@ -439,8 +439,7 @@ class RunningHost implements StartedHost {
         onRefused: (peer, reason) => this.clock.defer(() => this.#faults.onRefused(peer, reason)),
         onDialFailed: (peer, why) => this.clock.defer(() => this.#faults.onDialFailed(peer, why)),
         onUnlisted: (peer) => this.clock.defer(() => this.#onUnlisted(peer)),
-        onDuplicate: () =>
-          this.clock.defer(() => (guards.isDuplicate = this.#reachable.size === 0)),
+        onDuplicate: (peer) => this.clock.defer(() => this.#onDuplicate(peer)),
         onUnknownPeer: (peer, stores) => this.clock.defer(() => this.#onUnknownPeer(peer, stores)),
       },
     )
@@ -769,6 +768,13 @@ class RunningHost implements StartedHost {
   #onUnknownPeer(peer: NodeId, shared: readonly string[]): void {
     this.#guards.onUnknownPeer(peer, shared)
     this.#starts.onUnknownPeer(peer, shared)
+  }
+
+  #onDuplicate(peer: NodeId): void {
+    if (this.#guards.isDuplicate || this.#reachable.size > 0) return
+    this.#guards.isDuplicate = true
+    const message = `another process with the ID ${this.id} is already connected to ${peer}: give this host its own ID, or stop that process`
+    this.logger.warn({ alarm: 'peer', peer }, message)
   }
 
   #onUnlisted(peer: NodeId): void {

@@ -209,7 +209,7 @@ export class MemberChanges {
       throw new QuorateError('UNAVAILABLE', 'no majority of the voters has stored the address')
     if (id === this.#context.id || membership.voters.includes(id)) return membership
     if (!peers.has(id)) {
-      const message = `host ${id} is not reachable at its address; start it first, with ${members.join(', ')} among its peers`
+      const message = `host ${id} is not reachable at its address; start it first, without a store of its own, and with ${members.join(', ')} among its peers`
       throw new QuorateError('UNAVAILABLE', message)
     }
     await this.#book.exchange(id, left()).catch((error: unknown) => rethrow(id, error))
