@@ -65,6 +65,14 @@ export interface OperatedServer {
   readonly listening: boolean
   /** Stops accepting connections, and calls back once the open ones have ended. */
   close(callback: () => void): unknown
+  /** Reports each request, so that the shutdown need not wait for WebSockets. */
+  prependListener?(
+    event: 'request',
+    listener: (
+      request: unknown,
+      response: { once(event: 'close', listener: () => void): unknown },
+    ) => void,
+  ): unknown
   /** Ends the connections that have no request. */
   closeIdleConnections?(): void
   /** Ends all connections. */

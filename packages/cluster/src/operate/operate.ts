@@ -4,7 +4,7 @@ import type { AbortOptions, Unsubscribe } from '@quorate/core'
 import { checkOptionNames, requirePart } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import { DRAIN_TIMEOUT_MS, drainBeforeSnapshots } from '@quorate/runtime/internal'
-import type { OperateOptions, OperatedServer, Operations } from './api.ts'
+import type { OperateOptions, Operations } from './api.ts'
 import type { ProbeRequest, ProbeResponse } from './api.ts'
 import { HostFailure } from './failure.ts'
 import { operatedStoreOf } from './operated-store.ts'
@@ -12,7 +12,8 @@ import type { OperatedStore } from './operated-store.ts'
 import { METRICS_TYPE, Probes, metricsRenderer } from './probes.ts'
 import { exitWithHost } from './process-exit.ts'
 import { shutDown } from './shutdown.ts'
-import { stopServer } from './stop-server.ts'
+import { followServer } from './stop-server.ts'
+import type { StopServer } from './stop-server.ts'
 
 const OPTIONS: OptionNames<OperateOptions> = {
   cluster: true,
@@ -68,12 +69,12 @@ export function operate(options: OperateOptions): Operations {
   operated.conflict.then(failure.fail, failure.fail)
   const open = [host, owner, ...stores.slice(1).map((store) => failure.closeEarly(store))]
   open.push({ close: (how) => drainBeforeSnapshots(host, how) })
-  const servers: OperatedServer[] = []
+  const servers: StopServer[] = []
 
   let closing: Promise<void> | undefined
   const close = (how?: AbortOptions): Promise<void> => {
     const stopServers = (): Promise<unknown> =>
-      Promise.all(servers.map((each) => stopServer(each, host.clock, drainTimeoutMs, how?.signal)))
+      Promise.all(servers.map((stop) => stop(drainTimeoutMs, how?.signal)))
     const plan = { ...options, host, readiness, failure, stores, open, stopServers }
     return (closing ??= shutDown(plan, how).finally(forgetSignals))
   }
@@ -88,7 +89,7 @@ export function operate(options: OperateOptions): Operations {
       requirePart('the server', server, ['close'], 'createServer(…) or await serveStores({ … })')
       if (closing !== undefined)
         throw new QuorateError('CLOSED', 'the host is shutting down: close the server yourself')
-      if ('listening' in server) servers.push(server)
+      if ('listening' in server) servers.push(followServer(server, host.clock))
       else open.push(failure.closeEarly(server))
       return server
     },

@@ -6,19 +6,23 @@ import type { OperatedServer } from './api.ts'
 const POLL_MS = 20
 
 /** Waits up to `timeoutMs` for the requests in flight, and then ends all connections. Never rejects. */
-export async function stopServer(
-  server: OperatedServer,
-  clock: Clock,
-  timeoutMs: number,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  const state = { isClosed: false }
-  server.close(() => (state.isClosed = true))
-  const untilMs = clock.now() + timeoutMs
-  while (!state.isClosed && clock.now() < untilMs && signal?.aborted !== true) {
-    // Node ends only the connections that are idle at `close`, and keeps the others alive after their response.
-    server.closeIdleConnections?.()
-    await sleep(clock, POLL_MS, signal).catch(() => {})
+export type StopServer = (timeoutMs: number, signal: AbortSignal | undefined) => Promise<void>
+
+/** Counts the requests of a server, because its own `close` also waits for WebSockets, which are closed later. */
+export function followServer(server: OperatedServer, clock: Clock): StopServer {
+  const state = { isClosed: false, requests: server.prependListener === undefined ? Infinity : 0 }
+  server.prependListener?.('request', (_, response) => {
+    state.requests++
+    response.once('close', () => state.requests--)
+  })
+  return async (timeoutMs, signal) => {
+    server.close(() => (state.isClosed = true))
+    const untilMs = clock.now() + timeoutMs
+    do {
+      // Node ends only the connections that are idle at `close`, and keeps the others alive after their response.
+      server.closeIdleConnections?.()
+      await sleep(clock, POLL_MS, signal).catch(() => {})
+    } while (!state.isClosed && state.requests > 0 && clock.now() < untilMs && !signal?.aborted)
+    server.closeAllConnections?.()
   }
-  server.closeAllConnections?.()
 }

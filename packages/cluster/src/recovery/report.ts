@@ -1,12 +1,12 @@
 // What a surviving host holds, as text that is carried to the other survivors. It contains no values or credentials.
 // Its digest identifies a recovery on hosts of every release, so the fields and their order must not change.
 import type { GroupId, NodeId } from '@quorate/core'
+import { sha256 } from '@quorate/runtime/internal'
 import { encodeUtf8, isQuorateError, QuorateError } from '@quorate/core'
 import type { OfflineGroups, SurvivingReplica } from '@quorate/runtime'
 import type { KvRecoveryState } from '../identity/offline.ts'
 import type { Reshard } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import { sha256 } from './sha256.ts'
 
 const FORMAT = 'quorate-recovery-report-1'
 

@@ -75,6 +75,8 @@ export class StoreQuota {
   /** The bytes that were changed or refused since the last poll. */
   #unpolledBytes = 0
   #hasWarned = false
+  /** What this host used when it last refused a batch near its quota. */
+  #refusedAtBytes = Infinity
 
   constructor(store: PlacedStore, { quotaBytes, keys }: StoreQuotaOptions) {
     this.#store = store
@@ -121,7 +123,10 @@ export class StoreQuota {
   exceeded(): string | undefined {
     const { id } = this.#store.host
     const space = this.#spaceOn(id)
-    return space.used < space.limit ? undefined : describe(id, space)
+    if (space.used < this.#refusedAtBytes) this.#refusedAtBytes = Infinity
+    return space.used < Math.min(space.limit, this.#refusedAtBytes)
+      ? undefined
+      : describe(id, space)
   }
 
   /** Records the size of a local replica, which ends its reservation. */
@@ -158,6 +163,9 @@ export class StoreQuota {
       // Failures are about to be dropped, so no command is refused because of them.
       if (fits(used) || fits(used - this.#failureBytesOn(host))) continue
       this.#unpolledBytes ||= 1
+      // Large batches can stop the usage just below the quota.
+      if (host === this.#store.host.id && !isLimitedUser && used >= limit * END_USER_RATIO)
+        this.#refusedAtBytes = used
       this.#keys?.countRefusal()
       this.#meters?.countRefusal()
       throw noSpace(host, space, bytes)

@@ -1,6 +1,7 @@
 // The handlers, the failure and the shutdown of `operate`, and the monitor that a host's clusters share.
 import { EventEmitter, once } from 'node:events'
 import { createServer } from 'node:http'
+import { connect } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { closeAll, silentLogger } from '@quorate/core'
 import { raft } from '@quorate/raft'
@@ -22,10 +23,10 @@ class FakeProcess extends EventEmitter {
 }
 
 /** One host on the system clock, without metrics. */
-async function soleCluster() {
+async function soleCluster(quotaBytes?: number) {
   const parts = { storage: memoryStorage(), transport: memoryNetwork().transport() }
   const host = await createHost({ id: 'a', logger: silentLogger, ...parts })
-  const cluster = await createCluster({ host, consensus: raft(), members: ['a'] })
+  const cluster = await createCluster({ host, consensus: raft(), members: ['a'], quotaBytes })
   onTestFinished(() => closeAll([host, cluster]))
   return cluster
 }
@@ -102,6 +103,32 @@ test('an HTTP request in flight can still call a store, and an endless one does 
   impatience.abort()
   await closing.catch(() => {})
   expect([await endless, cluster.host.status]).toEqual(['cut off', 'closed'])
+})
+
+test('the shutdown does not wait for an upgraded connection', async () => {
+  const cluster = await soleCluster()
+  const ops = operate({ cluster, drainTimeoutMs: 3_600_000 })
+  const server = ops.add(createServer()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+  client.write('GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n')
+  const [, socket] = await once(server, 'upgrade')
+  await ops.close()
+  expect(cluster.host.status).toBe('closed')
+  for (const each of [client, socket]) each.destroy()
+})
+
+test('health reports a quota that large records stop just short of, until data is deleted', async () => {
+  const cluster = await soleCluster(1_048_576)
+  const notes = hostStore(cluster, notesOf(1))
+  onTestFinished(() => notes.close())
+  const fill = async (): Promise<never> => {
+    for (let key = 0; ; key++) await notes.key(`${key}`).set('x'.repeat(60_000))
+  }
+  await expect(fill()).rejects.toMatchObject({ code: 'NO_SPACE' })
+  expect(cluster.host.health().quotaExceeded).toContain('quota')
+  await notes.key('0').set('')
+  expect(cluster.host.health().quotaExceeded).toBeUndefined()
 })
 
 test('a failed disk resolves failed, fails /livez and calls, and closes added servers', async () => {

@@ -69,6 +69,8 @@ export function isOrigin(value: unknown): boolean {
 /** Hides the credentials of the addresses in a message that a library has written. */
 export function withoutSecrets(message: string): string {
   return message.replaceAll(/'[^']*'|"[^"]*"|\S+/g, (part) => {
+    // Masking JSON twice would hide everything before the address.
+    if (part.includes('***@')) return part
     const [, quote = '', text = part] = /^(['"])(.*)\1$/s.exec(part) ?? []
     return `${quote}${shownAddress(text)}${quote}`
   })

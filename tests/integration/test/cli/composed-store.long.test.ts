@@ -179,10 +179,9 @@ describe('permissions', () => {
     expect(actions).toEqual([])
   })
 
-  it('a read-only identity verifies, but neither cordons nor restores replicas', async () => {
+  it('a read-only identity neither verifies nor cordons', async () => {
     const viewer = ['--token-file', join(folder, 'viewer')]
-    await output('verify --no-restore', ...viewer)
-    for (const line of ['verify', 'members cordon b'])
+    for (const line of ['verify --no-restore', 'members cordon b'])
       expect(await quorate(line, ...viewer)).toMatchObject(failure(UNAUTHORIZED, 'allowCluster'))
     expect(actions.at(-1)).toEqual({ operation: 'cordon', host: 'b', isReadOnly: false })
     expect((await placement()).hosts['b']).toBe('active')

@@ -26,7 +26,7 @@ export interface ClusterAction {
     | 'setConsensus'
     | 'reshard'
     | 'forget'
-  /** Whether the request changes nothing: `status`, `placement`, and `verify` without a restore. */
+  /** Whether the request changes nothing: `status` and `placement`. Even without a restore, `verify` writes to every shard's log. */
   readonly isReadOnly: boolean
   /** The host that is added, cordoned, drained or removed. */
   readonly host?: NodeId | undefined
@@ -108,11 +108,8 @@ export function parseClusterRequest(payload: Uint8Array): ClusterRequest {
   return fields as unknown as ClusterRequest
 }
 
-export function clusterActionOf({ operation, host, restore }: ClusterRequest): ClusterAction {
-  const isReadOnly =
-    operation === 'status' ||
-    operation === 'placement' ||
-    (operation === 'verify' && restore !== true)
+export function clusterActionOf({ operation, host }: ClusterRequest): ClusterAction {
+  const isReadOnly = operation === 'status' || operation === 'placement'
   const isAboutHost = ['join', 'cordon', 'drain', 'leave'].includes(operation)
   return { operation, isReadOnly, ...(isAboutHost && { host }) }
 }
