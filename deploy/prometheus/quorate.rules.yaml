@@ -173,11 +173,11 @@ groups:
           summary: The clock of {{ $labels.instance }} differs from the others by {{ $value }} s
 
       - alert: QuoratePeerRefused
-        expr: increase(quorate_transport_refused_handshakes_total[10m]) > 0
+        expr: increase(quorate_transport_refused_handshakes_total[5m]) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} refuses connections: another cluster, version, secret or certificate'
+          summary: '{{ $labels.instance }} refuses connections: an unknown or duplicate host, or another cluster, version, secret or certificate'
 
       - alert: QuorateBackupOld
         expr: time() - max by (job, store) (kv_backup_timestamp_seconds) > 25 * 3600

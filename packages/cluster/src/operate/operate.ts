@@ -23,6 +23,10 @@ const OPTIONS: OptionNames<OperateOptions> = {
   drainTimeoutMs: true,
   process: true,
 }
+const OUTSIDER = {
+  code: 'REMOVED',
+  message: 'this host is not a member of the cluster: add it, or stop it',
+} as const
 const WAIT_MS_MAX = 3_600_000
 const ORIGIN = /^https?:\/\/[^/]*/
 
@@ -70,6 +74,7 @@ export function operate(options: OperateOptions): Operations {
   const open = [host, owner, ...stores.slice(1).map((store) => failure.closeEarly(store))]
   open.push({ close: (how) => drainBeforeSnapshots(host, how) })
   const servers: StopServer[] = []
+  readiness.add(() => (operated.isOutsider() ? OUTSIDER : undefined))
 
   let closing: Promise<void> | undefined
   const close = (how?: AbortOptions): Promise<void> => {

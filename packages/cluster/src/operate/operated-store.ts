@@ -91,6 +91,13 @@ export class OperatedStore implements MonitoredStore {
     return hosts.includes(this.host.id) ? hosts : []
   }
 
+  /** Whether a quorum of the shard map has shown that this host has left, or has not been added yet. */
+  isOutsider(): boolean {
+    const { isConfirmed, placement } = this.#parts.sets
+    const { id } = this.host
+    return isConfirmed && !Object.hasOwn(placement.hosts, id) && !placement.map?.hosts.includes(id)
+  }
+
   isReady(): boolean {
     return this.readiness.evaluate().ready
   }

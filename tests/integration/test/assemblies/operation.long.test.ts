@@ -1,8 +1,10 @@
 // What an operator gets from every assembly: the series of the alerts, the outage log, probes and a graceful shutdown.
 import { readFileSync } from 'node:fs'
+import { removeHost } from '@quorate/cluster'
+import type { Cluster } from '@quorate/cluster'
 import type { PrometheusMetrics } from '@quorate/runtime'
 import { eventually } from '@quorate/test-support/time/eventually'
-import { PATIENCE, scenario } from './assemblies.ts'
+import { PATIENCE, caughtUp, scenario } from './assemblies.ts'
 import type { Member } from './assemblies.ts'
 import type { Assembly } from './start-host.ts'
 
@@ -38,6 +40,9 @@ const ALERTS = readFileSync(RULES, 'utf8')
   }))
 
 /** Reads the registry that the program has passed, or else `/metrics`. */
+const LEAVES_BY_COMMAND =
+  'its address table reports the removal, which the tests of the command cover'
+
 async function scrape({ host, plan }: Member): Promise<string> {
   const own = (host.metrics as Partial<PrometheusMetrics>).text?.()
   return own ?? (await fetch(`http://127.0.0.1:${plan.clientPort}/metrics`)).text()
@@ -158,3 +163,20 @@ scenario('probes follow the quorum and a shutdown', NO_CLUSTER, async (deploymen
   await expect.poll(() => probe(a, '/readyz'), { timeout: 120_000 }).toEqual(unready('NO_QUORUM'))
   expect(await probe(a, '/livez')).toEqual([200, { alive: true }])
 })
+
+scenario(
+  'a removed host is not ready',
+  { ...NO_CLUSTER, serve: LEAVES_BY_COMMAND, openStore: LEAVES_BY_COMMAND },
+  async (deployment, expect) => {
+    deployment.settings = { hasProbes: true }
+    const [a, , , d] = await deployment.bootstrap('a', 'b', 'c', 'd')
+    await removeHost(a.cluster as Cluster, 'd', PATIENCE)
+    const [, body] = await eventually(
+      () => probe(d, '/readyz'),
+      ([, seen]) => JSON.stringify(seen).includes('REMOVED'),
+      50,
+    )
+    expect(body).toMatchObject({ ready: false })
+    await caughtUp(a)
+  },
+)

@@ -168,7 +168,7 @@ function notSignedIn(
 ): QuorateError {
   const withoutHeader =
     tlsCert === undefined
-      ? 'sign in with --user or --token-file, or present a client certificate that names a user'
+      ? 'sign in with --user or --token-file (or QUORATE_TOKEN), or present a client certificate that names a user'
       : `the certificate ${tlsCert} must name a user in its common name (CN) if the cluster has users, and must be from the hosts' CA; a user can also sign in with --user or --token-file`
   const remedy =
     authorization === undefined

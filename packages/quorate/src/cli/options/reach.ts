@@ -1,7 +1,6 @@
 // Finds out what a command has connected to: a key-value store, or a cluster of `createCluster` behind `serveStores`.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Reconfigurable } from '@quorate/cluster'
-import { connectCluster } from '@quorate/cluster/internal'
 import type { RemoteCluster } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
@@ -85,12 +84,13 @@ export function areStoreAddresses(addresses: readonly string[]): boolean {
   return addresses.every((address) => address.endsWith(STORES_PATH))
 }
 
-function connectComposed(
+async function connectComposed(
   addresses: readonly string[],
   dialer: ClientDialer,
   timeoutMs: number,
   signal?: AbortSignal,
 ): Promise<RemoteCluster> {
+  const { connectCluster } = await import('./composed-client.ts')
   return connectCluster(addresses.map(storesAddress), {
     dialer: withProxyPath(dialer, addresses, STORES_PATH),
     timeoutMs,
