@@ -2,7 +2,7 @@
 import type { Logger } from './observability.ts'
 
 /** Where the next address of a list such as `a=ws://…,b=ws://…` begins. */
-const NEXT_ADDRESS = /(?<=,)(?= ?(?:[\w.-]+=)?(?:[a-z]+:\/\/|wss?:?\/))/
+const NEXT_ADDRESS = /(?<=,)(?= ?(?:(?:[\w.-]+=)?[a-z]+:\/\/|[\w.-]+=wss?:?\/))/
 const SCHEME = /^ ?(?:[\w.-]+=)?(?:[a-z][a-z\d+.-]*:\/\/|wss?:?\/+)/i
 const WILDCARD =
   /^(?:[a-z][a-z\d+.-]*:\/\/(?:[^/]*@)?)?(?:0\.0\.0\.0|\[[0:]+\])(?::\d+)?(?:[/?#]|$)|^0*:[0:]+$/i

@@ -16,6 +16,7 @@ test('shownAddress hides the credentials of valid and mistyped addresses', () =>
     'ada:secret@b:7001': '***@b:7001',
     'a=ws://ada:secret@a,b=ws://b?t=secret,c=ws://c': 'a=ws://***@a,b=ws://b?***,c=ws://c',
     'a=ws://a,b=ws//ada:secret@b': 'a=ws://a,b=ws//***@b',
+    'ws://ada:sec,ws/ret@b': 'ws://***@b',
     'ws://[::1]:7001/client': 'ws://[::1]:7001/client',
     'C:\\app\\@scope\\stores.mjs': 'C:\\app\\@scope\\stores.mjs',
   }

@@ -6,8 +6,8 @@ import type { Hello } from './wire.ts'
 
 /** How long a process that has restarted on its disk waits for the previous connection to answer a ping. */
 const RESTART_WAIT_MS = 1_000
-/** How long a refusal counts. The refused process dials again sooner. */
-const REFUSAL_MS = 3_000
+/** How long a refusal counts beyond the backoff, after which the refused process has dialed again. */
+const REFUSAL_MS = 2_000
 
 /** The last ping that a new process has caused. */
 interface Challenge {
@@ -18,11 +18,13 @@ interface Challenge {
 
 export class Duplicates {
   readonly #clock: Clock
+  readonly #refusalMs: number
   readonly #challenges = new WeakMap<Channel, Challenge>()
   /** When this process was last refused as a duplicate, by the run of the refusing peer. */
   readonly #refusals = new Map<string, number>()
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, backoffMaxMs: number) {
+    this.#refusalMs = backoffMaxMs + REFUSAL_MS
     this.#clock = clock
   }
 
@@ -63,7 +65,7 @@ export class Duplicates {
    */
   checkOwnTurn({ instance }: Hello): void {
     for (const [run, atMs] of this.#refusals)
-      if (this.#clock.now() - atMs >= REFUSAL_MS) this.#refusals.delete(run)
+      if (this.#clock.now() - atMs >= this.#refusalMs) this.#refusals.delete(run)
     if (this.#refusals.size > 0 && !this.#refusals.has(instance.join()))
       throw new QuorateError('CONFLICT', 'another process with this ID is running')
   }

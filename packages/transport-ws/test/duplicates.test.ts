@@ -13,7 +13,7 @@ function hello(run: number, store: string): Hello {
 /** The verdicts for a process that dials at these times, beside a connected process on `disk-1`. */
 function verdicts(dialer: Hello, isResponding: boolean, timesMs: readonly number[]): string[] {
   const clock = new ManualClock(setImmediate)
-  const duplicates = new Duplicates(clock)
+  const duplicates = new Duplicates(clock, 1_000)
   const channel = {
     peer: { hello: hello(1, 'disk-1') },
     bytesRead: 0,
@@ -55,7 +55,7 @@ test('a restarted process replaces a half-open connection after a second', () =>
 
 test('a refused duplicate avoids a restarted peer until the refusal has expired', () => {
   const clock = new ManualClock(setImmediate)
-  const duplicates = new Duplicates(clock)
+  const duplicates = new Duplicates(clock, 1_000)
   const [refusing, restarted] = [hello(1, 'disk-1'), hello(2, 'disk-1')]
   duplicates.onRefused(refusing)
   clock.advance(2_999)

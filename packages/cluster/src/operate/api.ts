@@ -73,6 +73,8 @@ export interface OperatedServer {
       response: { once(event: 'close', listener: () => void): unknown },
     ) => void,
   ): unknown
+  /** Counts the listeners of an event. */
+  listenerCount?(event: 'checkContinue'): number
   /** Ends the connections that have no request. */
   closeIdleConnections?(): void
   /** Ends all connections. */
@@ -157,7 +159,8 @@ export interface Operations extends AsyncDisposable {
   /**
    * Includes a server in the shutdown, and returns it.
    *
-   * A Node HTTP server finishes its requests while the stores still accept calls. Any other part,
+   * A Node HTTP server finishes its requests while the stores still accept calls. Add it before it
+   * listens, or the shutdown also waits for its WebSockets. Any other part,
    * such as the result of `serveStores`, is closed once the calls in flight have finished.
    *
    * @throws `CLOSED` if the shutdown has begun.

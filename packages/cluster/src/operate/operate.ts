@@ -25,7 +25,7 @@ const OPTIONS: OptionNames<OperateOptions> = {
 }
 const OUTSIDER = {
   code: 'REMOVED',
-  message: 'this host is not a member of the cluster: add it, or stop it',
+  message: 'this host has left the cluster, or has not been added yet',
 } as const
 const WAIT_MS_MAX = 3_600_000
 const ORIGIN = /^https?:\/\/[^/]*/

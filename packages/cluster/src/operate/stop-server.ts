@@ -10,12 +10,15 @@ export type StopServer = (timeoutMs: number, signal: AbortSignal | undefined) =>
 
 /** Counts the requests of a server, because its own `close` also waits for WebSockets, which are closed later. */
 export function followServer(server: OperatedServer, clock: Clock): StopServer {
-  const state = { isClosed: false, requests: server.prependListener === undefined ? Infinity : 0 }
+  const isCounted = !server.listening && server.prependListener !== undefined
+  const state = { isClosed: false, requests: isCounted ? 0 : Infinity }
   server.prependListener?.('request', (_, response) => {
     state.requests++
     response.once('close', () => state.requests--)
   })
   return async (timeoutMs, signal) => {
+    // Such requests bypass the event.
+    if (server.listenerCount?.('checkContinue')) state.requests = Infinity
     server.close(() => (state.isClosed = true))
     const untilMs = clock.now() + timeoutMs
     do {

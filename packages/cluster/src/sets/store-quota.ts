@@ -164,8 +164,8 @@ export class StoreQuota {
       if (fits(used) || fits(used - this.#failureBytesOn(host))) continue
       this.#unpolledBytes ||= 1
       // Large batches can stop the usage just below the quota.
-      if (host === this.#store.host.id && !isLimitedUser && used >= limit * END_USER_RATIO)
-        this.#refusedAtBytes = used
+      const own = this.#spaceOn(this.#store.host.id)
+      if (!isLimitedUser && own.used >= own.limit * END_USER_RATIO) this.#refusedAtBytes = own.used
       this.#keys?.countRefusal()
       this.#meters?.countRefusal()
       throw noSpace(host, space, bytes)

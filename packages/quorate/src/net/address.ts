@@ -70,7 +70,7 @@ export function isOrigin(value: unknown): boolean {
 export function withoutSecrets(message: string): string {
   return message.replaceAll(/'[^']*'|"[^"]*"|\S+/g, (part) => {
     // Masking JSON twice would hide everything before the address.
-    if (part.includes('***@')) return part
+    if (part.includes('@') && !/(?<![/"]\*\*\*)@/.test(part)) return part
     const [, quote = '', text = part] = /^(['"])(.*)\1$/s.exec(part) ?? []
     return `${quote}${shownAddress(text)}${quote}`
   })
