@@ -35,6 +35,7 @@ export const redirects = {
   '/extend/end-users': { to: '/custom-stores/end-users' },
   '/extend/test-a-store': { to: '/custom-stores/testing' },
   '/extend/change-a-store': { to: '/custom-stores/migrations' },
+  '/internals/custom-stores': { to: '/custom-stores/define' },
   '/operate/records': { to: '/custom-stores/records' },
 }
 
