@@ -6,7 +6,7 @@ import { partitioner, storages } from './compose.ts'
 import { readEarlierRelease } from './earlier-releases.ts'
 import { samples, type Link } from './links.ts'
 import { data, wanted } from './options.ts'
-import { addresses, call, callAny, kill, start } from './processes.ts'
+import { addresses, call, callAny, kill, refusal, start } from './processes.ts'
 import { readRecord, writeRecord, type ClusterRecord } from './record.ts'
 
 const secret = crypto.randomUUID()
@@ -66,13 +66,19 @@ export async function open(): Promise<void> {
 async function resume(): Promise<void> {
   if (record.ranges !== ranges) throw changedPartitioner('their key ranges differ')
   await Promise.all(hostIds().map(startHost))
-  // The hosts have new ports, and the app may have stopped while it added or removed a host.
+  const reason = await Promise.race([rejoin(), refusal]).catch((error) => {
+    if (error.code !== 'INVALID_OPTIONS') throw error
+    return error.message
+  })
+  if (reason) throw changedPartitioner(reason)
+}
+
+/** The hosts have new ports, and the app may have stopped while it added or removed a host. */
+async function rejoin(): Promise<void> {
   const { hosts } = await callAny('placement', { timeoutMs: 90_000 })
   for (const id of hostIds())
     if (hosts[id] !== 'active' || !record.members.includes(id)) await joinHost(id)
-  await untilAllCaughtUp().catch((error) => {
-    throw error.code === 'INVALID_OPTIONS' ? changedPartitioner(error.message) : error
-  })
+  await untilAllCaughtUp()
 }
 
 /** Replaces the cluster. The links stay in the record until the new hosts have all of them. */

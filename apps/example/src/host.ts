@@ -40,8 +40,9 @@ const api = {
   async open(setup: Setup): Promise<string> {
     self = await compose(setup)
     const { cluster, links, ops } = self
-    void ops.failed.then((error) => {
-      console.error(`Host ${setup.id} has failed: ${error.message}`)
+    void ops.failed.then(({ code, message }) => {
+      if (code === 'INVALID_OPTIONS') return process.send!({ callId: 'refused', result: message })
+      console.error(`Host ${setup.id} has failed: ${message}`)
       process.exit(1)
     })
     // The quorate command may only look, because the app keeps its own record of the hosts.

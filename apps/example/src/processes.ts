@@ -15,6 +15,12 @@ const processes = new Map<string, ChildProcess>()
 /** The hosts that take requests. */
 export const addresses = new Map<string, string>()
 
+let onRefused: (reply: Reply) => void
+/** Resolves with the reason once a host has refused its stored data. */
+export const refusal = new Promise<string>((resolve) => {
+  onRefused = ({ result }) => resolve(String(result))
+})
+
 export async function call<K extends keyof Api>(
   id: string,
   name: K,
@@ -61,6 +67,7 @@ export async function start(setup: Omit<Setup, 'listen' | 'peers'>): Promise<voi
   const host = fork(new URL('host.js', import.meta.url), { detached: true }).setMaxListeners(0)
   processes.set(id, host)
   host.on('message', (reply: Reply) => host.emit(reply.callId, reply))
+  host.on('refused', onRefused)
   host.on('exit', () => [processes, addresses].forEach((map) => map.delete(id)))
   try {
     const address = await call(id, 'open', { ...setup, listen: 0, peers: {} })

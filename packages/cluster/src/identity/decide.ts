@@ -200,7 +200,9 @@ function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision 
   const { own, legacy, hasWaited } = facts
   const { members } = own.options
   if (!facts.mayBootstrap)
-    return wait('a host of the existing cluster, since bootstrap is disabled or another process has its ID')
+    return wait(
+      'a host of the existing cluster, since bootstrap is disabled or another process has its ID',
+    )
   if (facts.claimedBy !== undefined)
     return wait(`host ${facts.claimedBy.host}, which knows it as a member of an existing cluster`)
   const [separate] = facts.refusesSeparateStores === true ? peersThatAre('unrelated', facts) : []

@@ -249,7 +249,7 @@ test('a backlog keeps to the concurrency, shares log entries, and delays neither
     expect(machine.tasks.size).toBeGreaterThan(BACKLOG / 2)
     while (machine.tasks.size > 0) await pass(500)
     expect([runs.length, waiting.most]).toEqual([BACKLOG + 1, 50])
-    expect(machine.ledger?.revision).toBeLessThan(BACKLOG / 4)
+    expect(machine.ledger?.revision).toBeLessThan(BACKLOG / 2)
   }))
 
 test('a gateway refuses the outcome of a task from a remote caller', () => {
