@@ -10,6 +10,8 @@ import type { Dump } from './releases.ts'
 /** A command, a command that sets a timer, and a query. */
 const NAMES = ['work', 'planWork', 'scan']
 const DOWN_MS_MAX = 2_000
+/** A transfer of leadership that is under way can carry a call to the next host before the first notice arrives. */
+const FIRST_NOTICE_MS = 100
 
 export class SlowCalls {
   readonly kills: { readonly host: string; readonly atMs: number }[] = []
@@ -49,6 +51,7 @@ export class SlowCalls {
       // Notices are kept in memory, so each further run needs a host that was down since the last. A slow query may be retried.
       if (name !== 'scan' || isEndless)
         for (const [at, { fromMs }] of runs.slice(1).entries()) {
+          if (fromMs - runs[at]!.fromMs < FIRST_NOTICE_MS) continue
           const sinceMs = runs[at]!.fromMs - DOWN_MS_MAX
           assert.isTrue(
             this.kills.some(({ atMs }) => atMs >= sinceMs && atMs <= fromMs),
