@@ -11,6 +11,7 @@ import {
   RELEASES,
   V0_4_0,
   V0_5_0,
+  V0_6_0,
   extractRelease,
   hasReleases,
   releasedFile,
@@ -33,7 +34,7 @@ const EXAMPLES = [
   'packages/create-quorate/templates/store/test/seats.test.ts',
 ]
 /** @type {Record<string, string[]>} */
-const PROGRAMS = { [V0_5_0]: EXAMPLES, [V0_4_0]: EXAMPLES }
+const PROGRAMS = { [V0_6_0]: EXAMPLES, [V0_5_0]: EXAMPLES, [V0_4_0]: EXAMPLES }
 // What the cached declarations of a release depend on, besides its commit.
 const RECIPE = [
   'scripts/checks/api-compatible.mjs',

@@ -13,6 +13,8 @@ export const V0_3_0 = '994ffc9b7eacf6a066e4a2acae94059e1fecfd06'
 export const V0_4_0 = '5b5ea1ea42ec80e7c0a894c03f0ec334070a2b4d'
 /** The commit of version 0.5.0. */
 export const V0_5_0 = '6d493b46fc9a5be75fb4b1d61528d41b8b844b25'
+/** The commit of version 0.6.0. */
+export const V0_6_0 = '0bd19cd4a2cb8bb0f80432280d39031b66231683'
 
 /**
  * The commits that later versions must stay compatible with, newest first. Source comments call the last one "the first
@@ -20,6 +22,7 @@ export const V0_5_0 = '6d493b46fc9a5be75fb4b1d61528d41b8b844b25'
  * @type {readonly [string, ...string[]]}
  */
 export const RELEASES = [
+  V0_6_0,
   V0_5_0,
   V0_4_0,
   V0_3_0,
