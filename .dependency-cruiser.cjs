@@ -218,6 +218,11 @@ module.exports = {
           // The operator test runs the start path and topics on a simulated network and disk.
           '^packages/quorate/src/(?:host/plan|membership/(?:join|host-table|host-directory))\\.ts$',
           '^packages/log/src/host/create-log\\.ts$',
+          '^packages/transport-ws/src/backoff\\.ts$',
+          // The suite of assemblies runs `quorate serve` in its own process.
+          '^packages/quorate/src/(?:config/resolve|cli/host/(?:serve|run-host))\\.ts$',
+          // The member history is tested on a real storage, which `runtime` does not depend on.
+          '^packages/runtime/src/(?:members/member-history|host/record-storage)\\.ts$',
           // Repairs of simulated files have no public entry.
           '^packages/storage-fs/src/repair/(?:cut|inspect|salvage)\\.ts$',
         ],

@@ -7,7 +7,7 @@ import {
   type StoreCallOptions,
   type StoreKeysOptions,
 } from '@quorate/cluster'
-import type { CallOptions } from '@quorate/core'
+import type { CallOptions, QuorateError } from '@quorate/core'
 import { webSocketListener } from '@quorate/transport-ws'
 import { compose } from './compose.ts'
 import type { Link } from './links.ts'
@@ -40,11 +40,7 @@ const api = {
   async open(setup: Setup): Promise<string> {
     self = await compose(setup)
     const { cluster, links, ops } = self
-    void ops.failed.then(({ code, message }) => {
-      if (code === 'INVALID_OPTIONS') return process.send!({ callId: 'refused', result: message })
-      console.error(`Host ${setup.id} has failed: ${message}`)
-      process.exit(1)
-    })
+    ops.failed.then(onFailure, onFailure)
     // The quorate command may only look, because the app keeps its own record of the hosts.
     ops.add(
       await serveStores({
@@ -71,6 +67,13 @@ const api = {
   close: () => self.ops.close(),
 }
 export type Api = typeof api
+
+/** The parent explains refused data, which an edited partitioner causes. */
+function onFailure({ code, message }: QuorateError): void {
+  if (code === 'INVALID_OPTIONS') return void process.send!({ callId: 'refused', result: message })
+  console.error(`Host ${self.host.id} has failed: ${message}`)
+  process.exit(1)
+}
 
 // The parent process calls the API over Node's IPC channel.
 for (const parentLost of ['disconnect', 'error']) process.on(parentLost, () => process.exit())

@@ -6,7 +6,7 @@ import type { KvAccess } from '../access/access.ts'
 const NOTICE_MS = 14 * 24 * 3_600_000
 
 /** The number of valid tokens that are due for replacement. */
-export function expiringTokens(access: KvAccess, nowMs: number): number {
+function expiringTokens(access: KvAccess, nowMs: number): number {
   return (access.tokens?.() ?? []).filter(
     ({ createdMs, expiresMs }) =>
       nowMs >= warningStart(createdMs, expiresMs, NOTICE_MS) && nowMs < expiresMs,

@@ -18,7 +18,11 @@ import { planRangeRecovery } from './range-plan.ts'
 const UNRECORDED_RESHARD =
   'the survivors have shards of a reshard that none of them has recorded; the recovery deletes those shards, with the keys that have moved there: restore a backup instead, or run the reshard again afterwards to serve the other keys'
 
-/** The replicas of a stopped host of a key-value store. It has no keys but the bounds of sorted ranges. */
+/**
+ * The replicas of a stopped host of a key-value store. It has no keys but the bounds of sorted ranges.
+ *
+ * @internal
+ */
 export interface KvReport extends ClusterReport {
   /** Its replica of each shard of the keys. */
   readonly shards: readonly (SurvivingReplica | null)[]
@@ -35,7 +39,11 @@ export interface KvReport extends ClusterReport {
     | undefined
 }
 
-/** The part of a recovery plan that concerns the keys. */
+/**
+ * The part of a recovery plan that concerns the keys.
+ *
+ * @internal
+ */
 export interface KeyPlan extends PlanPart {
   /** What {@link OfflineKv.apply} carries out. */
   readonly kv: KvRecoveryPlan
@@ -48,6 +56,7 @@ export interface KeyPlan extends PlanPart {
  *
  * @param initial - the number of shards that the store was created with
  * @param withDatabase - runs its argument on a disposable copy of the host's database, if it has one
+ * @internal
  */
 export async function reportKeys(
   groups: OfflineGroups,
@@ -85,6 +94,7 @@ export async function reportKeys(
  * Chooses a replica for each shard of the keys.
  *
  * @param shown - names a lost range of keys
+ * @internal
  */
 export function planKeys<Report extends KvReport>(
   { reports, latest, map, placed, placement }: MapPlan<Report>,

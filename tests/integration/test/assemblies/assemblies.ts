@@ -143,16 +143,19 @@ export async function replicatedOn(...members: readonly Member[]): Promise<void>
 export function scenario(
   name: string,
   exempt: Readonly<Partial<Record<Assembly, string>>>,
-  run: (deployment: Deployment, expect: ExpectStatic) => Promise<void>,
+  check: (deployment: Deployment, expect: ExpectStatic) => Promise<void>,
 ): void {
-  describe(name, () => {
-    for (const assembly of ASSEMBLIES.filter((each) => exempt[each] === undefined)) {
-      test.concurrent(assembly, async ({ expect }) => {
-        const root = await mkdtemp(join(tmpdir(), 'quorate-assembly-'))
-        const deployment = new Deployment(assembly, root)
-        await run(deployment, expect).finally(() => deployment.close())
-      })
-    }
+  describe(`${name}`, () => {
+    const assemblies = ASSEMBLIES.filter((each) => exempt[each] === undefined)
+    test.concurrent.for(assemblies)('%s', async (assembly, { expect }) => {
+      const root = await mkdtemp(join(tmpdir(), 'quorate-assembly-'))
+      const deployment = new Deployment(assembly, root)
+      try {
+        await check(deployment, expect)
+      } finally {
+        await deployment.close()
+      }
+    })
   })
 }
 

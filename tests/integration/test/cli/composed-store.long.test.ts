@@ -144,12 +144,13 @@ describe('status', () => {
 
 describe('permissions', () => {
   const yes = (): boolean => true
+  const no = (): boolean => false
 
   it.each([
     ['by default', {}],
     ['under every other policy', { allow: yes, allowAdmin: yes, allowRecords: yes }],
-    ['if allow refuses everything', { allow: () => false }],
-    ['if allowCluster returns a truthy string', { allowCluster: () => 'yes' as never }],
+    ['if allow refuses everything', { allow: no }],
+    ['if allowCluster returns a truthy string', { allowCluster: (): boolean => 'yes' as never }],
   ])('cluster commands are refused %s, and the error names allowCluster', async (_, policies) => {
     const address = await serveWith(policies)
     for (const line of ['status', 'plan pause'])
@@ -160,7 +161,7 @@ describe('permissions', () => {
   })
 
   it('allowCluster admits an operator whom allow refuses, but not to stores or records', async () => {
-    const address = await serveWith({ allow: () => false, allowRecords: yes, allowCluster: yes })
+    const address = await serveWith({ allow: no, allowRecords: yes, allowCluster: yes })
     expect(await output('status', '--connect', address)).toContain('1 custom store')
     for (const line of ['stores', 'stores get counters ann'])
       expect(await quorate(line, '--connect', address)).toMatchObject(
