@@ -9,6 +9,7 @@ import type { Reply, ReplyError } from '../protocol/reply.ts'
 import { KeysMovedError } from './call-spec.ts'
 import type { Attempts, Prepare, RequestExchange, RequestSpec } from './call-spec.ts'
 import type { Deadlines, Expiring } from './deadlines.ts'
+import type { RetryQueues } from './retry-queues.ts'
 import type { Silence } from './silence.ts'
 
 /** The default timeout of a call. */
@@ -30,6 +31,8 @@ const REDIRECTS_MAX = 3
 const FULL_MAX = 10
 const DELAY_MIN_MS = 4
 const DELAY_MAX_MS = 250
+/** The refusals of a group that nobody serves. */
+const OUTAGES: ReadonlySet<string> = new Set(['NOT_LEADER', 'UNAVAILABLE', 'NO_QUORUM', 'CLOSED'])
 
 /** The last replay that each route has reported. A write that waits for its session makes no attempt of its own. */
 const replays = new WeakMap<object, { readonly notice: string; readonly atMs: number }>()
@@ -42,6 +45,7 @@ export interface RoutingContext<Request> {
   readonly exchange: RequestExchange<Request>
   readonly deadlines: Deadlines
   readonly silence: Silence
+  readonly retries: RetryQueues
   /** Reports that routes seem to be outdated. */
   refresh?(): void
   /** Fetches the map from a host, then calls back, also after a failure. */
@@ -306,6 +310,7 @@ export class RoutedCall<T, Request> implements Expiring {
   #onReply(target: NodeId, reply: Reply): void {
     this.#context.seenVersion?.(reply.mapVersion)
     if (!reply.ok) return this.#onError(target, reply.error, false)
+    this.#context.retries.release(this.#spec.route)
     let read: { readonly value: T } | { readonly error: ReplyError }
     try {
       read = this.#spec.read(reply.body)
@@ -448,11 +453,12 @@ export class RoutedCall<T, Request> implements Expiring {
     this.#cursor++
     // Every member is tried once before the wait grows.
     const exponent = Math.max(0, this.#delays++ - this.#spec.route.members.length)
-    const { clock, random } = this.#context
+    const { clock, random, retries } = this.#context
     const maxMs = this.#spec.backoffMaxMs ?? DELAY_MAX_MS
-    this.#timer = clock.setTimer(backoffMs(exponent, DELAY_MIN_MS, maxMs, random), () =>
-      this.#try(),
-    )
+    const delayMs = backoffMs(exponent, DELAY_MIN_MS, maxMs, random)
+    this.#timer = OUTAGES.has(error.code)
+      ? retries.add(this.#spec.route, delayMs, () => this.#try())
+      : clock.setTimer(delayMs, () => this.#try())
   }
 }
 

@@ -4,13 +4,14 @@ import type { CallOptions, NodeId } from '@quorate/core'
 import { checkSignal, checkTimeout } from '@quorate/core/internal'
 import type { Prepare, RequestSpec } from './call-spec.ts'
 import { deadlines } from './deadlines.ts'
+import { RetryQueues } from './retry-queues.ts'
 import { RoutedCall } from './routed-call.ts'
 import type { RoutingContext } from './routed-call.ts'
 import { Silence } from './silence.ts'
 
 interface RoutedCallsOptions<Request> extends Omit<
   RoutingContext<Request>,
-  'deadlines' | 'silence' | 'isClosed' | 'failure' | 'relearn'
+  'deadlines' | 'silence' | 'retries' | 'isClosed' | 'failure' | 'relearn'
 > {
   readonly relearn?: RoutingContext<Request>['relearn'] | undefined
   /** The host of this process, if any. */
@@ -42,6 +43,7 @@ export class RoutedCalls<Request> {
       // A read on the caller's own host can take less time than setting and cancelling a timer.
       deadlines: deadlines(options.clock, options.own !== undefined),
       silence: new Silence(options.own),
+      retries: new RetryQueues(options.clock),
       isClosed: () => this.#closeReason !== undefined,
       failure: () => (this.#closeReason?.code === 'CLOSED' ? undefined : this.#closeReason),
     })

@@ -1,0 +1,69 @@
+// Calls wait, instead of retrying, while nobody serves their group.
+import { QuorateError } from '@quorate/core'
+import { ManualClock } from '@quorate/test-support/time/manual-clock'
+import { expect, test } from 'vitest'
+import { errorReply, okReply } from '../../src/protocol/reply.ts'
+import { RoutedCalls } from '../../src/rpc/routed-calls.ts'
+
+const REFUSAL = errorReply(1, new QuorateError('NOT_LEADER', 'still loading'))
+
+/** Starts 1,000 writes, whose requests are their numbers. */
+function started(timeoutMs: number) {
+  const clock = new ManualClock()
+  const host = { requests: 0, answer: (_call: number): 'refuse' | 'hold' | 'serve' => 'refuse' }
+  const calls = new RoutedCalls<number>({
+    clock,
+    exchange: {
+      nearest: () => 'a',
+      send(_to, call, respond) {
+        host.requests++
+        const answer = host.answer(call)
+        if (answer !== 'hold') respond(answer === 'serve' ? okReply(1, new Uint8Array(0)) : REFUSAL)
+      },
+    },
+  })
+  const route = { shard: 0, epoch: 1, leader: undefined, members: ['a', 'b', 'c'] }
+  const spec = {
+    route,
+    what: 'a write',
+    write: true,
+    anyReplica: false,
+    read: () => ({ value: 0 }),
+  }
+  const outcomes = Array.from({ length: 1_000 }, (_, call) =>
+    calls.run({ ...spec, request: () => call }, { timeoutMs }).then(
+      () => 'done',
+      (error: QuorateError) => error.code,
+    ),
+  )
+  return { clock, host, calls, outcomes }
+}
+
+test('few calls retry while a group is unavailable, and all continue once it responds', async () => {
+  const { clock, host, outcomes } = started(10_000)
+  clock.advance(4_000)
+  expect(host.requests).toBeLessThan(2_500)
+  host.answer = () => 'serve'
+  clock.advance(500)
+  expect(new Set(await Promise.all(outcomes))).toEqual(new Set(['done']))
+})
+
+test('waiting writes time out with a known outcome, and end when the client closes', async () => {
+  const [late, closed] = [started(2_000), started(10_000)]
+  late.clock.advance(2_000)
+  closed.calls.close()
+  expect(new Set(await Promise.all(late.outcomes))).toEqual(new Set(['TIMEOUT']))
+  expect(new Set(await Promise.all(closed.outcomes))).toEqual(new Set(['CLOSED']))
+  closed.clock.advance(20_000)
+  expect(closed.host.requests).toBe(1_000)
+})
+
+test.each([
+  ['refuses', 'refuse', 5_000],
+  ['holds', 'hold', 800],
+] as const)('a call continues although the host %s all others', async (_, others, withinMs) => {
+  const { clock, host, outcomes } = started(10_000)
+  host.answer = (call) => (call === 999 ? 'serve' : others)
+  clock.advance(withinMs)
+  expect(await outcomes[999]).toBe('done')
+})
