@@ -256,3 +256,4 @@ export {
   reportDifferences,
   scheduleComparisons,
 } from './sets/comparisons.ts'
+export { END_USER_RATIO } from './sets/store-quota.ts'

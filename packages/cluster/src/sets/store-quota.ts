@@ -23,7 +23,7 @@ const POLL_MS = { active: 1_000, idle: 10_000, timeout: 500 }
 /** The last commands may exceed a limit by this part of it, so that a host that refuses is also reported as full. */
 const EXCESS_RATIO = 1 / 32
 /** End users with `bytesPerShardMax` get only this part of a limit, so that other callers can still write, and clean up. */
-const END_USER_RATIO = 0.9
+export const END_USER_RATIO = 0.9
 /** The part of a limit that the failed timers and tasks of all stores may take. */
 const FAILURE_RATIO = 1 / 4
 /** Failures are dropped while they take a host above this part of a limit. */
@@ -46,6 +46,12 @@ export interface QuotaReport {
   readonly limits?: StoreLimits | undefined
 }
 
+/** What a local replica holds beside its state. */
+export interface ReplicaSizes {
+  /** Its failed timers and tasks; `undefined` unless the map lets the shard serve, since a reshard has two copies of them. */
+  failures(): { readonly bytes: number; readonly droppableBytes: number } | undefined
+}
+
 /** The limit that a host reaches first. */
 interface Space {
   readonly used: number
@@ -66,8 +72,7 @@ export class StoreQuota {
   readonly #reserved = new Map<ShardId, number>()
   /** The shards whose size a local replica reports. */
   readonly #measured = new Set<ShardId>()
-  /** Returns the bytes of the failed timers and tasks of each local replica. */
-  readonly failureSizes: Map<ShardId, () => number> = new Map()
+  readonly replicas: Map<ShardId, ReplicaSizes> = new Map()
   #reservedBytes = 0
   #hosts: ShardMap['hosts'] = {}
   #polling: Promise<unknown> | undefined
@@ -100,17 +105,24 @@ export class StoreQuota {
     return this.#sizes.bytesOn(host)
   }
 
-  /** The bytes that the failures of a local shard may take. Near a limit, all shards give up the same share for live data. */
+  /**
+   * The bytes that the failures of a local shard may take: what the other shards leave of the allowance, but at least an
+   * equal share. Near a limit, all shards give up the same part for live data.
+   */
   failureBytesMax(shard: ShardId): number {
     const { quotaBytes = Infinity, bytesMax = Infinity } = this.limits
-    const local = [...this.#sizes.shards.keys()].filter((each) => this.#isLocal(each))
-    const own = this.failureSizes.get(shard)?.() ?? 0
+    const failures = this.replicas.get(shard)?.failures()
+    const allowance = FAILURE_RATIO * Math.min(quotaBytes, bytesMax)
+    if (failures === undefined) return Infinity
+    const local = [...this.replicas.values()].flatMap((each) => each.failures() ?? [])
+    const others = local.reduce((sum, { bytes }) => sum + bytes, -failures.bytes)
+    const own = failures.droppableBytes
     const shares = this.#sizes.votersOf(shard).map((host) => {
       const { used, limit } = this.#spaceOn(host, FAILURES_YIELD_RATIO)
       if (used <= limit || own === 0) return Infinity
       return own * Math.max(0, 1 - (used - limit) / this.#failureBytesOn(host))
     })
-    return Math.min((FAILURE_RATIO * Math.min(quotaBytes, bytesMax)) / local.length, ...shares)
+    return Math.min(Math.max(allowance - others, allowance / local.length), ...shares)
   }
 
   /** The usage of this host; `undefined` if it holds nothing. */
@@ -182,14 +194,23 @@ export class StoreQuota {
       for (const host of this.#sizes.votersOf(shard))
         growths.set(host, (growths.get(host) ?? 0) + growth)
     }
-    // The backup of a full host must fit on an equal host.
-    this.#checkGrowths(growths, 1 + 4 * EXCESS_RATIO)
+    for (const [host, growth] of growths) {
+      const space = this.#spaceOn(host)
+      // The backup of a full host must fit on an equal host.
+      if (growth > 0 && space.used + growth > space.limit * (1 + 4 * EXCESS_RATIO))
+        throw noSpace(host, space, growth)
+    }
   }
 
-  /** @throws QuorateError `NO_SPACE` unless each host has room for so many more bytes */
-  async checkGrowths(growths: ReadonlyMap<NodeId, number>): Promise<void> {
+  /** @throws QuorateError `NO_SPACE` unless each host has room for the copy of a reshard, and end users can still write */
+  async checkReshard(growths: ReadonlyMap<NodeId, number>): Promise<void> {
     await this.#refresh()
-    this.#checkGrowths(growths, 1)
+    for (const [host, growth] of growths) {
+      const { used, limit } = this.#spaceOn(host, END_USER_RATIO)
+      if (growth === 0 || used + growth < limit) continue
+      const message = `quota exceeded: a reshard may fill a host to ${100 * END_USER_RATIO}%, and a step copies ${growth} more bytes; choose a number of shards with more steps, or make room, as ${describe(host, this.#spaceOn(host))}`
+      throw new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
+    }
   }
 
   /** @throws QuorateError `NO_SPACE` if a shard that is moving here does not fit */
@@ -238,19 +259,11 @@ export class StoreQuota {
     logger.warn(fields, `quota nearly reached: ${describe(id, space)}`)
   }
 
-  #checkGrowths(growths: ReadonlyMap<NodeId, number>, ratio: number): void {
-    for (const [host, growth] of growths) {
-      const space = this.#spaceOn(host)
-      if (growth > 0 && space.used + growth > space.limit * ratio)
-        throw noSpace(host, space, growth)
-    }
-  }
-
   /** Counts only the shards that this host holds too. */
   #failureBytesOn(host: NodeId): number {
     let bytes = 0
-    for (const [shard, sizeOf] of this.failureSizes)
-      if (this.#sizes.votersOf(shard).includes(host)) bytes += sizeOf()
+    for (const [shard, sizes] of this.replicas)
+      if (this.#sizes.votersOf(shard).includes(host)) bytes += sizes.failures()?.droppableBytes ?? 0
     return bytes
   }
 

@@ -1,11 +1,13 @@
 // Connects the replicas of a custom store on one host to the status, the metrics and the quota.
 import { isQuorateError } from '@quorate/core'
 import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
+import { FAILURES_MAX } from '@quorate/runtime/internal'
 import type { ProgramEnvironment, ProgramMachine, ProgramReplica } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { SetShard } from '../api/sets.ts'
 import { placementOf, setOf, shardNumber } from '../map/shards.ts'
 import { reshardsOf, servingShards } from '../protocol/reshard.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import type { RecordReport, StoreReport } from '../sets/store-report.ts'
 import type { StoreSpec } from './spec.ts'
@@ -46,6 +48,10 @@ export class StoreMonitor {
   readonly #meters: StoreMeters
   readonly #watched = new Set<Watched>()
   readonly #counts = { commands: 0, queries: 0, errors: 0 }
+  /** The shards that serve according to a map; absent for a store that has never been resharded. */
+  #serving:
+    | { readonly map: ShardMap; readonly shards: ReadonlySet<ShardId> | undefined }
+    | undefined
 
   constructor(cluster: Cluster, spec: StoreSpec) {
     this.#spec = spec
@@ -95,6 +101,7 @@ export class StoreMonitor {
       checkOutcomeGrowth: (bytes) => admit(bytes, false, OUTCOME_RATIO),
       keepsWork: this.#sets.followFeature('kept-work'),
       failureBytesMax: () => quota.failureBytesMax(shardNumber(set.id, shard)),
+      failuresMax: () => this.#failuresMax(shardNumber(set.id, shard)),
       localShards,
     }
   }
@@ -110,15 +117,18 @@ export class StoreMonitor {
   watch({ set, shard }: SetShard, replica: Replica, program: ProgramReplica): Unsubscribe {
     const watched = { shard, number: shardNumber(set.id, shard), replica, program }
     const stop = program.onChange(() => this.#resized(watched))
-    const { failureSizes } = this.#sets.quota
-    failureSizes.set(watched.number, () => program.machine.timers.failures.summary.droppableBytes)
+    const { replicas } = this.#sets.quota
+    replicas.set(watched.number, {
+      failures: () =>
+        this.#serves(watched.number) ? program.machine.timers.failures.summary : undefined,
+    })
     this.#watched.add(watched)
     this.#resized(watched)
     return () => {
       stop()
       this.#resized(watched)
       this.#sets.quota.closed(watched.number)
-      failureSizes.delete(watched.number)
+      replicas.delete(watched.number)
       this.#watched.delete(watched)
     }
   }
@@ -180,6 +190,27 @@ export class StoreMonitor {
     meters.failedTasks.set(total((machine) => machine.failureCounts.task.values()))
     meters.stateVersion.set(versions.length === 0 ? 0 : Math.min(...versions))
     meters.failedMigrations.set(failure?.shards.length ?? 0)
+  }
+
+  #serves(shard: ShardId): boolean {
+    const map = this.#sets.placement
+    if (this.#serving?.map !== map) {
+      const last = reshardsOf(map, this.#spec.name).at(-1)
+      this.#serving = { map, shards: last && new Set(servingShards(last)) }
+    }
+    return this.#serving.shards?.has(shard) ?? true
+  }
+
+  /** A new shard inherits the failures of several old shards, so the local shards share the limits of the largest layout. */
+  #failuresMax(shard: ShardId): number {
+    const reshards = reshardsOf(this.#sets.placement, this.#spec.name)
+    if (reshards.length === 0) return FAILURES_MAX
+    if (!this.#serves(shard)) return Infinity
+    let left = FAILURES_MAX * Math.max(...reshards.map(({ from }) => from.shards))
+    for (const { number, program } of this.#watched)
+      if (number !== shard && this.#serves(number))
+        left -= program.machine.timers.failures.summary.all.length
+    return Math.max(FAILURES_MAX, left)
   }
 
   #running(): readonly Watched[] {

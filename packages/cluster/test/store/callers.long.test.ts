@@ -273,7 +273,7 @@ test('the failures of all stores share a quarter of the quota', () =>
     async (world) => {
       const { quota, stores } = world.on('a').part
       for (const store of stores) await store.key('k').touch()
-      expect(4 * quota.failureBytesMax(0)).toBe(2 ** 18)
+      expect(quota.failureBytesMax([...quota.replicas.keys()][0]!)).toBe(2 ** 18)
     },
     'raft',
     { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },

@@ -94,6 +94,80 @@ test.each(['raft', 'paxos'])(
     ),
 )
 
+const mailing = (shards: number) => (cluster: Cluster) => {
+  const definition = defineStore({
+    name: 'journals',
+    shards,
+    perKey: {},
+    commands: {
+      mail(_, count: number, length: number) {
+        for (let at = 0; at < count; at++) this.task('send', ['x'.repeat(length)], { attempts: 1 })
+      },
+    },
+  })
+  return hostStore(
+    cluster,
+    withTasks(definition, { send: () => Promise.reject(new Error('down')) }),
+  )
+}
+
+// The failures take two thirds of their allowance, so the two copies of a single step exceed it.
+test.each([
+  [2, 16],
+  [4, 1],
+])('a reshard from %i to %i shards keeps the failed tasks', (from, to) =>
+  simulated(
+    mailing(from),
+    async (world) => {
+      const { part } = world.on('a')
+      const failed = async () => (await world.status('a'))!.store!.tasks!['send']!.failed
+      await Promise.all(KEYS.map((key) => part.key(key, PATIENT).mail(1, 10_000)))
+      await world.pass(5_000)
+      await reshard(world, to)
+      await world.pass(7_000)
+      expect(await failed()).toBe(60)
+      await Promise.all(KEYS.map((key) => part.key(`${key}/2`, PATIENT).mail(1, 10_000)))
+      await world.pass(12_000)
+      expect(await failed()).toBeGreaterThan(60)
+      expect(await failed()).toBeLessThan(95)
+    },
+    'raft',
+    { a: 2 ** 22, b: 2 ** 22, c: 2 ** 22 },
+  ),
+)
+
+test('a merge keeps more than 10,000 failed tasks in one shard', () =>
+  simulated(mailing(2), async (world) => {
+    const { part } = world.on('a')
+    const failed = async () => (await world.status('a'))!.store!.tasks!['send']!.failed
+    await Promise.all(
+      Array.from({ length: 102 }, (_, at) => part.key(`${at}`, PATIENT).mail(100, 0)),
+    )
+    while ((await failed()) < 10_200) await world.pass(1_000)
+    await reshard(world, 1)
+    await world.pass(7_000)
+    expect(await failed()).toBe(10_200)
+  }))
+
+test('a reshard is refused if its copy would leave end users no quota', () =>
+  simulated(
+    (cluster) => hostJournals(cluster, 1),
+    async (world) => {
+      const { part } = world.on('a')
+      await part.key('large', PATIENT).append('x'.repeat(0.47 * 2 ** 20))
+      await expect(reshard(world, 2)).rejects.toMatchObject({
+        code: 'NO_SPACE',
+        message: expect.stringContaining('90%'),
+      })
+      await part.key('large', PATIENT).remove()
+      await part.key('large', PATIENT).append('x'.repeat(0.43 * 2 ** 20))
+      await world.pass(1_000)
+      await reshard(world, 2)
+    },
+    'raft',
+    { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },
+  ))
+
 test('records, deletions and idempotency keys that change during the copy arrive', () =>
   run(async (world) => {
     const { part, cluster } = world.on('a')

@@ -36,6 +36,8 @@ export interface ProgramEnvironment {
   keepsWork?(): boolean
   /** The part of the quota that the failures of this shard may take. */
   failureBytesMax?(): number
+  /** How many failures this shard may keep. */
+  failuresMax?(): number
   /** How many shards of the store this host is a voter of. */
   localShards?(): number
   /** A function has run on this host, and its result counts. */

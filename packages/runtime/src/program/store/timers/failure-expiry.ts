@@ -10,7 +10,8 @@ import { shareOf } from './failure-index.ts'
 import type { IndexedFailure } from './failure-index.ts'
 
 const TTL_MS = 30 * 86_400_000
-const FAILURES_MAX = 10_000
+/** The failures that a shard keeps, unless its store says otherwise. */
+export const FAILURES_MAX = 10_000
 const REQUESTS_MAX = 256
 const PAUSE_MS = 1_000
 const WITHIN: CallOptions = { timeoutMs: 2_000 }
@@ -23,11 +24,12 @@ export function surplusOf(
   all: readonly IndexedFailure[],
   nowMs: number,
   bytesMax: number,
+  countMax: number = FAILURES_MAX,
 ): readonly IndexedFailure[] {
   const isExpired = ({ failed }: IndexedFailure): boolean => failed.at + TTL_MS <= nowMs
   const [surplus, live] = [all.filter(isExpired), all.filter((one) => !isExpired(one))]
   let [count, bytes] = [live.length, live.reduce((sum, one) => sum + one.bytes, 0)]
-  const fits = (): boolean => count <= FAILURES_MAX && bytes <= bytesMax
+  const fits = (): boolean => count <= countMax && bytes <= bytesMax
   if (fits()) return surplus
   const used = new Map<string, number>()
   const candidates = live
@@ -71,18 +73,20 @@ export class FailureExpiry implements BackgroundWork {
 
   /** Other shards and keys can fill the quota. This runs at every change of the state, so it seldom compares. */
   #hasLostSpace(): boolean {
-    const { host, machine, failureBytesMax } = this.#context
+    const { host, machine, failureBytesMax, failuresMax } = this.#context
     if (host.clock.now() - this.#comparedAtMs < PAUSE_MS) return false
     this.#comparedAtMs = host.clock.now()
-    return machine.timers.failures.summary.droppableBytes > (failureBytesMax?.() ?? Infinity)
+    const { all, bytes, droppableBytes } = machine.timers.failures.summary
+    if (droppableBytes === 0) return false
+    return bytes > (failureBytesMax?.() ?? Infinity) || all.length > (failuresMax?.() ?? Infinity)
   }
 
   async run(): Promise<number> {
-    const { machine, host, logFields, timeMs, failureBytesMax } = this.#context
+    const { machine, host, logFields, timeMs, failureBytesMax, failuresMax } = this.#context
     const nowMs = timeMs?.()
     if (nowMs === undefined || machine.applying !== undefined) return PAUSE_MS
     const { stamp, summary } = machine.timers.failures
-    const surplus = surplusOf(summary.all, nowMs, failureBytesMax?.() ?? Infinity)
+    const surplus = surplusOf(summary.all, nowMs, failureBytesMax?.() ?? Infinity, failuresMax?.())
     const firstAt = summary.all.reduce((at, { failed }) => Math.min(at, failed.at), Infinity)
     this.#checked = surplus.length === 0 ? { stamp, untilMs: firstAt + TTL_MS } : undefined
     let count = 0

@@ -19,6 +19,7 @@ export interface IndexedFailure extends TimerId {
 interface Summary {
   readonly all: readonly IndexedFailure[]
   readonly counts: FailureCounts
+  readonly bytes: number
   /** The bytes that dropping failures is sure to free. The latest failure of each function is kept whatever its size. */
   readonly droppableBytes: number
 }
@@ -73,7 +74,8 @@ export class FailureIndex {
         all.push(entry)
         counts[kind].set(name, (counts[kind].get(name) ?? 0) + 1)
       }
-    return { all, counts, droppableBytes: droppableBytesOf(all) }
+    const bytes = all.reduce((sum, one) => sum + one.bytes, 0)
+    return { all, counts, bytes, droppableBytes: droppableBytesOf(all) }
   }
 }
 
