@@ -369,12 +369,16 @@ export class HostIdentity implements KvIdentity {
   async isSeparate(peer: NodeId, timeoutMs: number): Promise<boolean> {
     const { host } = this.#context.store
     if (peer === host.id || !host.reachable(peer)) return false
+    const isSeparate = (): boolean | undefined => {
+      const hello = this.#exchange.contacts.get(peer)?.hello
+      const relation = hello && relationOf(this.#hello(this.record), hello)
+      return relation && (relation === 'unrelated' || relation === 'other-cluster')
+    }
+    if (isSeparate() === false) return false
     // The peer may have opened its store since it connected.
     const greeted = this.#exchange.greet(peer).then(() => {})
     await finishesWithin(host.clock, greeted, timeoutMs)
-    const hello = this.#exchange.contacts.get(peer)?.hello
-    const relation = hello && relationOf(this.#hello(this.record), hello)
-    return relation === 'unrelated' || relation === 'other-cluster'
+    return isSeparate() === true
   }
 
   /** Whether requests must be neither sent to a peer nor accepted from it. */
