@@ -48,7 +48,12 @@ export interface TransferOptions extends CallOptions {
 
 /** The events of a replica, by name. */
 export interface ReplicaEvents {
-  /** Role, leader or epoch changed. */
+  /**
+   * Role, leader or epoch changed.
+   *
+   * After a fast failover, the successor emits it only when it stops being provisional, so that its
+   * predecessor has stepped down. See {@link ConsensusStatus.isProvisional}.
+   */
   leadership: { readonly role: Role; readonly leader: NodeId | undefined; readonly epoch: Epoch }
   /** The current membership changed. */
   membership: Membership

@@ -1,5 +1,6 @@
 // What other Quorate packages build on. It is not a public API, and may change in any release.
 export { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from './host/default-timeouts.ts'
+export { includingProvisional } from './replica/leadership-listener.ts'
 export { proposerOf } from './lanes/envelope.ts'
 export type { ProgramEnvironment } from './program/replica/context.ts'
 export { LocalProgram } from './program/store/local-program.ts'

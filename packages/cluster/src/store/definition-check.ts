@@ -6,7 +6,7 @@
 // deployment may change a store that was never called, and its first call on one new host must not stop all old hosts.
 import { QuorateError } from '@quorate/core'
 import type { Unsubscribe } from '@quorate/core'
-import { addHealthCheck } from '@quorate/runtime/internal'
+import { addHealthCheck, includingProvisional } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import { operatedStoreOf } from '../operate/operated-store.ts'
 import type { ShardSet } from '../api/sets.ts'
@@ -118,7 +118,7 @@ export class DefinitionCheck {
       return obstacle
     }
     const subscriptions = [
-      replica.on('leadership', check),
+      replica.on('leadership', includingProvisional(check)),
       readinessRuleOf(cluster)?.add(check),
       this.#showInHealth(check),
     ]

@@ -5,6 +5,7 @@ import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
 import type { SnapshotPolicy } from '@quorate/runtime'
+import { includingProvisional } from '@quorate/runtime/internal'
 import type { DiskShard } from '../disk/disk-shard.ts'
 import { openDiskShards } from '../disk/disk-shards.ts'
 import type { DiskShards, DiskShardsOptions } from '../disk/disk-shards.ts'
@@ -278,7 +279,10 @@ function stopOnFailure(replica: Replica, machine: ReplicaMachine): () => void {
     replica.propose(tick, { forward: true }).then(ended, ended)
   }
   // A proposal fails while there is no leader, so it is repeated when the leadership changes.
-  replica.on('leadership', () => hasFailed && propose())
+  replica.on(
+    'leadership',
+    includingProvisional(() => hasFailed && propose()),
+  )
   return () => {
     hasFailed = true
     if (pending === 0) propose()

@@ -1,5 +1,6 @@
 // One shard's replica on this host. Connects the request handlers in `shard/`, and has no durable state of its own.
 import type { CallOptions, Replica, Unsubscribe } from '@quorate/core'
+import { includingProvisional } from '@quorate/runtime/internal'
 import { isTransferStep } from '../machine/command.ts'
 import type { DirectGet, GetAnswer } from '../machine/query.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
@@ -80,12 +81,15 @@ export class ShardReplica {
     this.#cleanup.push(
       machine.onApplied(onApplied),
       context.time.onFound((laterMs) => expiry.onClusterTime(laterMs)),
-      replica.on('leadership', () => {
-        this.#commands.leadershipChanged()
-        pending.leadershipChanged()
-        gate.queue.clear()
-        this.backups.writes.endAll()
-      }),
+      replica.on(
+        'leadership',
+        includingProvisional(() => {
+          this.#commands.leadershipChanged()
+          pending.leadershipChanged()
+          gate.queue.clear()
+          this.backups.writes.endAll()
+        }),
+      ),
     )
     onApplied()
   }

@@ -26,6 +26,7 @@ import type {
   Unsubscribe,
 } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { includingProvisional } from '@quorate/runtime/internal'
 import { Access } from '../access/access.ts'
 import { HostGuard } from '../access/host-guard.ts'
 import { SessionOwners } from '../access/session-owners.ts'
@@ -274,8 +275,11 @@ export class Store implements PlacedStore {
     // Every call then rejects with the cause, so a local read barrier retrieves it.
     if (replica.status !== 'open') replica.readBarrier('local').catch(onFailed)
     served.onClose(
+      replica.on(
+        'leadership',
+        includingProvisional(({ leader }) => this.#learnLeader(shard, leader)),
+      ),
       replica.on('leadership', ({ leader, epoch }) => {
-        this.#learnLeader(shard, leader)
         this.events.emit('leadership', { shard, leader, term: epoch })
       }),
       replica.on('failed', onFailed),

@@ -19,6 +19,7 @@ import type {
   Replica,
   SnapshotMeta,
   Tracer,
+  Unsubscribe,
 } from '@quorate/core'
 import type { Liveness, WatchingReplica } from '../health/liveness.ts'
 import type { MonitoredReplica, ProgressMonitor } from '../health/progress-monitor.ts'
@@ -191,8 +192,8 @@ export interface HostedReplica extends Replica, MonitoredReplica, WatchingReplic
   peer(peer: NodeId, state: 'reachable' | 'unreachable'): void
   /** A host refuses connections, so its process has probably ended. */
   peerGone(peer: NodeId): void
-  /** Calls `listener` when this leader stops being provisional. */
-  onEstablished(listener: () => void): () => void
+  /** Keeps the group from hibernating, until the result is called. */
+  keepAwake(): Unsubscribe
   /** Whether it could lead the group from now on, for one that is about to leave. */
   canLead(): Readiness
   /**

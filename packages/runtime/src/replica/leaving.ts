@@ -6,6 +6,8 @@ import { findSuccessor } from './successor.ts'
 import type { ReplicaContext } from './hosted-replica.ts'
 import { YieldWatch } from './yield-watch.ts'
 import { within } from '../time/waiting.ts'
+import type { LeadershipListener } from './leadership-listener.ts'
+import { includingProvisional } from './leadership-listener.ts'
 
 /** How long a leader without room looks for another one at a time. */
 const YIELD_MS = 2_000
@@ -24,7 +26,7 @@ export interface LeavingOwner {
   /** Whether its disk is full and refuses writes. */
   readonly full: boolean
   consensus(): ConsensusStatus
-  on(name: 'leadership', listener: () => void): () => void
+  on(name: 'leadership', listener: LeadershipListener): () => void
   /** Resolves once no proposal is pending; `undefined` where none is. */
   pending(): Promise<void> | undefined
   /** Hands leadership to a voter. */
@@ -138,7 +140,10 @@ export class Leaving {
     const { clock, reachable } = this.#context
     const owner = this.#owner
     let wake: (() => void) | undefined
-    const unsubscribe = owner.on('leadership', () => wake?.())
+    const unsubscribe = owner.on(
+      'leadership',
+      includingProvisional(() => wake?.()),
+    )
     try {
       while (!signal.aborted && reachable(to) && (owner.leads || !owner.consensus().leader)) {
         const changed = new Promise<void>((resolve) => (wake = resolve))

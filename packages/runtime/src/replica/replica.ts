@@ -5,6 +5,7 @@ import type {
   CallId,
   CallOptions,
   ConsensusFactory,
+  ConsensusStatus,
   Effects,
   Emitter,
   GroupId,
@@ -21,6 +22,7 @@ import type {
   ReplicaEvents,
   Role,
   TransferOptions,
+  Unsubscribe,
 } from '@quorate/core'
 import {
   QuorateError,
@@ -48,8 +50,11 @@ import { JoiningVoters } from '../health/joining-voters.ts'
 import type { Stage } from '../health/slow-requests.ts'
 import type { HostProgress, PendingGroup, ReplicaOptions } from '../api/host.ts'
 import type { ReplicaContext, ReplicaStart } from './hosted-replica.ts'
+import { KeepAwake } from './keep-awake.ts'
+import { includesProvisional } from './leadership-listener.ts'
 import type { LeavingOwner } from './leaving.ts'
 import { Leaving } from './leaving.ts'
+import { Predecessors } from './predecessors.ts'
 import { Proposals } from './proposals.ts'
 import type { GroupSpace } from '../space/group-space.ts'
 import type { ChunkRequest } from '../snapshot/snapshot-exchange.ts'
@@ -90,8 +95,9 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly #isGuarded: boolean
   readonly #mayGrow: ReplicaOptions['mayGrow']
   #events: Emitter<ReplicaEvents> | undefined
-  /** Apart from `#events`, because a new name in `ReplicaEvents` would break other implementations of `Replica`. */
-  #established: Emitter<{ established: undefined }> | undefined
+  /** The listeners that `includingProvisional` has marked. */
+  #earlyEvents: Emitter<ReplicaEvents> | undefined
+  #keepAwake: KeepAwake | undefined
   #proposals: Proposals | undefined
   #pacer: ResultPacer | undefined
   #barriers: Barriers | undefined
@@ -107,6 +113,9 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #pendingRefills = 0
   #role: Role
   #isProvisional = false
+  readonly #predecessors = new Predecessors()
+  /** The epoch in which this leader's predecessors have responded. */
+  #establishedEpoch: number | undefined
   #leader: NodeId | undefined
   /** Set only while no leader is known. */
   #joiningVoters: JoiningVoters | undefined
@@ -243,17 +252,29 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     name: Name,
     listener: (event: ReplicaEvents[Name]) => void,
   ): () => void {
-    this.#events ??= createEmitter<ReplicaEvents>(this.#context.logger)
-    return this.#events.on(name, listener)
+    const { logger } = this.#context
+    const events = includesProvisional(listener)
+      ? (this.#earlyEvents ??= createEmitter<ReplicaEvents>(logger))
+      : (this.#events ??= createEmitter<ReplicaEvents>(logger))
+    return events.on(name, listener)
   }
 
-  onEstablished(listener: () => void): () => void {
-    this.#established ??= createEmitter(this.#context.logger)
-    return this.#established.on('established', listener)
+  keepAwake(): Unsubscribe {
+    const { electionTimeoutMs } = this.consensusFactory
+    if (electionTimeoutMs === undefined || !this.#driver.running) return ignore
+    this.#keepAwake ??= new KeepAwake(this.#context.clock, electionTimeoutMs, () => {
+      // A group without a leader is awake, and a sole voter has no successor.
+      if (this.#leader === undefined || this.#membership.voters.length === 1) return
+      this.#driver.drive({ type: 'read', id: ++this.#lastCallId, mode: 'quorum' })
+    })
+    return this.#keepAwake.hold()
   }
 
-  consensus(): ReturnType<Replica['consensus']> {
-    return this.#driver.status()
+  consensus(): ConsensusStatus {
+    const status = this.#driver.status()
+    if (status.isProvisional !== true || status.epoch !== this.#establishedEpoch) return status
+    const { isProvisional: _, ...established } = status
+    return established
   }
 
   snapshotRequested(from: NodeId, id: string, offset: number): void {
@@ -286,10 +307,18 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   receive(from: NodeId, message: unknown): void {
     this.#driver.drive({ type: 'receive', from, message })
+    if (this.#isProvisional && this.#predecessors.includes(from)) this.#checkPredecessors()
     // A store reports its joining replicas in its own status.
     if (this.#leader !== undefined || this.#isGuarded) this.#joiningVoters = undefined
     else if (this.#membership.voters.includes(from))
       (this.#joiningVoters ??= new JoiningVoters(this.#context, this.group)).onMessage(from)
+  }
+
+  #checkPredecessors(): void {
+    const status = this.consensus()
+    if (!this.#driver.running || !this.#predecessors.haveResponded(status)) return
+    this.#establishedEpoch = status.epoch
+    this.onStatusChanged()
   }
 
   peer(peer: NodeId, state: 'reachable' | 'unreachable'): void {
@@ -317,6 +346,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
         )
       : undefined
     liveness.count(electionTimeoutMs, this.#watched ?? [], 1)
+    if (isDormant) this.#keepAwake?.wake()
   }
 
   peerSilent(peer: NodeId, silentMs: number, isSilent: (peer: NodeId) => boolean): void {
@@ -583,9 +613,9 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { signal } = options
     const beganMs = clock.now()
     const leftMs = (): number => beganMs + timeoutOf(options) - clock.now()
-    // Right after a fast failover, the core refuses some targets.
+    // Right after a fast failover, the core refuses some targets, even if the predecessor has responded.
     while (
-      this.#isProvisional &&
+      this.#driver.status().isProvisional === true &&
       this.status === 'open' &&
       leftMs() > CATCH_UP_POLL_MS &&
       signal?.aborted !== true
@@ -759,6 +789,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       await this.#driver.close()
     } finally {
       this.#events?.clear()
+      this.#earlyEvents?.clear()
       this.#status = 'closed'
       this.#context.onClosed(this)
     }
@@ -864,13 +895,16 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   onStatusChanged(): void {
-    const { role, leader, epoch, membership, isProvisional = false } = this.consensus()
+    const status = this.consensus()
+    const { role, leader, epoch, membership, isProvisional = false } = status
     const isEstablished = this.#isProvisional && !isProvisional
     this.#isProvisional = isProvisional
     const before = this.#role
     const moved = before !== role || this.#leader !== leader || this.#epoch !== epoch
-    const { meters, logger } = this.#context
+    const { clock, meters, logger } = this.#context
     if (leader !== undefined && leader !== this.#leader) meters.leaderChanges.add()
+    if (leader !== undefined && (leader !== this.#leader || epoch !== this.#epoch))
+      this.#predecessors.noteLeader(status, clock.now(), this.consensusFactory.electionTimeoutMs)
     if ((before === 'leader') !== (role === 'leader')) {
       meters.leading.add(role === 'leader' ? 1 : -1)
     }
@@ -882,12 +916,15 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#epoch = epoch
     this.#membership = membership
     if (this.#watched !== undefined) this.onDormant(true)
+    if (role !== 'leader') this.#establishedEpoch = undefined
     if (before === 'leader' && role !== 'leader') this.#onDeposed(leader)
     if (before !== 'leader') this.reconsiderLeading()
     if (moved) {
       logger.debug({ group: this.group, role, leader, epoch }, 'leadership changed')
+      this.#earlyEvents?.emit('leadership', { role, leader, epoch })
+    }
+    if ((moved || isEstablished) && !isProvisional)
       this.#events?.emit('leadership', { role, leader, epoch })
-    } else if (isEstablished) this.#established?.emit('established', undefined)
     if (reshaped) this.#context.onMembers(this, previous)
     if (reshaped) this.#events?.emit('membership', membership)
   }
@@ -932,6 +969,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     if (this.#role === 'leader' && this.consensusFactory.electionTimeoutMs !== undefined)
       this.#context.liveness.leaderStopped(this.group, membersOf(this.#membership))
     this.#leaving?.close()
+    this.#keepAwake?.close()
     this.#proposals?.rejectAll(unknownOutcome(cause), cause)
     this.#barriers?.rejectAll(cause)
     this.#calls?.rejectAll(unknownOutcome(cause))

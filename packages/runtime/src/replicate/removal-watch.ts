@@ -6,6 +6,7 @@
 import { QuorateError, isMember } from '@quorate/core'
 import type { Clock, Timer, Unsubscribe } from '@quorate/core'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
+import { includingProvisional } from '../replica/leadership-listener.ts'
 
 const CHECK_MS = 1_000
 
@@ -19,7 +20,10 @@ export class RemovalWatch {
     this.#replica = replica
     this.#clock = clock
     replica.on('membership', () => this.#schedule())
-    replica.on('leadership', () => this.#schedule())
+    replica.on(
+      'leadership',
+      includingProvisional(() => this.#schedule()),
+    )
   }
 
   /** Without listeners, nothing is checked or sent. */

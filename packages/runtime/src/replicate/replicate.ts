@@ -25,7 +25,7 @@ import type { HostedReplica } from '../replica/hosted-replica.ts'
 import type { StateDefinition, StateFunctions } from './command-machine.ts'
 import { serveProgram } from './serve-program.ts'
 import { leadershipSource, subscribe } from './subscriptions.ts'
-import type { Leadership, Source } from './subscriptions.ts'
+import type { Leadership, Source, WatchLeaderOptions } from './subscriptions.ts'
 import { runWithin, stoppedError } from '../program/limits/time-limits.ts'
 
 /** Options of {@link replicate}; the same on every host. */
@@ -159,7 +159,9 @@ export interface GroupMethods<State> {
   /**
    * Subscribes to the group's leadership: first the current value, then its changes.
    *
-   * The loop ends like that of {@link GroupMethods.watch}.
+   * The loop ends like that of {@link GroupMethods.watch}. Until then, the group does not hibernate.
+   *
+   * @throws `INVALID_OPTIONS` if an option is unknown, or `provisional` is not a boolean.
    *
    * @example
    * ```ts
@@ -173,7 +175,7 @@ export interface GroupMethods<State> {
    * }
    * ```
    */
-  watchLeader(options?: AbortOptions): AsyncIterableIterator<Leadership>
+  watchLeader(options?: WatchLeaderOptions): AsyncIterableIterator<Leadership>
   /**
    * Makes a host a voter once it has caught up, and stores its address on every host.
    *
@@ -437,8 +439,13 @@ function groupMethods<State>(
     removeMember: (id, options = {}) => replica.memberChanges.remove(replica, id, options),
     changeConsensus: (algorithm, options) => replica.changeConsensus(algorithm, options),
     watchLeader(options = {}) {
-      rejectUnknownOptions(options, ['signal'], 'watchLeader')
-      return subscribe(replica, removal, closed, leadershipSource(replica), options)
+      rejectUnknownOptions(options, ['signal', 'provisional'], 'watchLeader')
+      const { provisional = false } = options
+      if (typeof provisional !== 'boolean') {
+        const message = `the option "provisional" of watchLeader must be true or false, got ${typeof provisional}`
+        throw new QuorateError('INVALID_OPTIONS', message)
+      }
+      return subscribe(replica, removal, closed, leadershipSource(replica, provisional), options)
     },
   }
 }

@@ -6,6 +6,7 @@ import { checkSignal } from '@quorate/core/internal'
 import type { RemovalWatch } from './removal-watch.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 import { ignore, withEarlyReturn } from '../time/waiting.ts'
+import { includingProvisional } from '../replica/leadership-listener.ts'
 
 /** Who leads a group, as far as this host knows. */
 export interface Leadership {
@@ -15,13 +16,26 @@ export interface Leadership {
    * Whether this host leads. A leader that was paused or cut off learns late that it was replaced.
    *
    * After a fast failover, the successor serves commands at once. It reports itself as the leader
-   * only after an election timeout, when a predecessor that is merely cut off has stepped down.
+   * once its predecessor has responded, or after an election timeout, when a predecessor that is merely
+   * cut off has stepped down. {@link WatchLeaderOptions.provisional} skips that wait.
    */
   readonly isLeader: boolean
   /** The term in Raft, the ballot in Paxos. Not a fencing token: ballots are unique only within one membership. */
   readonly epoch: Epoch
   /** Aborts when this value is outdated or the subscription ends. Pass it to the leader's work. */
   readonly signal: AbortSignal
+}
+
+/** Options of {@link GroupMethods.watchLeader}. */
+export interface WatchLeaderOptions extends AbortOptions {
+  /**
+   * Reports a successor at once after a fast failover, without waiting until its predecessor must have stepped down.
+   *
+   * Two hosts can then be told that they lead for over an election timeout, so protect the leader's work with a fencing token.
+   *
+   * @defaultValue `false`
+   */
+  readonly provisional?: boolean | undefined
 }
 
 /** What one subscription observes. */
@@ -89,7 +103,7 @@ export function subscribe<T>(
 }
 
 /** The leadership of a replica. Each value is aborted at once, also while its reader is busy. */
-export function leadershipSource(replica: HostedReplica): Source<Leadership> {
+export function leadershipSource(replica: HostedReplica, provisional: boolean): Source<Leadership> {
   let outdated = new AbortController()
   return {
     listen(changed) {
@@ -98,7 +112,10 @@ export function leadershipSource(replica: HostedReplica): Source<Leadership> {
         outdated = new AbortController()
         changed()
       }
-      const stops = [replica.on('leadership', outdate), replica.onEstablished(outdate)]
+      const stops = [
+        replica.on('leadership', provisional ? includingProvisional(outdate) : outdate),
+        replica.keepAwake(),
+      ]
       return () => {
         for (const stop of stops) stop()
         outdated.abort()
@@ -106,9 +123,10 @@ export function leadershipSource(replica: HostedReplica): Source<Leadership> {
     },
     read() {
       const { role, leader, epoch, isProvisional = false } = replica.consensus()
+      const waits = isProvisional && !provisional
       const value = {
-        leader: isProvisional ? undefined : leader,
-        isLeader: role === 'leader' && !isProvisional,
+        leader: waits ? undefined : leader,
+        isLeader: role === 'leader' && !waits,
         epoch,
         signal: outdated.signal,
       }

@@ -7,6 +7,7 @@ import type { ConsensusFactory } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost, replicate } from '@quorate/runtime'
+import { includingProvisional } from '@quorate/runtime/internal'
 import { memoryStorage } from '@quorate/storage-memory'
 import { webSockets } from '@quorate/transport-ws'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -104,9 +105,12 @@ describe.each([
     const elected = followers.map(
       ({ replica }) =>
         new Promise<boolean | undefined>((resolve) => {
-          replica.on('leadership', ({ role }) => {
-            if (role === 'leader') resolve(replica.consensus().isProvisional)
-          })
+          replica.on(
+            'leadership',
+            includingProvisional(({ role }) => {
+              if (role === 'leader') resolve(replica.consensus().isProvisional)
+            }),
+          )
         }),
     )
     const reported = followers.map(async (group) => {
@@ -124,7 +128,10 @@ describe.each([
     const elected = followers.map(
       ({ replica }) =>
         new Promise<typeof replica>((resolve) => {
-          replica.on('leadership', ({ role }) => role === 'leader' && resolve(replica))
+          replica.on(
+            'leadership',
+            includingProvisional(({ role }) => role === 'leader' && resolve(replica)),
+          )
         }),
     )
     refuse()

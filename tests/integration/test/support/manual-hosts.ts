@@ -1,7 +1,7 @@
 // Hosts in one process on a manual clock. As over WebSockets, two hosts connect only if each has the other's address,
 // and a host can fall silent while its connections stay open.
 import { createRandom, silentLogger } from '@quorate/core'
-import type { ConsensusFactory, HostStorage, Transport } from '@quorate/core'
+import type { ConsensusFactory, HostStorage, Transport, TransportHandlers } from '@quorate/core'
 import { createHost, replicate } from '@quorate/runtime'
 import type { Host, HostOptions, ReplicatedGroup, StartedHost } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
@@ -38,11 +38,14 @@ export class ManualHosts {
     createHost,
     replicate,
   }
+  /** Whether the hosts that start from now on have fast failover. See {@link ManualHosts.refuse}. */
+  reportsGonePeers = false
   delayMs = 0
   bytesSent = 0
   /** The algorithm of the counters that start from now on. */
   consensus: ConsensusFactory
   readonly #network = memoryNetwork({ clock: this.clock })
+  readonly #handlers: Record<string, TransportHandlers> = {}
   readonly #disks: Record<string, ReturnType<typeof memoryDisk>> = {}
 
   constructor(consensus: ConsensusFactory) {
@@ -91,6 +94,23 @@ export class ManualHosts {
     for (const id of ids) delete this.#disks[id]
   }
 
+  /** Cuts off a live host, whose peers find its port refusing. */
+  refuse(id: string): void {
+    this.silent.add(id)
+    for (const [peer, handlers] of Object.entries(this.#handlers)) {
+      if (this.silent.has(peer)) continue
+      handlers.onPeer(id, 'unreachable')
+      handlers.onGone?.(id)
+    }
+  }
+
+  /** Undoes {@link ManualHosts.refuse}. */
+  reconnect(id: string): void {
+    this.silent.delete(id)
+    for (const [peer, handlers] of Object.entries(this.#handlers))
+      if (peer !== id && !this.silent.has(peer)) handlers.onPeer(id, 'reachable')
+  }
+
   /** Waits for a leader that is not silent. */
   async leader(group: string = 'g'): Promise<string> {
     const find = (): Host | undefined =>
@@ -128,6 +148,10 @@ export class ManualHosts {
     const [send, setPeer] = [transport.send.bind(transport), transport.setPeer.bind(transport)]
     const known = (this.peers[id] = new Map(peers.map((peer) => [peer, 'configured'])))
     for (const peer of [...VOTERS, 'd', 'e']) if (!known.has(peer)) setPeer(peer, undefined)
+    const start = transport.start.bind(transport)
+    transport.start = (context, handlers) => start(context, (this.#handlers[id] = handlers))
+    if (this.reportsGonePeers)
+      Object.assign(transport, { supports: { ...transport.supports, gonePeers: true } })
     transport.knowsPeer = (peer) => known.has(peer)
     transport.setPeer = (peer, address) => {
       if (address === undefined) known.delete(peer)

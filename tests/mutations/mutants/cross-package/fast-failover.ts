@@ -245,10 +245,15 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'fast-failover-watch-provisional',
     file: 'packages/runtime/src/replicate/subscriptions.ts',
-    find: "role === 'leader' && !isProvisional",
-    replace: "role === 'leader'",
+    find: 'isProvisional && !provisional',
+    replace: 'false',
     breaks: '`watchLeader` does not report a provisional leader.',
-    killedBy: sockets('watchLeader reports it'),
+    killedBy: [
+      {
+        file: 'tests/integration/test/failover/watched-leader.long.test.ts',
+        name: 'subscribes to a provisional',
+      },
+    ],
   },
   {
     id: 'fast-failover-consumer-leases',

@@ -4,6 +4,7 @@ import type { CallOptions, Clock, NodeId, Replica } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import type { ProgramReplica } from '@quorate/runtime/internal'
+import { includingProvisional } from '@quorate/runtime/internal'
 import { KeyChanges } from './key-changes.ts'
 import { protocolOf } from '../form-protocol.ts'
 
@@ -40,7 +41,10 @@ export class RevisionWaits {
     program.onChange(() => {
       if (this.#changed !== undefined && this.#heldAt !== `${this.#revision()}`) this.#wake()
     })
-    replica.on('leadership', () => this.#wake())
+    replica.on(
+      'leadership',
+      includingProvisional(() => this.#wake()),
+    )
   }
 
   /** Responds with a {@link RevisionReport}: at once, unless the request names the current revision. */

@@ -38,6 +38,7 @@ import { lengthOf, linesOf, messageOf, responsesOf, sizeOver } from '../calls/re
 import { slowFunctionsOf } from '../limits/slow-functions.ts'
 import { logFailure } from '../calls/stacks.ts'
 import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
+import { includingProvisional } from '../../replica/leadership-listener.ts'
 
 /** How often background work that waits for other hosts is tried. */
 const POLL_MS = 500
@@ -119,7 +120,7 @@ export class ProgramReplica {
       sweep.restart()
       for (const job of this.#jobs) job.update()
     }
-    replica.on('leadership', follow)
+    replica.on('leadership', includingProvisional(follow))
     follow(replica.consensus())
   }
 

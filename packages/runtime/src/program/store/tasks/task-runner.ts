@@ -18,6 +18,7 @@ import { TaskLog } from './task-log.ts'
 import { TaskSlots } from './task-slots.ts'
 import { isSuspect, suspectTurnOf } from './suspects.ts'
 import type { SuspectTurn } from './suspects.ts'
+import { includingProvisional } from '../../../replica/leadership-listener.ts'
 
 const RENEW_EVERY_MS = TASK_LEASE_MS / 4
 const REQUEST_MS = TASK_LEASE_MS / 2
@@ -121,7 +122,10 @@ export class TaskRunner {
     const isSealed = (): boolean => local.program.machine.handover !== undefined
     const source: Source = { tasks, send, isSealed, attempts: new Map(), starting: 0 }
     const update = (): void => this.#update(source)
-    const subscriptions = [local.program.onChange(update), local.replica.on('leadership', update)]
+    const subscriptions = [
+      local.program.onChange(update),
+      local.replica.on('leadership', includingProvisional(update)),
+    ]
     update()
     return () => {
       for (const unsubscribe of subscriptions) unsubscribe()
