@@ -1,8 +1,18 @@
-// Where results go: one file for each suite, with the machine that they were measured on.
+// Where results go: one file for each suite, with the commit and the machine that they were measured on.
+import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { cpus, totalmem } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+
+/** The checkout's commit, with `-dirty` if files other than results have changed; `undefined` without git. */
+function commitOf(folder: string): string | undefined {
+  const git = (...args: string[]) => spawnSync('git', args, { cwd: folder, encoding: 'utf8' })
+  const head = git('rev-parse', '--short', 'HEAD')
+  if (head.status !== 0) return undefined
+  const isClean = git('diff', '--quiet', 'HEAD', '--', ':/', ':!.').status === 0
+  return head.stdout.trim() + (isClean ? '' : '-dirty')
+}
 
 /** Writes `results` to results/<suite>.json. */
 export function record(suite: string, results: Readonly<Record<string, unknown>>): void {
@@ -15,7 +25,11 @@ export function record(suite: string, results: Readonly<Record<string, unknown>>
     memoryGiB: Math.round(totalmem() / 2 ** 30),
   }
   const date = new Date().toISOString().slice(0, 10)
-  const text = JSON.stringify({ suite, date, machine, ...results }, null, 2)
+  const text = JSON.stringify(
+    { suite, date, commit: commitOf(folder), machine, ...results },
+    null,
+    2,
+  )
   writeFileSync(join(folder, `${suite}.json`), `${text}\n`)
 }
 

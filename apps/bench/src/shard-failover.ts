@@ -1,20 +1,23 @@
-// How long until every shard of `quorate serve` takes writes again, after the host that leads most shards is killed.
-// A busy cluster takes puts on every shard until the kill. An idle cluster has hibernated.
+// How long calls and `watchLeader` wait after a leader's host is killed or frozen, in election timeouts.
+// Four clusters of three processes take turns, so that the idle ones rest while the others are measured.
+// Prints the table of the performance page.
 //
 //   bench shard-failover [--kills 5] [--consensus raft,paxos] [--port 17600] [--dir DIRECTORY]
-import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import type { KvClient } from '@quorate/kv'
-import { connect } from '@quorate/kv'
-import { webSocketDialer } from '@quorate/transport-ws'
-import { stopChildren } from './durable-puts/etcd.ts'
-import { forkQuorate, quorateAddresses, quorateHosts } from './durable-puts/quorate.ts'
 import { median, record, round } from './record.ts'
+import { frozenHost, runStoreHost, storeProcesses } from './shard-failover/frozen-host.ts'
+import {
+  SHARDS,
+  busyPuts,
+  idlePuts,
+  readingWrites,
+  serveProcesses,
+} from './shard-failover/killed-host.ts'
+import type { HostSettings, Setup, Times } from './shard-failover/processes.ts'
+import { WatchedGroup, runElectionHost } from './shard-failover/watched-group.ts'
 
 const { values } = parseArgs({
   options: {
@@ -22,79 +25,91 @@ const { values } = parseArgs({
     consensus: { type: 'string', default: 'raft,paxos' },
     port: { type: 'string', default: '17600' },
     dir: { type: 'string', default: tmpdir() },
+    host: { type: 'string' },
   },
 })
-const port = Number(values.port)
-const SHARDS = 16
 /** The default of both algorithms. */
 const electionTimeoutMs = 1_000
-/** The time before each kill. Groups hibernate after 10 s, which moves of leaders to a restarted host may delay. */
-const REST_MS = { busy: 4_000, idle: 20_000 }
-const CALL = { timeoutMs: 30_000 }
 
-type Load = keyof typeof REST_MS
-
-function keyPerShard(client: KvClient): readonly string[] {
-  const keys = new Map<number, string>()
-  for (let n = 0; keys.size < SHARDS; n++) keys.set(client.shardOf(`key/${n}`), `key/${n}`)
-  return [...keys.values()]
+/** The rows of the table, with the measurements that each shows. */
+const TABLE: Readonly<Record<string, readonly string[]>> = {
+  'killed: puts on 16 busy / idle shards': ['busy', 'idle'],
+  'killed: transaction / Redis `SET NX` / `DEL`': ['transaction', 'setNx', 'del'],
+  'killed: `watchLeader`, idle group': ['watchLeader'],
+  'killed: with `provisional` and a token': ['provisional'],
+  'frozen: pending put / election': ['put', 'putElection'],
+  'frozen: pending custom command / election': ['command', 'commandElection'],
 }
 
-async function busiestHost(client: KvClient): Promise<number> {
-  const { shards } = await client.status(CALL)
-  const led = quorateHosts.map((id) => shards.filter(({ leader }) => leader === id).length)
-  return led.indexOf(Math.max(...led))
+interface Row {
+  readonly consensus: string
+  readonly load: string
+  readonly medianTimeouts: number
+  readonly timeouts: readonly number[]
 }
 
-/** Kills a host, and returns the time until a later put has succeeded on every shard. */
-async function failOver(load: Load, kill: (host: number) => void): Promise<number> {
-  await using client = await connect({
-    addresses: quorateAddresses(port),
-    dialer: webSocketDialer(),
-  })
-  const keys = keyPerShard(client)
-  const putAll = (): Promise<unknown> => Promise.all(keys.map((key) => client.put(key, '', CALL)))
-  await putAll()
-  const killAt = performance.now() + REST_MS[load]
-  const writers = keys.map(async (key) => {
-    if (load === 'busy') while (performance.now() < killAt + 500) await client.put(key, '', CALL)
-  })
-  await sleep(REST_MS[load])
-  kill(await busiestHost(client))
-  const killed = performance.now()
-  await putAll()
-  const tookMs = performance.now() - killed
-  await Promise.all(writers)
-  return tookMs
-}
-
-async function measure(consensus: string): Promise<Record<string, unknown>[]> {
-  const directory = await mkdtemp(join(values.dir, 'quorate-shard-failover-'))
-  const start = (at: number): ChildProcess =>
-    forkQuorate(directory, port, at, { consensus, shards: SHARDS, command: 'serve' })
-  const children = quorateHosts.map((_, at) => start(at))
-  try {
-    await Promise.all(children.map((child) => once(child, 'message')))
-    const rows: Record<string, unknown>[] = []
-    for (const load of ['busy', 'idle'] as const) {
-      const times: number[] = []
-      while (times.length < Number(values.kills)) {
-        let dead = 0
-        const tookMs = await failOver(load, (at) => void children[(dead = at)]?.kill('SIGKILL'))
-        times.push(round(tookMs / electionTimeoutMs))
-        await once((children[dead] = start(dead)), 'message')
-      }
-      rows.push({ consensus, load, medianTimeouts: round(median(times)), timeouts: times })
-    }
-    return rows
-  } finally {
-    await stopChildren(children)
-    await rm(directory, { recursive: true, force: true })
+async function measure(consensus: string, root: string): Promise<Row[]> {
+  const [busy, idle, frozen, election] = [0, 1, 2, 3].map((at) => ({
+    consensus,
+    directory: join(root, `${consensus}-${at}`),
+    port: Number(values.port) + 30 * at,
+  })) as [Setup, Setup, Setup, Setup]
+  const group = new WatchedGroup(election)
+  await using electionHosts = group.hosts
+  await using idleHosts = serveProcesses(idle)
+  await using busyHosts = serveProcesses(busy)
+  await using frozenHosts = storeProcesses(frozen)
+  for (const hosts of [electionHosts, frozenHosts, idleHosts, busyHosts]) await hosts.start()
+  const samples = new Map<string, number[]>()
+  const add = (times: Times): void => {
+    for (const [load, ms] of Object.entries(times))
+      samples.set(load, [...(samples.get(load) ?? []), round(ms / electionTimeoutMs)])
   }
+  const whileIdle = async (): Promise<void> => {
+    add(await busyPuts(busyHosts, busy))
+    add(await frozenHost(frozenHosts, frozen))
+    add(await readingWrites(busyHosts, busy))
+    add(await group.failOver())
+  }
+  for (let kill = 0; kill < Number(values.kills); kill++)
+    add(await idlePuts(idleHosts, idle, whileIdle))
+  return [...samples].map(([load, timeouts]) => ({
+    consensus,
+    load,
+    medianTimeouts: round(median(timeouts)),
+    timeouts,
+  }))
 }
 
-const rows: Record<string, unknown>[] = []
-for (const consensus of values.consensus.split(',')) rows.push(...(await measure(consensus)))
-console.table(rows.map((row) => ({ ...row, timeouts: String(row['timeouts']) })))
-record('shard-failover', { electionTimeoutMs, shards: SHARDS, rows })
-process.exit(0)
+function printTable(algorithms: readonly string[], rows: readonly Row[]): void {
+  const figure = (consensus: string, load: string): string | undefined =>
+    rows.find((row) => row.consensus === consensus && row.load === load)?.medianTimeouts.toFixed(2)
+  const lines = [
+    ["leader's host", ...algorithms.map((name) => name[0]!.toUpperCase() + name.slice(1))],
+    ['---', ...algorithms.map(() => '--:')],
+    ...Object.entries(TABLE).map(([title, loads]) => [
+      title,
+      ...algorithms.map((name) => loads.map((load) => figure(name, load)).join(' / ')),
+    ]),
+  ]
+  for (const cells of lines) console.log(`| ${cells.join(' | ')} |`)
+}
+
+if (values.host === undefined) {
+  const algorithms = values.consensus.split(',')
+  const root = await mkdtemp(join(values.dir, 'quorate-shard-failover-'))
+  const rows: Row[] = []
+  try {
+    for (const consensus of algorithms) rows.push(...(await measure(consensus, root)))
+  } finally {
+    await rm(root, { recursive: true, force: true })
+  }
+  console.table(rows.map((row) => ({ ...row, timeouts: String(row.timeouts) })))
+  printTable(algorithms, rows)
+  record('shard-failover', { electionTimeoutMs, shards: SHARDS, rows })
+  process.exit(0)
+}
+
+const settings = JSON.parse(values.host) as HostSettings
+process.on('disconnect', () => process.exit())
+await (settings.kind === 'store' ? runStoreHost(settings) : runElectionHost(settings))

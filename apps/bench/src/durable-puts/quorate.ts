@@ -29,6 +29,8 @@ export interface QuorateSetup {
   readonly cli?: string
   /** The subcommand that runs a host. Default `node`. */
   readonly command?: string
+  /** The Redis port of the first host. Default: none. */
+  readonly redisPort?: number
 }
 
 /** The hosts' names, in order of their ports. */
@@ -44,7 +46,7 @@ export function forkQuorate(
   directory: string,
   port: number,
   at: number,
-  { consensus, shards, state = 'memory', execArgv = [], cli, command }: QuorateSetup,
+  { consensus, shards, state = 'memory', execArgv = [], cli, command, redisPort }: QuorateSetup,
 ): ChildProcess {
   const peers = HOSTS.map((host, of) => `${host}=ws://127.0.0.1:${port + 10 + of}`)
   const options = {
@@ -57,6 +59,7 @@ export function forkQuorate(
     shards: String(shards),
     state,
     cluster: 'bench',
+    ...(redisPort !== undefined && { redis: String(redisPort + at) }),
   }
   return forkNode(options, execArgv, cli, command)
 }
