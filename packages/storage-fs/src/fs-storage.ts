@@ -46,7 +46,7 @@ import { Journal } from './log/journal.ts'
 import { asStorageError } from './allocation/journal-errors.ts'
 import { LOCK_FILE, REPAIRED_FILE, TYPE_DROP, TYPE_STATE } from './format/layout.ts'
 import type { SnapshotName } from './format/snapshot-file.ts'
-import { snapshotPath } from './format/snapshot-file.ts'
+import { snapshotPath, withPauses } from './format/snapshot-file.ts'
 import type { LogPipe } from './pipe/log-pipe.ts'
 import type { FsStorageOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
@@ -231,7 +231,7 @@ class DirectoryStorage implements FsStorage {
           `${this.directory} is already open, in another process or this one; close it there, or use another directory`,
         )
       }
-      log = this.#recover(context)
+      log = await this.#recover(context)
       await this.#start(context, log)
       if (this.#status === 'opening') this.#status = 'open'
     } catch (error) {
@@ -244,7 +244,7 @@ class DirectoryStorage implements FsStorage {
     }
   }
 
-  #recover({ cluster, host, logger }: StorageContext): RecoveredLog {
+  async #recover({ cluster, host, clock, logger }: StorageContext): Promise<RecoveredLog> {
     const { fs, newStore } = this.#platform
     const { segmentBytes, lowWaterBytes, onDamage, strictTail } = this.#options
     const { directory } = this
@@ -258,7 +258,10 @@ class DirectoryStorage implements FsStorage {
       this.#recovery = log.report
       this.#isRepaired = isRepaired(fs, directory)
       this.#rolledBack = new RolledBackList(fs, directory, new Set(log.groups.byNumber.keys()))
-      this.#fallbacks = checkSnapshots(fs, this.directory, log.store, log.groups.byNumber.values())
+      this.#fallbacks = await withPauses(
+        checkSnapshots(fs, this.directory, log.store, log.groups.byNumber.values()),
+        () => new Promise((resolve) => clock.defer(resolve)),
+      )
       // A group that has fallen back to its older snapshot needs earlier entries, which recovery has not checked.
       if (onDamage === 'halt') refuseFaults(log.groups)
     } catch (error) {

@@ -13,6 +13,7 @@ import type {
 } from '@quorate/core'
 import { isDurableStateMachine, isQuorateError, membershipOf, QuorateError } from '@quorate/core'
 import { flushRestored, isCheckpoint } from '../snapshot/checkpoint.ts'
+import { withPriority } from '../snapshot/in-turns.ts'
 import type { GroupGuard } from '../api/guard.ts'
 import type { ReplicaOptions } from '../api/host.ts'
 import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
@@ -53,7 +54,9 @@ export async function openReplica(
   checkDurable(options.group, stateMachine, snapshot)
   if (snapshot !== undefined && appliedIndex < snapshot.index) {
     try {
-      await stateMachine.restore(log.readSnapshot(snapshot.id))
+      await withPriority(context.clock, async () =>
+        stateMachine.restore(log.readSnapshot(snapshot.id)),
+      )
     } catch (cause) {
       if (isQuorateError(cause)) throw cause
       const message = `the state machine of group "${options.group}" cannot restore its snapshot: ${String(cause)}; restore must accept chunks that are split anywhere`

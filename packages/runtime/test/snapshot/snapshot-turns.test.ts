@@ -4,7 +4,7 @@ import { systemClock } from '@quorate/core'
 import { listMachine } from '@quorate/test-support/runtime/list-machine'
 import { silentMeters } from '@quorate/test-support/runtime/meters'
 import { expect, it } from 'vitest'
-import { inTurns } from '../../src/snapshot/in-turns.ts'
+import { inTurns, withPriority } from '../../src/snapshot/in-turns.ts'
 import { SnapshotTaker } from '../../src/snapshot/snapshot-taker.ts'
 
 const CHUNKS = Array.from({ length: 20 }, () => new Uint8Array(65_536))
@@ -56,4 +56,27 @@ it('gathers small chunks up to 64 KiB in a turn', async () => {
   const small = Array.from({ length: 9 }, () => new Uint8Array(16_384))
   for await (const _chunk of inTurns({ defer }, small)) chunks++
   expect(turns).toEqual([4, 8])
+})
+
+it.each([
+  [2, 4],
+  [1_000, 2],
+])('a load beside turns of %i ms gets three times as long, up to 50 ms', async (turnMs, turns) => {
+  let [nowMs, taken] = [0, 0]
+  const clock = {
+    now: () => nowMs,
+    defer(next: () => void): void {
+      nowMs += turnMs
+      taken++
+      next()
+    },
+  }
+  // A chunk takes 1 ms beside short turns, and 3 ms beside long turns.
+  const read = async (): Promise<void> => {
+    for await (const _chunk of inTurns(clock, CHUNKS)) nowMs += turnMs === 2 ? 1 : 3
+  }
+  await withPriority(clock, read)
+  expect(taken).toBe(turns)
+  await read()
+  expect(taken).toBe(turns + CHUNKS.length)
 })

@@ -18,7 +18,7 @@ import { SNAPSHOT_DIRECTORY } from './layout.ts'
 
 /** Bytes of the snapshot in each chunk but the last. */
 export const CHUNK_BYTES = 262_144
-/** Chunks of an unfinished snapshot that are checked without a pause. */
+/** Chunks that are checked without a pause. */
 const CHUNKS_PER_TURN = 4
 const CHUNK_HEADER_BYTES = 8
 const HEADER_BYTES = 64
@@ -253,20 +253,46 @@ export function isDamage(error: unknown): boolean {
   return !isQuorateError(error, 'STORAGE_VERSION_MISMATCH')
 }
 
+/** Work that yields after each chunk that it has checked, since a gigabyte takes seconds. */
+export type Checking<Result> = Generator<void, Result, void>
+
+/** Runs a check without a pause, for offline tools. */
+export function atOnce<Result>(checking: Checking<Result>): Result {
+  for (;;) {
+    const step = checking.next()
+    if (step.done === true) return step.value
+  }
+}
+
+/** Runs a check, and lets other work run between its chunks. */
+export async function withPauses<Result>(
+  checking: Checking<Result>,
+  pause: () => Promise<void>,
+): Promise<Result> {
+  for (let steps = 1; ; steps++) {
+    const step = checking.next()
+    if (step.done === true) return step.value
+    if (steps % CHUNKS_PER_TURN === 0) await pause()
+  }
+}
+
 /** Compares a finished snapshot with its description; returns the fault. An error that shows no damage is thrown. */
-export function checkSnapshot(
+export function* checkSnapshot(
   fs: Fs,
   path: string,
   owner: SnapshotFileOwner,
   expected: SnapshotMeta,
-): string | undefined {
+): Checking<string | undefined> {
   let open: OpenSnapshot | undefined
   try {
     open = openSnapshot(fs, path, owner)
     if (open.meta.id !== expected.id || open.meta.checksum !== expected.checksum)
       return 'it is another snapshot'
     let crc = 0
-    for (let at = 0; at * CHUNK_BYTES < open.meta.sizeBytes; at++) crc = crc32c(open.chunk(at), crc)
+    for (let at = 0; at * CHUNK_BYTES < open.meta.sizeBytes; at++) {
+      crc = crc32c(open.chunk(at), crc)
+      yield
+    }
     return crc === expected.checksum ? undefined : 'its checksum is not the one recorded'
   } catch (error) {
     if (!isDamage(error)) throw error

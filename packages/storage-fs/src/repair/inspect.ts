@@ -17,7 +17,7 @@ import { Groups, PARTS, applyRecord } from '../recovery/replay.ts'
 import type { FrameView, Segment, SegmentBytes } from '../format/segment.ts'
 import { judgeTail, positionAt, segmentReader, walkFrames } from '../format/segment.ts'
 import { openSegments } from '../allocation/segment-files.ts'
-import { checkSnapshot, snapshotPath } from '../format/snapshot-file.ts'
+import { atOnce, checkSnapshot, snapshotPath } from '../format/snapshot-file.ts'
 
 /** A problem found in a data directory. */
 export interface Finding {
@@ -234,10 +234,10 @@ function verifyGroups(
       if (meta === undefined || header === undefined) continue
       const owner = { store: header.store, group: number }
       const path = snapshotPath(directory, number, meta.id)
-      const wrong = checkSnapshot(fs, path, owner, meta)
+      const wrong = atOnce(checkSnapshot(fs, path, owner, meta))
       if (wrong === undefined) continue
       // A start brings it back.
-      if (soundSetAsidePath(fs, directory, owner, meta) !== undefined) continue
+      if (atOnce(soundSetAsidePath(fs, directory, owner, meta)) !== undefined) continue
       const message = `snapshot ${path}: ${wrong}${wayOut(image, meta)}`
       findings.push({ kind: 'damage', message })
     }

@@ -5,7 +5,7 @@ import type { Fs } from '../files/fs.ts'
 import { namesIn } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner } from '../format/snapshot-file.ts'
-import { checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
+import { atOnce, checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { soundSetAsidePath } from '../snapshots/snapshot-sweep.ts'
 
@@ -17,8 +17,8 @@ export function soundPath(
   meta: SnapshotMeta,
 ): string | undefined {
   const path = snapshotPath(directory, owner.group, meta.id)
-  const isSound = checkSnapshot(fs, path, owner, meta) === undefined
-  return isSound ? path : soundSetAsidePath(fs, directory, owner, meta)
+  const isSound = atOnce(checkSnapshot(fs, path, owner, meta)) === undefined
+  return isSound ? path : atOnce(soundSetAsidePath(fs, directory, owner, meta))
 }
 
 /** Gives the sound files that groups use their names back, durably. */

@@ -6,6 +6,7 @@ import { namesIn } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner } from '../format/snapshot-file.ts'
 import {
+  atOnce,
   checkSnapshot,
   isDamage,
   openSnapshot,
@@ -111,7 +112,7 @@ function soundAt(fs: Fs, path: string, owner: SnapshotFileOwner): readonly Snaps
   try {
     const open = openSnapshot(fs, path, owner)
     open.close()
-    return checkSnapshot(fs, path, owner, open.meta) === undefined ? [open.meta] : []
+    return atOnce(checkSnapshot(fs, path, owner, open.meta)) === undefined ? [open.meta] : []
   } catch (error) {
     if (!isDamage(error)) throw error
     return []

@@ -6,7 +6,7 @@ import type { Fs } from '../files/fs.ts'
 import { namesIn } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
-import type { SnapshotFileOwner, SnapshotName } from '../format/snapshot-file.ts'
+import type { Checking, SnapshotFileOwner, SnapshotName } from '../format/snapshot-file.ts'
 import { checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
 import { sparingly } from '../allocation/ballast.ts'
 
@@ -44,25 +44,27 @@ export interface DamagedSnapshot {
  *
  * @throws QuorateError `STORAGE_CORRUPT` where a damaged snapshot has no sound predecessor
  */
-export function checkSnapshots(
+export function* checkSnapshots(
   fs: Fs,
   directory: string,
   store: Uint8Array,
   images: Iterable<GroupImage>,
-): readonly SnapshotFallback[] {
+): Checking<readonly SnapshotFallback[]> {
   const fallbacks: SnapshotFallback[] = []
   for (const image of images) {
     const { snapshot, previous, number, identity } = image
     if (snapshot === undefined || identity === undefined) continue
     const owner = { store, group: number }
     const path = snapshotPath(directory, number, snapshot.id)
-    const reason = checkOrBringBack(fs, directory, owner, snapshot)
+    const reason = yield* checkOrBringBack(fs, directory, owner, snapshot)
     if (reason === undefined) {
-      if (previous !== undefined) bringBackFallback(fs, directory, owner, previous)
+      if (previous !== undefined) yield* bringBackFallback(fs, directory, owner, previous)
       continue
     }
     const older =
-      previous === undefined ? 'there is none' : checkOrBringBack(fs, directory, owner, previous)
+      previous === undefined
+        ? 'there is none'
+        : yield* checkOrBringBack(fs, directory, owner, previous)
     if (older !== undefined || !image.fallBack()) {
       throw new QuorateError(
         'STORAGE_CORRUPT',
@@ -76,27 +78,27 @@ export function checkSnapshots(
 }
 
 /** Returns the fault of a snapshot, unless it can be brought back. */
-function checkOrBringBack(
+function* checkOrBringBack(
   fs: Fs,
   directory: string,
   owner: SnapshotFileOwner,
   expected: SnapshotMeta,
-): string | undefined {
+): Checking<string | undefined> {
   const path = snapshotPath(directory, owner.group, expected.id)
-  const reason = checkSnapshot(fs, path, owner, expected)
+  const reason = yield* checkSnapshot(fs, path, owner, expected)
   if (reason === undefined) return undefined
-  return bringBack(fs, directory, owner, expected) ? undefined : reason
+  return (yield* bringBack(fs, directory, owner, expected)) ? undefined : reason
 }
 
 /** The storage relies on a fallback that the log names: it may set the newest aside, and remove what was there before. */
-function bringBackFallback(
+function* bringBackFallback(
   fs: Fs,
   directory: string,
   owner: SnapshotFileOwner,
   previous: SnapshotMeta,
-): void {
+): Checking<void> {
   try {
-    bringBack(fs, directory, owner, previous)
+    yield* bringBack(fs, directory, owner, previous)
   } catch {
     // This start does not need it, and the scrubber reports it as missing.
   }
@@ -106,13 +108,13 @@ function bringBackFallback(
  * Gives a snapshot its name back if it was set aside and is sound: its reads have failed only for a while. That need
  * not be durable, since the next start would do the same. Returns whether it did.
  */
-function bringBack(
+function* bringBack(
   fs: Fs,
   directory: string,
   owner: SnapshotFileOwner,
   expected: SnapshotMeta,
-): boolean {
-  const sound = soundSetAsidePath(fs, directory, owner, expected)
+): Checking<boolean> {
+  const sound = yield* soundSetAsidePath(fs, directory, owner, expected)
   if (sound === undefined) return false
   const path = snapshotPath(directory, owner.group, expected.id)
   sparingly(fs, directory, () => fs.rename(sound, path))
@@ -120,14 +122,14 @@ function bringBack(
 }
 
 /** The path of a snapshot's file that was set aside, if that is sound. It does not read the one with the snapshot's name. */
-export function soundSetAsidePath(
+export function* soundSetAsidePath(
   fs: Fs,
   directory: string,
   owner: SnapshotFileOwner,
   meta: SnapshotMeta,
-): string | undefined {
+): Checking<string | undefined> {
   const path = `${snapshotPath(directory, owner.group, meta.id)}.corrupt`
-  return checkSnapshot(fs, path, owner, meta) === undefined ? path : undefined
+  return (yield* checkSnapshot(fs, path, owner, meta)) === undefined ? path : undefined
 }
 
 /**

@@ -22,6 +22,7 @@ import { pacedPipe } from '../../src/pipe/paced-pipe.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
 import { recoverLog } from '../../src/recovery/recovery.ts'
 import type { RecoveredLog } from '../../src/recovery/recovery.ts'
+import { atOnce } from '../../src/format/snapshot-file.ts'
 import { checkSnapshots } from '../../src/snapshots/snapshot-sweep.ts'
 import { forEachCrashState } from './crash-states.ts'
 import { Model, Workload, recoveredText } from './model.ts'
@@ -88,7 +89,7 @@ export function recovered<T>(
     newStore: () => new Uint8Array(16),
   })
   try {
-    const fallbacks = checkSnapshots(fs, DIRECTORY, log.store, log.groups.byNumber.values())
+    const fallbacks = atOnce(checkSnapshots(fs, DIRECTORY, log.store, log.groups.byNumber.values()))
     if (fallbacks.length > 0) throw new Error(`a snapshot is damaged: ${JSON.stringify(fallbacks)}`)
     return read(log)
   } finally {

@@ -465,7 +465,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-fallback-stays-aside',
     file: `${src}/snapshots/snapshot-sweep.ts`,
-    find: 'if (previous !== undefined) bringBackFallback(fs, directory, owner, previous)',
+    find: 'if (previous !== undefined) yield* bringBackFallback(fs, directory, owner, previous)',
     replace: '',
     breaks:
       'A sound fallback that was set aside before a restart is not removed for a damaged snapshot.',
@@ -479,7 +479,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-check-misses-snapshot-set-aside',
     file: `${src}/repair/inspect.ts`,
-    find: 'soundSetAsidePath(fs, directory, owner, meta) !== undefined',
+    find: 'atOnce(soundSetAsidePath(fs, directory, owner, meta)) !== undefined',
     replace: 'false',
     breaks: 'A check reports no damage for a snapshot that a start brings back.',
     killedBy: [{ file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'as a start does' }],
