@@ -53,6 +53,8 @@ export interface StoreStatus {
   readonly problems: readonly string[]
   /** The records of a store with `perKey`; absent for other stores. */
   readonly records?: RecordCounts | undefined
+  /** The part of the store's `bytes` that idempotency keys and their responses take; absent if there are none. */
+  readonly idempotencyBytes?: number | undefined
   /**
    * The number of timers that have ended because their command threw, by command; absent if there are none.
    *

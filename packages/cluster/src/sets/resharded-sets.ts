@@ -44,12 +44,13 @@ export function byPosition(report: StoreReport, shards: readonly NumberedShard[]
     all
       .filter(([shard]) => positions.has(shard))
       .map((row) => row.with(0, positions.get(row[0])) as never)
-  const { replicas, failedTimers = [], tasks = [], records, failure } = report
+  const { replicas, failedTimers = [], tasks = [], receipts = [], records, failure } = report
   return {
     ...report,
     replicas: rows(replicas),
     failedTimers: rows(failedTimers),
     tasks: rows(tasks),
+    receipts: rows(receipts),
     records: records
       ?.filter(({ shard }) => positions.has(shard))
       .map((counts) => ({ ...counts, shard: positions.get(counts.shard) as ShardId })),

@@ -28,6 +28,8 @@ export const END_USER_RATIO = 0.9
 const FAILURE_RATIO = 1 / 4
 /** Failures are dropped while they take a host above this part of a limit. */
 const FAILURES_YIELD_RATIO = 0.95
+/** From this part of a host's usage, idempotency keys are named as a cause. */
+const RECEIPTS_RATIO = 0.05
 const HEAP_REMEDY =
   'delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
 
@@ -48,6 +50,9 @@ export interface QuotaReport {
 
 /** What a local replica holds beside its state. */
 export interface ReplicaSizes {
+  readonly store: string
+  /** The bytes of its idempotency keys. */
+  receiptBytes(): number
   /** Its failed timers and tasks; `undefined` unless the map lets the shard serve, since a reshard has two copies of them. */
   failures(): { readonly bytes: number; readonly droppableBytes: number } | undefined
 }
@@ -138,7 +143,7 @@ export class StoreQuota {
     if (space.used < this.#refusedAtBytes) this.#refusedAtBytes = Infinity
     return space.used < Math.min(space.limit, this.#refusedAtBytes)
       ? undefined
-      : describe(id, space)
+      : this.#describe(id, space)
   }
 
   /** Records the size of a local replica, which ends its reservation. */
@@ -180,7 +185,7 @@ export class StoreQuota {
       if (!isLimitedUser && own.used >= own.limit * END_USER_RATIO) this.#refusedAtBytes = own.used
       this.#keys?.countRefusal()
       this.#meters?.countRefusal()
-      throw noSpace(host, space, bytes)
+      throw this.#noSpace(host, space, bytes)
     }
     this.#reserve(shard, bytes)
   }
@@ -198,7 +203,7 @@ export class StoreQuota {
       const space = this.#spaceOn(host)
       // The backup of a full host must fit on an equal host.
       if (growth > 0 && space.used + growth > space.limit * (1 + 4 * EXCESS_RATIO))
-        throw noSpace(host, space, growth)
+        throw this.#noSpace(host, space, growth)
     }
   }
 
@@ -208,7 +213,7 @@ export class StoreQuota {
     for (const [host, growth] of growths) {
       const { used, limit } = this.#spaceOn(host, END_USER_RATIO)
       if (growth === 0 || used + growth < limit) continue
-      const message = `quota exceeded: a reshard may fill a host to ${100 * END_USER_RATIO}%, and a step copies ${growth} more bytes; choose a number of shards with more steps, or make room, as ${describe(host, this.#spaceOn(host))}`
+      const message = `quota exceeded: a reshard may fill a host to ${100 * END_USER_RATIO}%, and a step copies ${growth} more bytes; choose a number of shards with more steps, or make room, as ${this.#describe(host, this.#spaceOn(host))}`
       throw new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
     }
   }
@@ -219,7 +224,7 @@ export class StoreQuota {
     await this.#refresh()
     const { id } = this.#store.host
     if (this.room().refused.includes(shard))
-      throw noSpace(id, this.#spaceOn(id), this.#sizes.shards.get(shard)?.bytes ?? 0)
+      throw this.#noSpace(id, this.#spaceOn(id), this.#sizes.shards.get(shard)?.bytes ?? 0)
   }
 
   /** Which of the shards that are moving here do not fit, and whether any shard of another host would not. */
@@ -256,7 +261,7 @@ export class StoreQuota {
     if (ratio < WARNING_RATIO || this.#hasWarned) return
     this.#hasWarned = true
     const fields = { alarm: 'quota', usedBytes: space.used, quotaBytes: space.limit }
-    logger.warn(fields, `quota nearly reached: ${describe(id, space)}`)
+    logger.warn(fields, `quota nearly reached: ${this.#describe(id, space)}`)
   }
 
   /** Counts only the shards that this host holds too. */
@@ -265,6 +270,31 @@ export class StoreQuota {
     for (const [shard, sizes] of this.replicas)
       if (this.#sizes.votersOf(shard).includes(host)) bytes += sizes.failures()?.droppableBytes ?? 0
     return bytes
+  }
+
+  #describe(host: NodeId, { used, limit, isHeap }: Space): string {
+    const holds = `host ${host} holds ${mebibytes(used)} of its ${mebibytes(limit)}`
+    const text = isHeap
+      ? `${holds} for custom stores; ${HEAP_REMEDY}`
+      : `${holds} quota; ${HEAP_REMEDY}, and raise quotaBytes (--quota-bytes) if it is set`
+    return text + this.receiptAdvice(host, used)
+  }
+
+  /** Names the store whose idempotency keys take most of a host. Counts only the shards that this host holds too. */
+  receiptAdvice(host: NodeId, used: number): string {
+    const byStore = new Map<string, number>()
+    for (const [shard, { store, receiptBytes }] of this.replicas)
+      if (this.#sizes.votersOf(shard).includes(host))
+        byStore.set(store, (byStore.get(store) ?? 0) + receiptBytes())
+    const [store, bytes] = [...byStore].sort((a, b) => b[1] - a[1])[0] ?? ['', 0]
+    if (bytes <= RECEIPTS_RATIO * used) return ''
+    const percent = Math.min(100, Math.round((100 * bytes) / used))
+    return `; the idempotency keys of store "${store}" take ${percent}% of the used space, and stay until they expire even if their records are deleted: shorten its idempotencyWindowMs for later calls, or return smaller results`
+  }
+
+  #noSpace(host: NodeId, space: Space, bytes: number): QuorateError {
+    const message = `quota exceeded: ${bytes} more bytes do not fit, as ${this.#describe(host, space)}`
+    return new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
   }
 
   #isLocal(shard: ShardId): boolean {
@@ -317,16 +347,4 @@ export class StoreQuota {
 /** JSON has no `Infinity`. */
 function finite(bytes: number | undefined): number | undefined {
   return bytes === Infinity ? undefined : bytes
-}
-
-function describe(host: NodeId, { used, limit, isHeap }: Space): string {
-  const holds = `host ${host} holds ${mebibytes(used)} of its ${mebibytes(limit)}`
-  return isHeap
-    ? `${holds} for custom stores; ${HEAP_REMEDY}`
-    : `${holds} quota; ${HEAP_REMEDY}, and raise quotaBytes (--quota-bytes) if it is set`
-}
-
-function noSpace(host: NodeId, space: Space, bytes: number): QuorateError {
-  const message = `quota exceeded: ${bytes} more bytes do not fit, as ${describe(host, space)}`
-  return new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
 }

@@ -71,11 +71,19 @@ export function withStoreStatus(
   const { problem, ...records } = recordStatus(shards, running, hasUsers)
   if (problem !== undefined) problems.push(problem)
   problems.push(...unimplementedTasks(shown, running))
+  const idempotencyBytes = idempotencyBytesOf(shards, running)
   return {
     ...status,
     bytes: shards.reduce((sum, { bytes }) => sum + bytes, 0),
     unavailable: [...new Set([...status.unavailable, ...stranded])].sort((a, b) => a - b),
-    store: { hosts, shards, problems, ...records, ...timersAndTasksOf(shards, running) },
+    store: {
+      hosts,
+      shards,
+      problems,
+      ...records,
+      ...timersAndTasksOf(shards, running),
+      ...(idempotencyBytes > 0 && { idempotencyBytes }),
+    },
   }
 }
 
@@ -120,6 +128,18 @@ function timersAndTasksOf(
     ...(counts.size > 0 && { failedTimers: Object.fromEntries(counts) }),
     ...(totals.size > 0 && { tasks: Object.fromEntries(totals) }),
   }
+}
+
+/** Counts each shard once, preferably as its leader reports it. */
+function idempotencyBytesOf(
+  shards: readonly StoreShardStatus[],
+  running: readonly (StoreReport & { readonly id: NodeId })[],
+): number {
+  const sizes = new Map<ShardId, number>()
+  for (const { id, receipts = [] } of running)
+    for (const [shard, bytes] of receipts)
+      if (!sizes.has(shard) || shards[shard]?.leader === id) sizes.set(shard, bytes)
+  return [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0)
 }
 
 function unimplementedTasks(

@@ -7,7 +7,8 @@ const LENGTH_MAX = 1_024
 /** Options of `key()` and `shard()` of a custom store. */
 export interface StoreCallOptions extends CallOptions {
   /**
-   * Identifies one command, in 1 to 1,024 characters. For 24 hours, a repeat gets the first response instead of running.
+   * Identifies one command, in 1 to 1,024 characters. Within the store's `idempotencyWindowMs`, by default 24 hours,
+   * a repeat gets the first response instead of running.
    *
    * An idempotency key belongs to its user and to the key that is called. With another command or other arguments, the
    * call fails with `CONFLICT`. Queries ignore the option.

@@ -19,11 +19,15 @@ type AnyOptions = DefineStoreOptions<unknown, Functions, Functions> & {
   readonly internal?: readonly string[] | undefined
   readonly tasks?: unknown
   readonly migrationFailuresMax?: number | undefined
+  readonly idempotencyWindowMs?: number | undefined
   readonly migrationDefaults?: Program['migrationDefaults']
 }
 
 /** Records spread by themselves, so their store can start with enough shards for a cluster that grows. */
 const PER_KEY_SHARDS = 16
+
+/** Responses expire at whole minutes, and a replica indexes each minute of the window. */
+const WINDOW_MS = { min: 60_000, max: 30 * 86_400_000 }
 
 const OPTIONS: OptionNames<AnyOptions> = {
   name: true,
@@ -37,6 +41,7 @@ const OPTIONS: OptionNames<AnyOptions> = {
   migrations: true,
   migrationDefaults: true,
   migrationFailuresMax: true,
+  idempotencyWindowMs: true,
   commands: true,
   queries: true,
   schemas: true,
@@ -164,11 +169,20 @@ function versionedProgram(options: AnyOptions): Program {
       throw invalid('rename "then", which would make a shard look like a promise')
   }
   checkSchemas(schemas, functions)
+  const { idempotencyWindowMs } = options
+  if (idempotencyWindowMs !== undefined)
+    checkInteger(
+      'idempotencyWindowMs of defineStore',
+      idempotencyWindowMs,
+      WINDOW_MS.min,
+      WINDOW_MS.max,
+    )
   return {
     ...base,
     version,
     internal: [...internal],
     migrations,
+    idempotencyWindowMs,
     ...migrationOptions(options),
     validate: (name, args) => validated(schemas, name, args),
     hasContext: true,

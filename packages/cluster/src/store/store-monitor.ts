@@ -119,6 +119,8 @@ export class StoreMonitor {
     const stop = program.onChange(() => this.#resized(watched))
     const { replicas } = this.#sets.quota
     replicas.set(watched.number, {
+      store: this.#spec.name,
+      receiptBytes: () => program.machine.callers.receiptBytes,
       failures: () =>
         this.#serves(watched.number) ? program.machine.timers.failures.summary : undefined,
     })
@@ -162,6 +164,9 @@ export class StoreMonitor {
         machine.version,
         machine.tree.bytes,
       ]),
+      receipts: running
+        .map(({ shard, program }) => [shard, program.machine.callers.receiptBytes] as const)
+        .filter(([, bytes]) => bytes > 0),
       failedTimers: running.flatMap(countFailedTimers),
       records: protocolOf(this.#spec).hasRecords ? running.map(reportRecords) : undefined,
       tasks: running.flatMap(countTasks),

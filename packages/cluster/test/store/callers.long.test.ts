@@ -18,7 +18,7 @@ import type { Cluster, EndUserLimits, RemoteStoreOptions } from '../../src/index
 import type { LocalSets } from '../../src/sets/local-sets.ts'
 import { testStore } from '../../src/testing.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
-import { listenerOf, machineOf, simulated } from '../support/world.ts'
+import { listenerOf, machineOf, shardOf, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 
 const DAY_MS = 86_400_000
@@ -142,6 +142,74 @@ test('an idle shard deletes expired receipts', () => {
     expect(machineOf(part).tree.bytes).toBeLessThan(2_000)
   })
 })
+
+const meterOf = (idempotencyWindowMs?: number) =>
+  defineStore({
+    name: 'meter',
+    shards: 1,
+    idempotencyWindowMs,
+    perKey: { used: 0 },
+    commands: { add: (tenant) => ++tenant.used },
+  })
+
+test('idempotencyWindowMs sets how long a repeat gets the first response', async () => {
+  const store = testStore(meterOf(3_600_000))
+  const call = store.key('k', once('1'))
+  await call.add()
+  await store.advance(3_600_000 - 1)
+  expect(await call.add()).toBe(1)
+  await store.advance(60_001)
+  expect(await call.add()).toBe(2)
+  for (const wrong of [0, 59_999, 60_000.5, 31 * DAY_MS, Infinity, NaN, '1h' as never])
+    expect(() => meterOf(wrong)).toThrow('idempotencyWindowMs')
+})
+
+test('a key keeps the window of the leader that stored it, also on hosts with another window', () => {
+  let aheadMs = 0
+  const windows: Record<string, number> = { a: 60_000, b: 3_600_000, c: DAY_MS }
+  const open = (cluster: Cluster) => {
+    cluster.timeMs = () => cluster.host.clock.wallNow() + aheadMs
+    return hostStore(cluster, meterOf(windows[cluster.host.id]))
+  }
+  return simulated(open, async ({ on, pass }) => {
+    const add = (id: string) => on('a').part.key('k', once(id)).add()
+    await on('a').part.key('other').add()
+    const leadBy = async (id: string): Promise<void> => {
+      await pass(500)
+      const { leader } = shardOf(on(id).part).replica.consensus()
+      if (leader !== id) await shardOf(on(leader!).part).replica.transferLeadership(id)
+      await pass(200)
+    }
+    for (const id of ['a', 'b', 'c']) await leadBy(id).then(() => add(id))
+    await leadBy('a')
+    aheadMs = 180_000
+    expect([await add('a'), await add('b'), await add('c')]).toEqual([4, 2, 3])
+    aheadMs = 7_200_000
+    expect([await add('b'), await add('c')]).toEqual([5, 3])
+    expect(await on('a').cluster.admin.verify()).toMatchObject([{ checked: 1, problems: [] }])
+  })
+})
+
+test('the status and NO_SPACE give the share of idempotency keys', () =>
+  simulated(
+    (cluster) => hostStore(cluster, meterOf()),
+    async ({ on, status }) => {
+      const add = (id: number) =>
+        on('a')
+          .part.key('k', once(`${id}`.padEnd(1_000)))
+          .add()
+      await on('a').part.key('k').add()
+      expect((await status('a'))!.store).not.toHaveProperty('idempotencyBytes')
+      const fill = async (): Promise<never> => {
+        for (let id = 0; ;) await Promise.all(Array.from({ length: 20 }, () => add(id++)))
+      }
+      await expect(fill()).rejects.toThrow(/store "meter" take (99|100)% .* idempotencyWindowMs/)
+      const { bytes, store } = (await status('a'))!
+      expect(store!.idempotencyBytes! / bytes).toBeCloseTo(1, 1)
+    },
+    'raft',
+    { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },
+  ))
 
 test('idempotency keys and charges survive a restore, also into other shards', async () => {
   const chunks: Uint8Array[] = []

@@ -146,7 +146,8 @@ export class Quota {
       return new QuorateError('NO_SPACE', message, { retryable: true })
     }
     this.#monitor.refused()
-    return new QuorateError('NO_SPACE', quotaMessage(fullest), {
+    const advice = this.stores?.receiptAdvice(fullest.host, fullest.usedBytes) ?? ''
+    return new QuorateError('NO_SPACE', quotaMessage(fullest) + advice, {
       details: { reason: 'quota-exceeded' },
     })
   }

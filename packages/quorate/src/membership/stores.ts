@@ -40,6 +40,15 @@ export function taskLines(status: KvStatus): readonly string[] {
   })
 }
 
+/** A line for each store whose idempotency keys take at least 1% of its size. */
+export function idempotencyLines(status: KvStatus): readonly string[] {
+  return storesOf(status).flatMap(({ name, bytes, store: { idempotencyBytes = 0 } }) => {
+    const percent = Math.min(100, Math.floor((100 * idempotencyBytes) / Math.max(1, bytes)))
+    if (percent === 0) return []
+    return `store "${name}": idempotency keys take ${percent}% of its size; a shorter idempotencyWindowMs in its definition keeps fewer`
+  })
+}
+
 /** The version of the state, such as `2`, or `1 (3 shards), 2 (1 shard)` during a migration, with the records that are left. */
 export function stateVersions(store: StoreStatus): string {
   const { migrating = 0, total } = store.records ?? {}

@@ -32,6 +32,7 @@ export interface Program {
   /** See the options of `defineStore`. */
   readonly migrationDefaults?: 'before' | 'after' | undefined
   readonly migrationFailuresMax?: number | undefined
+  readonly idempotencyWindowMs?: number | undefined
   /**
    * Whether the functions get a context as `this`, and may be nondeterministic, so that they are never logged for replay.
    * Otherwise `this` is the object that holds them.

@@ -1,11 +1,11 @@
-// Idempotency keys and the limit on a user's bytes while one host still runs release 0.4.0, and after its upgrade.
+// Idempotency keys and the limit on a user's bytes while one host still runs an earlier release, and after its upgrade.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@quorate/core'
 import { connectStore, defineStore, openStore } from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
-import { hasReleases, V0_4_0 } from '../../../../scripts/release/releases.mjs'
+import { hasReleases, V0_4_0, V0_6_0 } from '../../../../scripts/release/releases.mjs'
 import { freePorts } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
 
@@ -14,8 +14,9 @@ type Store = Awaited<ReturnType<typeof openStore>>
 const CALL = { timeoutMs: 60_000 }
 const ONCE = { ...CALL, idempotencyKey: 'one' }
 const current = { connectStore, defineStore, openStore }
-const likesOf = (library: typeof current) =>
+const likesOf = (library: typeof current, options: { idempotencyWindowMs?: number } = {}) =>
   library.defineStore({
+    ...options,
     name: 'likes',
     shards: 1,
     perKey: { count: 0 },
@@ -83,5 +84,38 @@ test.skipIf(!hasReleases())(
     await expect.poll(() => upgraded.use(likes).key('k', ONCE).add(), { timeout: 60_000 }).toBe(7)
     expect([await post(), await post()]).toEqual([{ value: 3 }, { value: 3 }])
     await expect(page.key('second', CALL).add()).rejects.toThrow('a user is limited')
+  },
+)
+
+// Needs the history of the repository.
+test.skipIf(!hasReleases())(
+  'a host of 0.6.0 agrees with a host whose store has an idempotencyWindowMs',
+  { timeout: 300_000 },
+  async () => {
+    const released = (await import((await buildRelease(V0_6_0)).library)) as typeof current
+    const data = await mkdtemp(join(tmpdir(), 'quorate-store-window-'))
+    const ports = await freePorts(2)
+    const peers = { a: `ws://127.0.0.1:${ports[0]}`, b: `ws://127.0.0.1:${ports[1]}` }
+    const shared = { data, peers, shards: 1, host: { logger: silentLogger } }
+    const [short, long] = [likesOf(current, { idempotencyWindowMs: 60_000 }), likesOf(released)]
+    const hosts = await Promise.all([
+      openStore({ ...shared, id: 'a', stores: [short] }),
+      released.openStore({ ...shared, id: 'b', stores: [long] }),
+    ])
+    onTestFinished(async () => {
+      await Promise.all(hosts.map((store) => store.close()))
+      await rm(data, { recursive: true, force: true })
+    })
+    const clients = [hosts[0].use(short), hosts[1].use(long)]
+    await expect.poll(() => clients[0]!.key('first', ONCE).add(), { timeout: 60_000 }).toBe(1)
+    const { sets } = await hosts[0].kv.cluster!.status(CALL)
+    const replicas = hosts.map(({ host }) => host.replica(sets[0]!.store!.shards[0]!.group)!)
+    for (const leader of replicas) {
+      const other = replicas.find((one) => one !== leader && one.consensus().role === 'leader')
+      await other?.transferLeadership(leader.id, CALL)
+      for (const client of clients) expect(await client.key(leader.id, ONCE).add()).toBe(1)
+    }
+    for (const { problems } of await hosts[0].kv.cluster!.admin.verify(CALL))
+      expect(problems).toEqual([])
   },
 )

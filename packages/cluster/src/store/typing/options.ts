@@ -140,6 +140,14 @@ export interface StoreDeclaration<
    * @defaultValue Half of the records.
    */
   readonly migrationFailuresMax?: number | undefined
+  /**
+   * How long the store keeps the response for an idempotency key, in milliseconds: from one minute to 30 days.
+   *
+   * It must outlast every retry, including those of tasks. A change needs no new `version`, and applies only to later calls.
+   *
+   * @defaultValue 86,400,000 (24 hours)
+   */
+  readonly idempotencyWindowMs?: number | undefined
 }
 
 /**

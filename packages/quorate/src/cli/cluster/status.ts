@@ -18,6 +18,7 @@ import {
   storeProblems,
   storesOf,
   taskLines,
+  idempotencyLines,
 } from '../../membership/stores.ts'
 import { leaderZoneLines, zoneLines } from '../../membership/zones.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
@@ -235,6 +236,7 @@ function storeLines(status: KvStatus): readonly string[] {
         ...storeProblems(status),
         ...failedTimerLines(status),
         ...taskLines(status),
+        ...idempotencyLines(status),
       ]
 }
 

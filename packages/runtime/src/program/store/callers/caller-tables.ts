@@ -38,6 +38,8 @@ export function chargeOf(id: string, row: Row): number {
 
 /** The tables of one tree, and what a replica derives from them. */
 export class CallerTables {
+  /** What the receipts count toward the quota. */
+  receiptBytes = 0
   readonly #tree: Tree
   readonly #bytesByUser = new Map<string | null, number>()
   readonly #chargesByKey = new Map<string | null, Set<string>>()
@@ -113,7 +115,9 @@ export class CallerTables {
     const row = this.get(table, id)
     if (row === null) return
     const [key, user] = partsOf(id)
-    const bytes = this.bytesOf(user) + sign * chargeOf(id, row)
+    const change = sign * chargeOf(id, row)
+    if (table === 'receipts') this.receiptBytes += change
+    const bytes = this.bytesOf(user) + change
     if (bytes === 0) this.#bytesByUser.delete(user)
     else this.#bytesByUser.set(user, bytes)
     const { size } = this.#receiptsByExpiry

@@ -9,7 +9,7 @@ import { chargeOf, rowId } from './caller-tables.ts'
 import type { Receipt } from './caller-tables.ts'
 
 const MINUTE_MS = 60_000
-const TTL_MS = 24 * 60 * MINUTE_MS
+const DEFAULT_WINDOW_MS = 24 * 60 * MINUTE_MS
 
 /** Returns the stored response, or runs the command. Throws if the time is unknown. */
 export function invokeOnce(
@@ -25,7 +25,9 @@ export function invokeOnce(
     if (stored[1] !== digest) return conflict()
     if (call.repeatsRefusal !== true || !isErrorResponse(stored[2])) return stored[2]
   }
-  const expiresAt = Math.ceil((nowMs + TTL_MS) / MINUTE_MS) * MINUTE_MS
+  // The log has the expiry, so replicas agree whatever window their own definition has.
+  const { idempotencyWindowMs = DEFAULT_WINDOW_MS } = runner.machine.program
+  const expiresAt = Math.ceil((nowMs + idempotencyWindowMs) / MINUTE_MS) * MINUTE_MS
   const response = runner.invoke('command', call, 0, (given) =>
     isFinal(given) ? chargeOf(id, [expiresAt, digest, given]) : 0,
   )
