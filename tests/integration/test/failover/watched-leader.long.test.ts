@@ -1,8 +1,10 @@
 // When a successor is told that it leads after a fast failover (ADR 110), on whole hosts. All times are simulated.
 import type { ConsensusFactory } from '@quorate/core'
+import { createKv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import type { RaftOptions } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
 import type { Leadership, WatchLeaderOptions } from '@quorate/runtime'
 import { describe, expect, test } from 'vitest'
 import { VOTERS } from '../support/manual-hosts.ts'
@@ -124,6 +126,30 @@ describe.each<{ name: string; algorithm: (options?: RaftOptions) => ConsensusFac
       expect([events, world.mostTold]).toEqual([['leader'], 1])
     },
   )
+
+  test('a store serves calls on a provisional leader, which emits its event later', async () => {
+    const world = new WatchedHosts(algorithm())
+    const partitioner = hashRing({ members: VOTERS, shards: 1, replicas: 3 })
+    const hosts = []
+    for (const id of VOTERS) hosts.push(await world.host(id))
+    const stores = await world.run(
+      Promise.all(hosts.map((host) => createKv({ host, consensus: algorithm(), partitioner }))),
+    )
+    await world.run(stores[0]!.put('key', 'before'))
+    await world.clock.advance(3_000)
+    const { group } = stores[0]!.replica(0)!
+    const told: string[] = []
+    for (const [at, kv] of stores.entries())
+      kv.on('leadership', ({ leader }) => void (leader === VOTERS[at] && told.push(leader!)))
+    world.refuse(await world.leader(group))
+    const survivors = stores.filter((_, at) => !world.silent.has(VOTERS[at]!))
+    const refusedMs = world.clock.now()
+    await world.run(Promise.all(survivors.map((kv) => kv.put('key', 'after'))))
+    expect(world.clock.now() - refusedMs).toBeLessThanOrEqual(400)
+    expect(told).toEqual([])
+    await world.clock.advance(1_500)
+    expect(told).toEqual([await world.leader(group)])
+  })
 
   test('the second successor in a row also waits for the first leader', async () => {
     const world = await started(algorithm(), FIVE)

@@ -10,8 +10,8 @@ const ws = 'packages/transport-ws'
 const cores = (name: string): Killer[] => [
   { file: 'tests/integration/test/failover/early-election.test.ts', name },
 ]
-const sockets = (name: string): Killer[] => [
-  { file: 'tests/integration/test/failover/refusing-proxy.test.ts', name },
+const hosts = (name: string): Killer[] => [
+  { file: 'tests/integration/test/failover/watched-leader.long.test.ts', name },
 ]
 
 /** The mutants of the rules that each core has in its own code. */
@@ -248,12 +248,23 @@ export const mutants: readonly Mutant[] = [
     find: 'isProvisional && !provisional',
     replace: 'false',
     breaks: '`watchLeader` does not report a provisional leader.',
-    killedBy: [
-      {
-        file: 'tests/integration/test/failover/watched-leader.long.test.ts',
-        name: 'subscribes to a provisional',
-      },
-    ],
+    killedBy: hosts('subscribes to a provisional'),
+  },
+  {
+    id: 'fast-failover-event-provisional',
+    file: 'packages/runtime/src/replica/replica.ts',
+    find: '(moved || isEstablished) && !isProvisional',
+    replace: 'moved || isEstablished',
+    breaks: 'A provisional leader does not emit `leadership`.',
+    killedBy: hosts('while a hibernating predecessor leads'),
+  },
+  {
+    id: 'fast-failover-only-last-predecessor',
+    file: 'packages/runtime/src/replica/predecessors.ts',
+    find: 'SETTLED_TIMEOUTS = 4',
+    replace: 'SETTLED_TIMEOUTS = 0',
+    breaks: 'After a short-lived predecessor, a successor waits for all voters.',
+    killedBy: hosts('second successor in a row'),
   },
   {
     id: 'fast-failover-consumer-leases',
