@@ -59,6 +59,11 @@ export class RetryQueues {
     return { cancel }
   }
 
+  /** Whether as many calls as may retry are doing so. */
+  isBlocked(route: GroupRoute): boolean {
+    return this.#queues?.get(route)?.probes.size === PROBES_MAX
+  }
+
   /** Lets all calls to a group retry, because it has responded. */
   release(route: GroupRoute): void {
     const queue = this.#queues?.get(route)

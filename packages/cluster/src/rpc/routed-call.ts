@@ -221,6 +221,11 @@ export class RoutedCall<T, Request> implements Expiring {
     const now = clock.now()
     const remaining = this.#until - now
     if (remaining <= 0) return this.#timeOut()
+    if (this.#delays === 0 && this.#isLoading(now)) {
+      this.#delays++
+      this.#timer = this.#context.retries.add(this.#spec.route, 0, () => this.#try())
+      return
+    }
     const target = this.#target()
     if (target === undefined) {
       return this.#retryLater({
@@ -249,6 +254,14 @@ export class RoutedCall<T, Request> implements Expiring {
       this.#onReply(target, reply)
     }
     exchange.send(target, this.#spec.request(timeoutMs), respond, this.#attempts)
+  }
+
+  /** Whether other calls already wait for a shard that is loading, so that a first attempt would only delay that. */
+  #isLoading(now: number): boolean {
+    const { route, anyReplica, anyHost } = this.#spec
+    if (route.leader !== undefined || anyReplica || anyHost === true) return false
+    const reportedMs = replays.get(route)?.atMs ?? -Infinity
+    return now - reportedMs < 2 * DELAY_MAX_MS && this.#context.retries.isBlocked(route)
   }
 
   #stays(): boolean {

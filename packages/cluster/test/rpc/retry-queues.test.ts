@@ -1,14 +1,16 @@
 // Calls wait, instead of retrying, while nobody serves their group.
 import { QuorateError } from '@quorate/core'
+import { replayNotice } from '@quorate/runtime/internal'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, test } from 'vitest'
 import { errorReply, okReply } from '../../src/protocol/reply.ts'
 import { RoutedCalls } from '../../src/rpc/routed-calls.ts'
 
-const REFUSAL = errorReply(1, new QuorateError('NOT_LEADER', 'still loading'))
+const LOADING = replayNotice('a', 'g', 'loading the data')
 
 /** Starts 1,000 writes, whose requests are their numbers. */
-function started(timeoutMs: number) {
+function started(timeoutMs: number, reason = 'no leader') {
+  const refusal = errorReply(1, new QuorateError('NOT_LEADER', reason))
   const clock = new ManualClock()
   const host = { requests: 0, answer: (_call: number): 'refuse' | 'hold' | 'serve' => 'refuse' }
   const calls = new RoutedCalls<number>({
@@ -18,7 +20,7 @@ function started(timeoutMs: number) {
       send(_to, call, respond) {
         host.requests++
         const answer = host.answer(call)
-        if (answer !== 'hold') respond(answer === 'serve' ? okReply(1, new Uint8Array(0)) : REFUSAL)
+        if (answer !== 'hold') respond(answer === 'serve' ? okReply(1, new Uint8Array(0)) : refusal)
       },
     },
   })
@@ -33,7 +35,8 @@ function started(timeoutMs: number) {
   const outcomes = Array.from({ length: 1_000 }, (_, call) =>
     calls.run({ ...spec, request: () => call }, { timeoutMs }).then(
       () => 'done',
-      (error: QuorateError) => error.code,
+      (error: QuorateError) =>
+        error.code + (error.message.includes(LOADING) ? ' while loading' : ''),
     ),
   )
   return { clock, host, calls, outcomes }
@@ -46,6 +49,16 @@ test('few calls retry while a group is unavailable, and all continue once it res
   host.answer = () => 'serve'
   clock.advance(500)
   expect(new Set(await Promise.all(outcomes))).toEqual(new Set(['done']))
+})
+
+test('calls to a loading shard wait without a first attempt, and a timeout gives the reason', async () => {
+  const [served, late] = [started(10_000, LOADING), started(1_000, LOADING)]
+  expect(served.host.requests).toBe(4)
+  served.host.answer = () => 'serve'
+  served.clock.advance(20)
+  expect(new Set(await Promise.all(served.outcomes))).toEqual(new Set(['done']))
+  late.clock.advance(1_000)
+  expect(new Set(await Promise.all(late.outcomes))).toEqual(new Set(['TIMEOUT while loading']))
 })
 
 test('waiting writes time out with a known outcome, and end when the client closes', async () => {
