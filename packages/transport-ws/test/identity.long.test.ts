@@ -108,8 +108,10 @@ test('of two processes under one name, one connection stands at a time', async (
   const first = await host('b', { peers: { a: a.url }, ...quick })
   await first.inbox.until('a reachable')
   const second = await host('b', { peers: { a: a.url }, ...quick })
+  await second.log.until(mentions(/already connected/))
+  expect([first.inbox.lines, second.inbox.lines]).toEqual([['a reachable'], []])
+  await first.transport.close()
   await second.inbox.until('a reachable')
-  await first.inbox.until('a unreachable')
   await a.inbox.until((lines) => count(lines, 'b reachable') >= 2)
   const news = a.inbox.lines.filter((line) => line.includes('reachable'))
   // Told in pairs: never two connections at once.
@@ -297,9 +299,11 @@ test('a host that is named anew while its dead connection stands may come with a
 })
 
 test('the storage of a host that replaces its dead connection is kept, although it was named anew', async () => {
-  const a = await host('a', { secret, peers: { b: '' } })
-  await byHand(a, 'b')
+  const a = await host('a', { secret, peers: { b: '' }, backoff: 200 })
+  const { ws } = await byHand(a, 'b')
+  onTestFinished(() => ws.terminate())
   await a.inbox.until('b reachable')
+  ws.pause()
   a.transport.setPeer('b', '')
   const options = { secret, peers: { a: a.url }, ...quick }
   const next = await host('b', options, { store: 'second', rejoin: true })
