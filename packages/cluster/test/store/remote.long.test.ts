@@ -1,5 +1,5 @@
 // Remote clients and subscriptions on simulated hosts, through lost connections, crashes, moves and migrations.
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { connectStore, defineStore, hostStore, serveStores } from '../../src/index.ts'
 import type { HostedStore, RemoteStore } from '../../src/index.ts'
 import { listenerOf, simulated } from '../support/world.ts'
@@ -242,4 +242,22 @@ test('a refused call fails alone, and the other calls of its batch run in order'
       { reason: { message: expect.stringContaining('cannot be read') } },
       { value: 3 },
     ])
+  }))
+
+test('queries wait for a connection without retrying, and continue once a host is back', () =>
+  served(async ({ sim, pass, start }) => {
+    const { clock, random, dialer } = sim.client('counted')
+    // Every attempt reads the clock several times.
+    const now = vi.spyOn(clock, 'now')
+    const client = await connectStore(release(), ['a', 'b', 'c'], { clock, random, dialer })
+    for (const id of ['a', 'b', 'c']) sim.crash(id)
+    await pass(1_000)
+    now.mockClear()
+    const counts = Array.from({ length: 500 }, () => client.shard(0, { timeoutMs: 60_000 }).count())
+    await pass(10_000)
+    expect(now.mock.calls.length / counts.length).toBeLessThan(120)
+    now.mockRestore()
+    await start('a', 'b', 'c')
+    expect(new Set(await Promise.all(counts))).toEqual(new Set([0]))
+    await client.close()
   }))
