@@ -43,10 +43,13 @@ function world(limits: Partial<Limits> = {}) {
   return { clock, wires, start }
 }
 
-test('reads of one turn reach the core each with its own mode and bound', async () => {
+test("reads of one turn reach a follower's core each with its own mode and bound", async () => {
   const { clock, start } = world()
   const { replica, core } = await (await start('a')).open()
-  core.on('read', ({ id }: { id: number }) => ({ reads: [{ id, index: 0 }] }))
+  core.state = { ...core.state, role: 'follower', leader: 'b' }
+  core.on('read', ({ id }: { id: number }) => ({ reads: [{ id, index: 0 }], statusChanged: true }))
+  await Promise.all([replica.readBarrier('quorum'), clock.settle()])
+  core.inputs.length = 0
   const modes = [{ maxStalenessMs: 60_000 }, 'lease', { maxStalenessMs: 5 }, 'quorum'] as const
   await Promise.all([
     ...[...modes, ...modes].map((mode) => replica.readBarrier(mode)),

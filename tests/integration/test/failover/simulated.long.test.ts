@@ -1,11 +1,12 @@
 // Whole hosts under true and false refusals, with lease and bounded-staleness reads. `REFUSAL_SEEDS` sets the number
 // of schedules for each algorithm, and `SOAK_SEED` the first seed.
 import { createRandom } from '@quorate/core'
-import type { ConsensusFactory, ReadMode, Tracer } from '@quorate/core'
+import type { ReadMode } from '@quorate/core'
 import { failureReport, faultKinds, simulate } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { algorithms, settingsOf } from '../simulation/hosts/sweep.ts'
 import { sampled } from '../simulation/sample.ts'
+import { traced } from './early-campaigns.ts'
 
 const SEEDS = Number(process.env['REFUSAL_SEEDS'] ?? sampled(120))
 const FIRST = Number(process.env['SOAK_SEED'] ?? 1)
@@ -14,18 +15,6 @@ const FIRST = Number(process.env['SOAK_SEED'] ?? 1)
 function readsOf(leaseShare: number): readonly ReadMode[] {
   const others = Array.from({ length: leaseShare }, (): ReadMode => 'quorum')
   return ['lease', { maxStalenessMs: 500 }, ...others]
-}
-
-function traced(consensus: ConsensusFactory, onEarlyCampaign: () => void): ConsensusFactory {
-  const tracerOf = (inner: Tracer): Tracer => ({
-    enabled: true,
-    event: (name) => void (name === 'campaign-early' && onEarlyCampaign()),
-    mark: (name) => inner.mark(name),
-  })
-  return {
-    ...consensus,
-    create: (init) => consensus.create({ ...init, tracer: tracerOf(init.tracer) }),
-  }
 }
 
 test.for(['raft', 'paxos'] as const)(

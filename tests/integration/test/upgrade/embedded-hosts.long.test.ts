@@ -10,7 +10,13 @@ import { sqliteStorage } from '@quorate/storage-sqlite'
 import { defineStore, openStore } from 'quorate'
 import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
 import { expect, onTestFinished, test } from 'vitest'
-import { hasReleases, V0_3_0, V0_4_0, V0_5_0 } from '../../../../scripts/release/releases.mjs'
+import {
+  hasReleases,
+  V0_3_0,
+  V0_4_0,
+  V0_5_0,
+  V0_6_0,
+} from '../../../../scripts/release/releases.mjs'
 import { sampledCases } from '../simulation/sample.ts'
 import { freePorts } from '../support/processes.ts'
 import { buildRelease } from './released-build.ts'
@@ -61,7 +67,7 @@ async function openHost(
 }
 
 // Needs git history and a SQLite driver.
-test.skipIf(!hasReleases() || !hasSqlite).each(sampledCases([V0_5_0, V0_3_0, V0_4_0], 2))(
+test.skipIf(!hasReleases() || !hasSqlite).each(sampledCases([V0_6_0, V0_3_0, V0_5_0, V0_4_0], 2))(
   'hosts of %s on SQLite keep tuple keys, custom stores, timers and groups',
   async (commit) => {
     const released = (await import((await buildRelease(commit)).library)) as typeof current

@@ -1,9 +1,9 @@
-// A cluster of the released version is upgraded host by host while clients of both versions write, read and
-// watch: no request fails, nothing acknowledged is lost, and every mix of versions works.
+// A cluster of the released version is upgraded host by host while clients of both versions write, read, watch
+// and run transactions: no request fails, nothing acknowledged is lost, and every mix of versions works.
 import { describe, expect, it } from 'vitest'
-import { systemClock } from '@quorate/core'
+import { decodeUtf8, systemClock } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
-import type { KvClient } from '@quorate/kv'
+import type { KvClient, KvTransaction } from '@quorate/kv'
 import {
   hasReleases,
   RELEASES,
@@ -12,6 +12,7 @@ import {
   V0_3_0,
   V0_4_0,
   V0_5_0,
+  V0_6_0,
 } from '../../../../scripts/release/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
@@ -25,31 +26,55 @@ const PHASE_REQUESTS = 100
 const WORKERS = 4
 /** Between phases, workers pause, so that the load leaves processor time to hosts that start. */
 const PAUSE_MS = 60
-/** CI upgrades from the latest release with both algorithms, and from earlier versions with one each. */
+const ACCOUNTS = Array.from({ length: 8 }, (_, at) => `account/${at}`)
+/** CI upgrades from each release with one algorithm. The latest release also has the other one, with kills. */
 const IN_CI = [
+  `paxos ${V0_6_0}`,
   `raft ${V0_5_0}`,
-  `paxos ${V0_5_0}`,
   `raft ${V0_4_0}`,
   `paxos ${V0_3_0}`,
   `raft ${V0_2_0}`,
   `paxos ${V0_1_0}`,
 ]
 const ALL = RELEASES.flatMap((commit) => [`raft ${commit}`, `paxos ${commit}`])
+const WITH_KILLS = [V0_6_0, V0_5_0].flatMap(
+  (commit) =>
+    [
+      ['raft', commit],
+      ['paxos', commit],
+    ] as const,
+)
 const UPGRADES = [...new Set([...IN_CI, ...ALL])].map((text) => text.split(' ') as [string, string])
 
-/** Writes keys and reads each back, in several loops, until it is told to stop. */
+/** An absent key counts as 0. */
+function numbersOf(tx: KvTransaction, keys: readonly string[]): Promise<number[]> {
+  return Promise.all(
+    keys.map(async (key) => Number(decodeUtf8((await tx.get(key)) ?? Uint8Array.of()))),
+  )
+}
+
+async function totalOf(client: KvClient): Promise<number> {
+  const balances = await client.atomically((tx) => numbersOf(tx, ACCOUNTS))
+  return balances.reduce((sum, balance) => sum + balance)
+}
+
+/** Writes keys and reads each back, and may also run transactions, in several loops, until it is told to stop. */
 class Load {
   answered = 0
+  /** The acknowledged transfers of each worker, by the key that counts them. */
+  readonly transfers = new Map<string, number>()
   readonly failures: string[] = []
   readonly #client: KvClient
   readonly #name: string
+  readonly #withTransactions: boolean
   readonly #acknowledged = new Map<string, string>()
   readonly #workers: Promise<void>[]
   #waiting: { readonly count: number; resolve(): void }[] = []
   #stopped = false
 
-  constructor(name: string, client: KvClient) {
+  constructor(name: string, client: KvClient, withTransactions: boolean) {
     this.#name = name
+    this.#withTransactions = withTransactions
     this.#client = client
     this.#workers = Array.from({ length: WORKERS }, (_, worker) => this.#work(worker))
   }
@@ -79,8 +104,31 @@ class Load {
         const entry = await this.#client.get(key)
         if (entry?.text() !== value) throw new Error(`${entry?.text()} instead of ${value}`)
       })
+      if (this.#withTransactions && count % 4 === worker) await this.#transact(worker, count)
       if (this.#waiting.length === 0) await sleep(systemClock(), PAUSE_MS * (worker + 1))
     }
+  }
+
+  /** Moves 1 between accounts that all workers share, counts that in the same transaction, and checks the total. */
+  async #transact(worker: number, count: number): Promise<void> {
+    const counter = `${this.#name}/transfers/${worker}`
+    const [from, to] = [count, count + 3].map((at) => ACCOUNTS[at % ACCOUNTS.length] as string)
+    const changes = Object.entries({ [from as string]: -1, [to as string]: 1, [counter]: 1 })
+    await this.#request(`transfer ${counter}`, async () => {
+      await this.#client.atomically(async (tx) => {
+        const values = await numbersOf(
+          tx,
+          changes.map(([key]) => key),
+        )
+        for (const [at, [key, by]] of changes.entries())
+          tx.put(key, `${(values[at] as number) + by}`)
+      })
+      this.transfers.set(counter, (this.transfers.get(counter) ?? 0) + 1)
+    })
+    await this.#request('total', async () => {
+      const total = await totalOf(this.#client)
+      if (total !== 0) throw new Error(`the accounts add up to ${total}`)
+    })
   }
 
   async #request(what: string, run: () => Promise<void>): Promise<void> {
@@ -112,7 +160,7 @@ async function watchKeys(client: KvClient): Promise<() => readonly string[]> {
   return () => seen.toSorted()
 }
 
-/** Upgrades a cluster under load; what went wrong for a client is in the result. */
+/** Upgrades a cluster under load, which has transactions if hosts are killed; what went wrong for a client is in the result. */
 async function upgradeUnderLoad(
   consensus: string,
   release: Release,
@@ -132,7 +180,7 @@ async function upgradeUnderLoad(
     const newClient = await cluster.client()
     const watches = await Promise.all([oldClient, newClient].map(watchKeys))
     const watched: string[] = []
-    const loads = [new Load('old', oldClient), new Load('new', newClient)]
+    const loads = [new Load('old', oldClient, withKills), new Load('new', newClient, withKills)]
     const counts: Record<string, string> = {}
     const phase = async (name: string): Promise<void> => {
       const before = loads.map(({ answered }) => answered)
@@ -166,6 +214,11 @@ async function upgradeUnderLoad(
     for (const [key, value] of acknowledged.flatMap((each) => [...each])) {
       expect({ [key]: (await client.get(key))?.text() }).toEqual({ [key]: value })
     }
+    for (const { transfers } of withKills ? loads : []) {
+      const counted = await client.atomically((tx) => numbersOf(tx, [...transfers.keys()]))
+      expect([transfers.size, ...counted]).toEqual([WORKERS, ...transfers.values()])
+    }
+    expect(await totalOf(client)).toBe(0)
     await client.close()
     return loads.flatMap(({ failures }) => failures)
   } finally {
@@ -182,10 +235,10 @@ describe.skipIf(!hasReleases())('a cluster that is upgraded host by host', () =>
     },
   )
 
-  it.each(sampledCases(['raft', 'paxos']))(
-    'answers every request when hosts of both versions are killed (%s)',
-    async (consensus) => {
-      expect(await upgradeUnderLoad(consensus, await buildRelease(V0_5_0), true)).toEqual([])
+  it.each(sampledCases(WITH_KILLS))(
+    'commits every transaction once when hosts of both versions are killed (%s, from %s)',
+    async (consensus, commit) => {
+      expect(await upgradeUnderLoad(consensus, await buildRelease(commit), true)).toEqual([])
     },
   )
 })

@@ -8,6 +8,7 @@ import {
   timedQuery,
 } from '../../machine/query.ts'
 import type { DirectGet, GetAnswer } from '../../machine/query.ts'
+import { CONFIRMED, isUnconfirmed } from '../../protocol/wire.ts'
 import type { KvRequest, Respond } from '../../protocol/wire.ts'
 import type { AppliedWaits } from '../applied-waits.ts'
 import type { PendingCommands } from '../pending-commands.ts'
@@ -78,6 +79,7 @@ export class ShardReads {
     if (query !== undefined && 'cut' in query && query.cut > 0)
       respond = this.#context.backups.resumeAfter(query.cut, respond)
     if (mode === 'follower') return this.#followerQuery(request, respond)
+    if (isUnconfirmed(request.level)) return this.#unconfirmedQuery(request, respond)
     if (typeof mode === 'object' && this.#context.stall.blocksRead(mode.maxStalenessMs)) {
       return this.#replies.refuse(respond, cutOffError())
     }
@@ -227,6 +229,18 @@ export class ShardReads {
       const confirmed = this.#context.pending.confirmGone(payload, timeMs, timeoutMs)
       confirmed.then(read, (error: unknown) => this.#replies.refuse(respond, error))
     })
+  }
+
+  /**
+   * Takes no lease, which would switch off fast failover (ADR 110). Only a leader skips the quorum: another replica may be
+   * far behind, or be refilling a damaged state, whose wrong values would pass a validation by their versions.
+   */
+  #unconfirmedQuery(request: Query, respond: Respond): void {
+    const { replica, machine } = this.#context
+    const hasSeen = machine.revision >= request.level.revisionMin && machine.epoch >= request.epoch
+    if (hasSeen && replica.consensus().role === 'leader')
+      this.#read(request, 'local', true, respond)
+    else this.#read({ ...request, level: CONFIRMED }, 'quorum', true, respond)
   }
 
   #followerQuery(request: Query, respond: Respond): void {

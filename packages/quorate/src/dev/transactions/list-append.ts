@@ -1,6 +1,6 @@
 // The list-append workload: transactions, plain calls and watches on the same lists, recorded for the serializability checker.
 import type { Random } from '@quorate/core'
-import type { KvEntry } from '@quorate/kv'
+import type { Consistency, KvEntry } from '@quorate/kv'
 import type { ListStep, ListTransaction } from '@quorate/linearizability'
 import { checkListAppend } from '@quorate/linearizability'
 import type { Call, Evidence, TransactionWorkload, Values } from './workload.ts'
@@ -10,7 +10,7 @@ const LISTS = `${PREFIX}list/`
 const KEYS = 6
 /** Lists are replaced after this many calls, which keeps them short. */
 const CALLS_PER_GENERATION = 200
-const LEVELS = ['linearizable', 'lease', 'follower'] as const
+const LEVELS: readonly Consistency[] = ['linearizable', 'lease', 'follower']
 
 /** Runs steps and returns the values that they read; `undefined`: a condition did not hold. */
 type Runner = (
@@ -22,10 +22,12 @@ export class ListAppend implements TransactionWorkload {
   readonly history: ListTransaction[] = []
   readonly #random: Random
   readonly #now: () => number
+  readonly #levels: readonly Consistency[]
   #calls = 0
   #elements = 0
 
-  constructor(random: Random, now: () => number) {
+  constructor(random: Random, now: () => number, levels: readonly Consistency[] = LEVELS) {
+    this.#levels = levels
     this.#random = random
     this.#now = now
   }
@@ -47,7 +49,7 @@ export class ListAppend implements TransactionWorkload {
     if (percent < 50) return this.#recorded(keys.map(step), atomically(prefix))
     if (percent < 65) return this.#recorded([...new Set(keys)].map(step), transact)
     if (percent < 80) return this.#recorded([this.#append(key())], compareAndSet)
-    const consistency = LEVELS[random.below(LEVELS.length)]
+    const consistency = this.#levels[random.below(this.#levels.length)]
     // Consecutive reads would show a commit that one shard has applied and another has not.
     return async (store, options, client) => {
       for (const name of keys) {

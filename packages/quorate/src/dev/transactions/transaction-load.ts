@@ -2,7 +2,7 @@
 import type { Clock, ErrorCode, Random } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
-import type { AtomicallyOptions, KvBackups, KvView } from '@quorate/kv'
+import type { AtomicallyOptions, Consistency, KvBackups, KvView } from '@quorate/kv'
 import { backupValues } from './backup-values.ts'
 import { Bank, auditProblem } from './bank.ts'
 import { ListAppend } from './list-append.ts'
@@ -48,6 +48,8 @@ export interface LoadOptions {
   readonly stop: AbortSignal
   /** Milliseconds since the start. */
   readonly now: () => number
+  /** The consistency of plain reads. Default: every linearizable level. */
+  readonly levels?: readonly Consistency[] | undefined
 }
 
 /** The transactions of all callers. */
@@ -69,7 +71,7 @@ export class TransactionLoad {
   constructor(options: LoadOptions) {
     const { random, now } = options
     this.#options = options
-    this.lists = new ListAppend(random.fork('lists'), now)
+    this.lists = new ListAppend(random.fork('lists'), now, options.levels)
     this.#workloads = [
       this.lists,
       new Bank(random.fork('bank')),

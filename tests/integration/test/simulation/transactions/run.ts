@@ -7,9 +7,10 @@ import {
   CALLERS,
   TransactionLoad,
 } from '../../../../../packages/quorate/src/dev/transactions/transaction-load.ts'
+import { traced } from '../../failover/early-campaigns.ts'
 import { dial } from '../store/clients.ts'
 import type { SimKv } from '../store/store.ts'
-import { simKv } from '../store/store.ts'
+import { MAP_GROUP, simKv } from '../store/store.ts'
 import { Moments } from './moments.ts'
 import { Restore } from './restore.ts'
 import type { Schedule } from './schedule.ts'
@@ -27,7 +28,9 @@ export interface Result {
 
 export async function runSchedule(schedule: Schedule): Promise<Result> {
   const onStart = (kv: Kv): void => run.watchCoordinator(kv)
-  const run = new Run(await simKv({ ...schedule.store, onStart }), schedule)
+  const consensus = traced(schedule.store.algorithm.consensus, (group) => run.countEarly(group))
+  const algorithm = { ...schedule.store.algorithm, consensus }
+  const run: Run = new Run(await simKv({ ...schedule.store, algorithm, onStart }), schedule)
   return run.run()
 }
 
@@ -49,6 +52,7 @@ class Run {
       random: createRandom(schedule.store.seed).fork('load'),
       intervalMs: INTERVAL_MS,
       interruptEveryMs: 500,
+      levels: schedule.levels,
       stop: this.#stopping.signal,
       now: () => store.cluster.nowMs - this.#startMs,
     })
@@ -84,6 +88,13 @@ class Run {
         simulatedMs: Math.round(nowMs),
       },
     }
+  }
+
+  /** Counts an early campaign of a shard. While every host runs, the signal must have been false. */
+  countEarly(group: string): void {
+    const { cluster, hosts } = this.#store
+    const isTrue = hosts.some((id) => cluster.host(id) === undefined)
+    if (group !== MAP_GROUP) this.#load.count(`early campaigns after a ${isTrue} signal`)
   }
 
   /** Counts the commits that a host coordinates, and kills it at the step of the schedule. */

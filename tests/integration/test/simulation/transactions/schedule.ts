@@ -1,7 +1,7 @@
 // A short schedule for transactions, decided by its seed: a small store, its faults, and the operator's commands.
 import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
-import type { KvClient } from '@quorate/kv'
+import type { Consistency, KvClient } from '@quorate/kv'
 import type { Fault } from '@quorate/sim'
 import { COORDINATOR_STEPS } from '@quorate/test-support/kv/coordinator-steps'
 import type { CoordinatorStep } from '@quorate/test-support/kv/coordinator-steps'
@@ -33,6 +33,8 @@ export interface Schedule {
   /** When an earlier backup of other keys is restored, if at all. */
   readonly restoreAtMs?: number
   readonly isWatched: boolean
+  /** The consistency of plain reads; absent: every linearizable level. */
+  readonly levels?: readonly Consistency[]
   /** The first coordinating host to reach `step` after `fromMs` stops there, and crashes `delayMs` later. */
   readonly kill: {
     readonly step: CoordinatorStep
@@ -88,6 +90,31 @@ export function drawSchedule(name: AlgorithmName, seed: number): Schedule {
       fromMs: random.below(DURATION_MS / 2),
       delayMs: random.below(20),
     },
+  }
+}
+
+/**
+ * The schedule of a seed, in four of five with signals that a host is gone (ADR 110): true ones after each crash, and false ones
+ * about a host that keeps running. Most of these have no `lease` reads, after which followers would ignore the signals.
+ */
+export function drawSignalled(name: AlgorithmName, seed: number): Schedule {
+  const plain = drawSchedule(name, seed)
+  if (seed % 5 === 0) return plain
+  const random = createRandom(seed).fork('signals')
+  const { members } = plain.store
+  const refusals = [false, random.below(2) === 0].map((isTrue): Fault => ({
+    atMs: 200 + random.below(DURATION_MS - 200),
+    kind: 'refuse',
+    host: pick(random, members),
+    peers: random.below(4) > 0 ? members : [pick(random, members)],
+    isTrue,
+    forMs: 20 + random.below(800),
+  }))
+  return {
+    ...plain,
+    store: { ...plain.store, reportsGonePeers: true },
+    faults: [...plain.faults, ...refusals],
+    ...(seed % 5 < 4 && { levels: ['linearizable', 'follower'] }),
   }
 }
 

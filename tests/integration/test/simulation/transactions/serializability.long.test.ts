@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { seedsOf } from '../../operator/schedule.ts'
 import { runSchedule } from './run.ts'
-import { drawSchedule } from './schedule.ts'
+import { drawSchedule, drawSignalled } from './schedule.ts'
 import { sweep } from './sweep.ts'
 
 const seeds = seedsOf('TXN_SEEDS', 200)
@@ -24,7 +24,7 @@ test('a paused host gets its timers back although the end of the pause is rounde
 })
 
 test('a seed replays the same schedule', async () => {
-  expect(await runSchedule(drawSchedule('raft', 1))).toEqual(
-    await runSchedule(drawSchedule('raft', 1)),
+  expect(await runSchedule(drawSignalled('raft', 1))).toEqual(
+    await runSchedule(drawSignalled('raft', 1)),
   )
 })

@@ -3,7 +3,7 @@ import { COORDINATOR_STEPS } from '@quorate/test-support/kv/coordinator-steps'
 import { interruptions } from '../../../../../packages/quorate/src/dev/transactions/transaction-load.ts'
 import type { AlgorithmName } from '../store/plan.ts'
 import { runSchedule } from './run.ts'
-import { DURATION_MS, drawSchedule } from './schedule.ts'
+import { DURATION_MS, drawSignalled } from './schedule.ts'
 
 const FAILURES_MAX = 3
 /** What a sweep must have reached, by its least number of schedules. */
@@ -26,6 +26,7 @@ const COVERAGE: readonly (readonly [number, readonly string[]])[] = [
       'backups are one moment',
       'read-only transactions are one moment',
       'crash',
+      'refuse',
     ],
   ],
   [
@@ -34,6 +35,8 @@ const COVERAGE: readonly (readonly [number, readonly string[]])[] = [
       ...interruptions,
       ...COORDINATOR_STEPS.map((step) => `coordinator killed before ${step}`),
       'killed with its host',
+      'early campaigns after a true signal',
+      'early campaigns after a false signal',
       'partition',
       'moves',
       'splits',
@@ -48,7 +51,7 @@ export async function sweep(name: AlgorithmName, seeds: readonly number[]): Prom
   const totals: Record<string, number> = {}
   const failures: string[] = []
   for (const seed of seeds) {
-    const { problems, counts } = await runSchedule(drawSchedule(name, seed))
+    const { problems, counts } = await runSchedule(drawSignalled(name, seed))
     for (const [what, count] of Object.entries({ ...counts, schedules: 1 }))
       totals[what] = (totals[what] ?? 0) + count
     const replay = `SOAK_SEED=${seed} TXN_SEEDS=1 TXN_DURATION_MS=${DURATION_MS} TXN_CONSENSUS=${name} npm test -- tests/integration/test/simulation/transactions/serializability.long.test.ts`
