@@ -113,7 +113,7 @@ export interface StoreRecord<State = Record<string, unknown>> {
 
 /** What {@link StoreAdmin.putRecord} writes. A {@link StoreRecord} is one. */
 export interface RecordWrite {
-  /** The key. */
+  /** Which record to write. */
   readonly key: string | readonly KeyPart[]
   /** The whole state, as JSON data. No schema checks it. `null` deletes the record. */
   readonly state: object | null

@@ -107,7 +107,7 @@ function unlike(
     // Besides, a host keeps its host record and its markers.
     const held = cluster
       .stored(id)
-      .filter((group) => !/^kv-(left-|disk-|(-level-|-quotas-)?host$)/.test(group))
+      .filter((group) => !/^kv-(left-|disk-|(-level-|-quotas-|-reshards-)?host$)/.test(group))
     if (held.join() !== wanted.toSorted().join()) return `the disk of ${id} holds ${held.join()}`
     for (const [shard, { voters, epoch }] of placement.shards.entries()) {
       const status = store.replica(shard)?.consensus()
