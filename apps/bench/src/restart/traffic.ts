@@ -98,10 +98,10 @@ async function runHost(part: Part, host: number): Promise<void> {
   const [{ kv }, client] = [store, store.use(notes)]
   process.once('message', () => {
     const replicas = store.host.replicas()
-    void many(replicas.length, async (at) => {
+    many(replicas.length, async (at) => {
       await replicas[at]!.readBarrier('quorum', PATIENT)
       await replicas[at]!.takeSnapshot()
-    }).then(() => process.send!('saved'))
+    }).then(() => process.send!('saved'), assert.ifError)
   })
   if (task === 'query')
     await query(part, (n, options) =>
