@@ -66,6 +66,7 @@ export type { CancelRequest, ResolveRequest, Response } from './program/calls/me
 export { textBytes } from './json/values.ts'
 export { KEY_BYTES_MAX, isCallKey } from './program/state/placement.ts'
 export { noticesOf } from './rpc/notices.ts'
+export type { LeaderCallOptions, LedGroup } from './rpc/silent-leaders.ts'
 export {
   BOOTSTRAP_GRACE_MS,
   BOOTSTRAP_WARN_MS,

@@ -2,6 +2,7 @@
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { MaybePromise, NodeId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import type { LeaderCallOptions, LedGroup } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
 import { errorReply, okReply, readReply, writeReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
@@ -17,6 +18,8 @@ export interface AdminMessage {
   readonly payload: Uint8Array
   /** The number of a set's shard, which is sent before the payload. */
   readonly shard?: number | undefined
+  /** Set if the request is meant for the leader of a group. */
+  readonly leaderOf?: LedGroup | undefined
 }
 
 /** Sends requests to leaders. */
@@ -83,7 +86,7 @@ export class PeerChannel implements LeaderRouter {
   /** Sends a request once. Resolves with the reply, also if that is an error. */
   async ask(
     to: NodeId,
-    { payload, timeoutMs, shard }: AdminMessage,
+    { payload, timeoutMs, shard, leaderOf }: AdminMessage,
     signal?: AbortSignal,
   ): Promise<Reply> {
     const { host, service, rejects } = this.#context
@@ -92,9 +95,10 @@ export class PeerChannel implements LeaderRouter {
     writer.varint(Math.min(Math.ceil(timeoutMs), Number.MAX_SAFE_INTEGER))
     if (shard !== undefined) writer.varint(shard)
     writer.raw(payload)
+    const options: LeaderCallOptions = { timeoutMs, signal, leaderOf }
     try {
       if (rejects(to)) throw foreignHost(to)
-      return readReply(await host.call(to, service, writer.view(), { timeoutMs, signal }))
+      return readReply(await host.call(to, service, writer.view(), options))
     } catch (error) {
       return errorReply(0, error)
     }
@@ -108,6 +112,7 @@ export class PeerChannel implements LeaderRouter {
     shard?: number,
   ): Promise<Uint8Array> {
     const { isLong, once = false, write = once } = options
+    const leaderOf = route.group === undefined ? undefined : (route as LedGroup)
     const spec: RequestSpec<Uint8Array, AdminMessage> = {
       route,
       write,
@@ -116,7 +121,7 @@ export class PeerChannel implements LeaderRouter {
       isLong: once || isLong,
       once,
       what,
-      request: (timeoutMs) => ({ kind: 'admin', timeoutMs, payload, shard }),
+      request: (timeoutMs) => ({ kind: 'admin', timeoutMs, payload, shard, leaderOf }),
       read: (value) => ({ value }),
     }
     return this.#calls.run(spec, options)

@@ -1,10 +1,12 @@
 // What a store tells the retry loop about a call: its route, its requests, and how they are sent.
-import type { CallOptions, NodeId, QuorateError, ShardId } from '@quorate/core'
+import type { CallOptions, GroupId, NodeId, QuorateError, ShardId } from '@quorate/core'
 import type { Reply, ReplyError } from '../protocol/reply.ts'
 
 /** The known location of one group. */
 export interface GroupRoute {
   readonly shard: ShardId
+  /** The consensus group, by which a host finds the successor of a silent leader. */
+  readonly group?: GroupId | undefined
   /** The epoch that requests must name. */
   epoch: number
   /** The presumed leader. */
@@ -30,6 +32,8 @@ export interface Attempts {
   hasEnded?: boolean | undefined
   /** Whether the call has made more than one attempt. */
   isRetry?: boolean | undefined
+  /** Whether the call has left a silent connection. It does so only once, since its own size may cause the silence. */
+  hasMoved?: boolean | undefined
   /** Its requests that are pending on a connection. The exchange keeps this list. */
   readonly unanswered: { readonly id: number }[]
 }

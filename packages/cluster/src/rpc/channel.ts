@@ -8,9 +8,12 @@ import type { Reply } from '../protocol/reply.ts'
 import type { Attempts } from './call-spec.ts'
 import type { Codec, HostWelcome, TimedRequest } from './codec.ts'
 import { CLUSTER_RECORD, MESSAGE_RECORD, WELCOME_RECORD } from './frames.ts'
-import { Heartbeat, SUSPECT_AFTER_MS } from './heartbeat.ts'
+import { Heartbeat, PROGRESS_BYTES_MIN, SUSPECT_AFTER_MS } from './heartbeat.ts'
+import { PROBE_EVERY_MS } from './host-probes.ts'
+import type { Probed } from './host-probes.ts'
 import { SendQueue } from './send-queue.ts'
 import type { Outgoing } from './send-queue.ts'
+import { SLOW_BYTES_PER_MS } from './slow-line.ts'
 
 const HANDSHAKE_TIMEOUT_MS = 5_000
 /** How often pending requests are checked for being overdue. */
@@ -25,6 +28,8 @@ const LIMIT_GROWTH = 4
 const NEAR_MS = 5
 /** The pause after the first ping that measures the round trip. It doubles with each ping. */
 const MEASURE_PAUSE_MS = 20
+/** The time for the response to a probe, besides two round trips and the transfer of the requests before it. */
+const PROBE_TIMEOUT_MS = 500
 
 interface ChannelContext<Request, Welcome> {
   readonly address: string
@@ -36,6 +41,8 @@ interface ChannelContext<Request, Welcome> {
   staysOpen(clusterIds: readonly string[]): boolean
   /** The open connection has ended, or `isSuspect` has changed. */
   onChange(): void
+  /** A request was sent that another host could take. */
+  onMovable(): void
 }
 
 export type Respond = (reply: Reply) => void
@@ -57,10 +64,16 @@ interface Stall {
   readonly calls: Pick<Attempts, 'untilMs' | 'hasEnded'>[]
 }
 
-export class Channel<
-  Request extends TimedRequest,
-  Welcome extends HostWelcome,
-> implements ConnectionHandlers {
+/** A ping since which nothing has arrived. */
+interface Probe {
+  /** The checks that may still pass. Counting them excuses a pause of this process. */
+  checksLeft: number
+  readonly receivedBytes: number
+}
+
+export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
+  implements ConnectionHandlers, Probed
+{
   readonly address: string
   /** Identifies the cluster of the host; empty while unknown. */
   clusterIds: readonly string[] = []
@@ -73,6 +86,7 @@ export class Channel<
   #onWelcome: Respond | undefined
   #checkTimer: Timer | undefined
   #stall: Stall | undefined
+  #probe: Probe | undefined
   #isRetired = false
   #lastId = 0
   #lastFrameMs = 0
@@ -92,7 +106,12 @@ export class Channel<
 
   /** Whether nothing has arrived since a response was due. The connection to a frozen host stays open. */
   get isSilent(): boolean {
-    return this.#stall !== undefined
+    return this.#stall !== undefined || this.verdict === 'silent'
+  }
+
+  get verdict(): Probed['verdict'] {
+    if (this.#probe === undefined) return 'responds'
+    return this.#probe.checksLeft > 0 ? 'unknown' : 'silent'
   }
 
   /** Whether the silence has lasted so long that another connection should be tried. */
@@ -191,6 +210,55 @@ export class Channel<
     }
   }
 
+  movable(): ReturnType<Probed['movable']> {
+    const lateMs = this.#context.clock.now() - PROBE_EVERY_MS
+    let state: 'none' | 'pending' = 'none'
+    for (const pending of this.#pending.matching()) {
+      const afterMs = this.#movableAfterMs(pending)
+      if (afterMs === undefined) continue
+      if (pending.sentMs + afterMs <= lateMs) return 'late'
+      state = 'pending'
+    }
+    return state
+  }
+
+  probe(): void {
+    const { clock, codec } = this.#context
+    const receivedBytes = this.#connection?.receivedBytes ?? 0
+    if (this.#probe !== undefined) {
+      // A large response is arriving.
+      if (receivedBytes - this.#probe.receivedBytes >= PROGRESS_BYTES_MIN)
+        this.#probe = { checksLeft: PROBE_TIMEOUT_MS / PROBE_EVERY_MS, receivedBytes }
+      else this.#probe.checksLeft--
+      return
+    }
+    if (codec.ping === undefined || clock.now() - this.#lastFrameMs < PROBE_EVERY_MS) return
+    let bytes = 0
+    for (const { request } of this.#pending.matching()) bytes += codec.sizeOf(request)
+    const timeoutMs = PROBE_TIMEOUT_MS + 2 * this.#roundTripMs + bytes / SLOW_BYTES_PER_MS
+    this.#probe = { checksLeft: Math.round(timeoutMs / PROBE_EVERY_MS), receivedBytes }
+    this.send(codec.ping, '', () => {}, undefined)
+  }
+
+  releaseMovable(): void {
+    const movable = (pending: Pending<Request>): boolean =>
+      this.#movableAfterMs(pending) !== undefined
+    for (const pending of Array.from(this.#pending.matching(movable))) {
+      const { id, isSent, attempts, target } = pending
+      // The host to which the request was to be forwarded is not at fault.
+      const late = this.#late(target === '' ? undefined : target)
+      if (attempts !== undefined) attempts.hasMoved = true
+      if (!isSent) this.#settle(id, this.#full())
+      else if (attempts === undefined) this.#settle(id, late)
+      else this.#failButKeep(pending, late)
+    }
+  }
+
+  #movableAfterMs({ request, target, attempts, hasFailed }: Pending<Request>): number | undefined {
+    if (hasFailed || attempts?.hasMoved === true) return undefined
+    return this.#context.codec.movableAfterMs?.(request, target)
+  }
+
   flush(): void {
     this.#queue?.flush()
   }
@@ -245,6 +313,7 @@ export class Channel<
 
   #monitor(pending: Pending<Request>, { timeoutMs }: Request): void {
     this.#scheduleCheck()
+    if (this.#movableAfterMs(pending) !== undefined) this.#context.onMovable()
     if (pending.attempts?.hasEnded !== undefined) return
     pending.timer?.cancel()
     pending.timer = this.#context.clock.setTimer(timeoutMs, () => {
@@ -254,10 +323,10 @@ export class Channel<
   }
 
   /** Reports a timeout once, and afterwards passes on only a success. */
-  #failButKeep(pending: Pending<Request>): void {
+  #failButKeep(pending: Pending<Request>, reply?: Reply): void {
     if (pending.hasFailed || this.#pending.get(pending.id) === undefined) return
     pending.hasFailed = true
-    pending.respond(this.#late())
+    pending.respond(reply ?? this.#late())
   }
 
   #scheduleCheck(): void {
@@ -321,8 +390,8 @@ export class Channel<
     return unavailable(`the connection to ${shownAddress(this.address)} is full`)
   }
 
-  #late(): Reply {
-    return unknown(`${shownAddress(this.address)} gave no answer in time`)
+  #late(leader?: string): Reply {
+    return unknown(`${shownAddress(this.address)} gave no answer in time`, leader)
   }
 
   #settle(id: number, reply: Reply): void {
@@ -340,7 +409,7 @@ export class Channel<
 
   onFrame(frame: Uint8Array): void {
     if (this.#connection === undefined) return
-    this.#stall = undefined
+    this.#stall = this.#probe = undefined
     this.#lastFrameMs = this.#context.clock.now()
     this.#heartbeat?.onFrame()
     try {
@@ -396,6 +465,6 @@ export function unavailable(message: string): Reply {
   return errorReply(0, new QuorateError('UNAVAILABLE', message))
 }
 
-function unknown(message: string): Reply {
-  return errorReply(0, new QuorateError('OUTCOME_UNKNOWN', message))
+function unknown(message: string, leader?: string): Reply {
+  return errorReply(0, new QuorateError('OUTCOME_UNKNOWN', message, { details: { leader } }))
 }

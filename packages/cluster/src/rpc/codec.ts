@@ -42,6 +42,13 @@ export interface Codec<Request, Welcome> {
   isSame(pending: Request, retry: Request, isStalled: boolean): boolean
   /** A cheap request that tests a quiet connection. Hosts of every release must respond, if only with an error. */
   readonly ping?: Request
+  /**
+   * How long a working host may hold a request that any other host could take instead. `undefined` if the request must
+   * stay with its host, also when that is silent.
+   *
+   * @param target - the host to forward the request to, or empty
+   */
+  readonly movableAfterMs?: (request: Request, target: string) => number | undefined
   /** Whether the host may hold a request for minutes. It fails while the connection is suspect. */
   readonly isParked?: (request: Request) => boolean
   /**

@@ -12,7 +12,7 @@ export const SUSPECT_AFTER_MS: number = PING_AFTER_MS + PING_TIMEOUT_MS
 const PROBE_AFTER_MS = 3_000
 const QUICK_PING_MS = 2_000
 /** More than the transport's own pings, which also arrive while only the sending direction is dead. */
-const PROGRESS_BYTES_MIN = 256
+export const PROGRESS_BYTES_MIN = 256
 
 interface HeartbeatContext {
   readonly clock: Clock

@@ -9,6 +9,7 @@ import { Channel, unavailable } from './channel.ts'
 import type { Respond } from './channel.ts'
 import type { Codec, HostWelcome, TimedRequest } from './codec.ts'
 import { hedgedDial } from './hedged-dial.ts'
+import type { Probed } from './host-probes.ts'
 
 const REDIAL_MIN_MS = 50
 const REDIAL_MAX_MS = 2_000
@@ -27,6 +28,8 @@ interface LinkContext<Request, Welcome> {
   staysOpen(clusterIds: readonly string[]): boolean
   /** `isLive` may have changed. */
   onChange(): void
+  /** A request was sent that another host could take. */
+  onMovable(): void
   onFailed(error: unknown): void
   /** If not, the link waits for the next `dial` or `send`. */
   shouldRedial(): boolean
@@ -73,6 +76,11 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
   /** Whether nothing has arrived since a response was due. The connection to a frozen host stays open. */
   get isSilent(): boolean {
     return this.#current?.isSilent === true
+  }
+
+  /** The connection that gets new requests. */
+  get current(): Probed | undefined {
+    return this.#current
   }
 
   /** Identifies the cluster of the connected host; empty while unknown. */

@@ -16,6 +16,7 @@ import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts, RequestExchange } from './call-spec.ts'
 import type { Codec, HostWelcome, TimedRequest } from './codec.ts'
+import { HostProbes } from './host-probes.ts'
 import { Link } from './link.ts'
 import { DEFAULT_TIMEOUT_MS } from './routed-call.ts'
 import { SILENT_AFTER_MS } from './silence.ts'
@@ -61,6 +62,7 @@ export class Pool<
   readonly #byHost = new Map<NodeId, Link<Request, Welcome>>()
   /** A discovery response is used however late it is: on a slow link the next would be as late. */
   readonly #refreshes: Attempts = { untilMs: Infinity, unanswered: [] }
+  readonly #probes: HostProbes
   #clusterIds: readonly string[] = []
   #members: ReadonlySet<NodeId> = new Set()
   #connecting: { resolve(welcome: Welcome): void; reject(error: unknown): void } | undefined
@@ -82,6 +84,11 @@ export class Pool<
         `onConnectionChange must be a function, got ${type}`,
       )
     this.#options = options
+    this.#probes = new HostProbes({
+      clock: options.clock,
+      open: () => this.open.flatMap(({ current }) => current ?? []),
+      dialOthers: () => this.#dialMembers(),
+    })
   }
 
   get open(): readonly Link<Request, Welcome>[] {
@@ -197,6 +204,7 @@ export class Pool<
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#probes.stop()
     await Promise.all([...this.#byAddress.values()].map((link) => link.close()))
   }
 
@@ -287,6 +295,7 @@ export class Pool<
       address,
       onWelcome: (welcome, clusterIds) => this.#onWelcome(link, welcome, clusterIds),
       onChange: () => this.#onChange(),
+      onMovable: () => this.#probes.watch(),
       onFailed: (error) => this.#onFailed(link, error),
       staysOpen: (clusterIds) => this.#isKnownCluster(clusterIds),
       shouldRedial: () => this.#keep(link),
@@ -315,12 +324,15 @@ export class Pool<
     this.#lastFailure = error
     // Calls dial the other hosts only once no link is open, and an application may wait to be connected before it calls.
     const isWaitedFor = link.open || this.#options.onConnectionChange !== undefined
-    if (isWaitedFor && !this.#isConnected)
-      for (const host of this.#members) this.#byHost.get(host)?.dial()
+    if (isWaitedFor && !this.#isConnected) this.#dialMembers()
     if (!isQuorateError(error) || !FINAL.includes(error.code))
       return logger.debug({ address, error }, 'a host could not be reached')
     logger.warn({ address, error }, 'a host refused this client')
     this.#connecting?.reject(error)
+  }
+
+  #dialMembers(): void {
+    for (const host of this.#members) this.dial(host)
   }
 
   /** Whether a lost link leads to a given address or to a member. One that leads to no host is removed. */

@@ -7,9 +7,10 @@ import { replayNoticeIn, withPeerFaults, withReplayNotice } from '@quorate/runti
 import { errorOf } from '../protocol/reply.ts'
 import type { Reply, ReplyError } from '../protocol/reply.ts'
 import { KeysMovedError } from './call-spec.ts'
-import type { Attempts, Prepare, RequestExchange, RequestSpec } from './call-spec.ts'
+import type { Attempts, GroupRoute, Prepare, RequestExchange, RequestSpec } from './call-spec.ts'
 import type { Deadlines, Expiring } from './deadlines.ts'
 import type { RetryQueues } from './retry-queues.ts'
+import { SILENT_AFTER_MS } from './silence.ts'
 import type { Silence } from './silence.ts'
 
 /** The default timeout of a call. */
@@ -24,8 +25,10 @@ const SLOW_MS = 250
 /** The shortest attempt on a slow route: a request takes one round trip to the leader, and one or two there. */
 const SLOW_ATTEMPT_MIN_MS = DEFAULT_TIMEOUT_MS / 4
 /** The interval of checks whether the requested host still responds. */
-const CHECK_EVERY_MS = 350
+const CHECK_EVERY_MS = 200
 const CHECKS_APART_MS = 100
+/** The silence after which other hosts are asked for the leader; twice as long on a slow route. */
+const ASK_AFTER_MS = 500
 const REDIRECTS_MAX = 3
 /** A session that was full for this many attempts, which is about a second, is left for another one. */
 const FULL_MAX = 10
@@ -48,6 +51,8 @@ export interface RoutingContext<Request> {
   readonly retries: RetryQueues
   /** Reports that routes seem to be outdated. */
   refresh?(): void
+  /** Asks other hosts whether one of them has replaced a silent leader, and updates the route if so. */
+  findLeader?(silent: NodeId, route: GroupRoute): void
   /** Fetches the map from a host, then calls back, also after a failure. */
   relearn(host: NodeId, done: () => void): void
   isClosed(): boolean
@@ -128,6 +133,7 @@ export class RoutedCall<T, Request> implements Expiring {
     const now = clock.now()
     const waiting = this.#waiting
     const silent = waiting !== undefined && silence.isSilent(waiting.target, now)
+    const successor = waiting && this.#successorOf(waiting.target, now)
     if (now >= this.#until || this.#context.isClosed()) {
       // Calls with short deadlines would otherwise use a frozen leader again and again.
       if (silent) this.#distrust(waiting.target)
@@ -137,11 +143,28 @@ export class RoutedCall<T, Request> implements Expiring {
     deadlines.add(this)
     if (waiting === undefined) return
     // After a pause of this process, responses may have arrived that it has not read yet.
-    const givenUp = ++waiting.checks > 1 && silent && this.#spec.polls !== true
-    if (!givenUp && now - waiting.sentMs < this.#attemptMs()) return
+    const hasRead = ++waiting.checks > 1
+    const waitedMs = now - waiting.sentMs
+    // A frame between hosts can be lost.
+    const mayBeLost = silent && this.#spec.polls !== true && waitedMs >= SILENT_AFTER_MS
+    const givenUp = hasRead && (successor !== undefined || mayBeLost)
+    if (!givenUp && waitedMs < this.#attemptMs()) return
     const message = `host ${waiting.target} gave no answer in time`
     this.#waiting = undefined
     this.#onError(waiting.target, { ...NO_REPLY, code: 'OUTCOME_UNKNOWN', message }, false)
+  }
+
+  /** The leader that has replaced a silent host. Until one is known, it asks for one: a retry would only load a slow host. */
+  #successorOf(target: NodeId, now: number): NodeId | undefined {
+    const context = this.#context
+    const { route, anyReplica, polls } = this.#spec
+    if (context.findLeader === undefined || anyReplica || polls === true || context.isClosed())
+      return undefined
+    const afterMs = route.isSlow === true ? 2 * ASK_AFTER_MS : ASK_AFTER_MS
+    if (!context.silence.isSilent(target, now, afterMs)) return undefined
+    if (route.leader !== undefined && route.leader !== target) return route.leader
+    context.findLeader(target, route)
+    return undefined
   }
 
   /** Rounds up, so that many calls share a timer, and a host's own timeout usually arrives first. */
@@ -364,14 +387,13 @@ export class RoutedCall<T, Request> implements Expiring {
         return this.#try()
       case 'OUTCOME_UNKNOWN':
         if (error.reason === 'exceeds-frame') return this.#end(errorOf(error))
-        if (this.#spec.once === true) {
-          this.#distrust(target)
-          return this.#end(errorOf({ ...error, retryable: false }))
-        }
+        this.#distrust(target)
+        route.leader ??= error.leader
+        if (this.#spec.once === true) return this.#end(errorOf({ ...error, retryable: false }))
         // With the same sequence number a retried command is applied once in any case.
         this.#mayHaveRun = this.#spec.write
         this.#noteUnanswered()
-        return this.#retryElsewhere(target, error)
+        return this.#retryLater(error)
       case 'UNAVAILABLE':
       case 'CLOSED':
       case 'NO_QUORUM':

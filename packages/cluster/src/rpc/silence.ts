@@ -31,9 +31,9 @@ export class Silence {
     this.#since.delete(host)
   }
 
-  /** Whether a host has sent no response since a request. */
-  isSilent(host: NodeId, now: number): boolean {
+  /** Whether a host has sent no response for `forMs` since a request. */
+  isSilent(host: NodeId, now: number, forMs: number = SILENT_AFTER_MS): boolean {
     const since = this.#since.get(host)
-    return since !== undefined && now - since >= SILENT_AFTER_MS && now - since <= FORGET_AFTER_MS
+    return since !== undefined && now - since >= forMs && now - since <= FORGET_AFTER_MS
   }
 }

@@ -6,7 +6,15 @@ import type { ClusterService } from '../api/cluster.ts'
 import type { OpenShard, ShardCallOptions, ShardKind, ShardSet } from '../api/sets.ts'
 import type { HostWithout } from '../hosts/features.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
-import { groupsOf, holdersOf, indexInSet, placementOf, setOf, setShards } from '../map/shards.ts'
+import {
+  groupOfShard,
+  groupsOf,
+  holdersOf,
+  indexInSet,
+  placementOf,
+  setOf,
+  setShards,
+} from '../map/shards.ts'
 import { memoized } from '../memoized.ts'
 import type { ReshardCheck } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
@@ -159,8 +167,10 @@ export class LocalSets {
   #newRoute(shard: ShardId): GroupRoute {
     const held = (): ShardPlacement =>
       placementOf(this.#placement, shard) ?? { epoch: 0, voters: [] }
+    const set = setOf(this.#placement, shard)
     const route = {
       shard: indexInSet(shard),
+      group: set && groupOfShard(set, shard),
       epoch: 0,
       leader: undefined,
       get members() {

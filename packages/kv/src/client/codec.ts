@@ -25,6 +25,9 @@ export function kvCodec(store: string): Codec<KvRequest, Welcome> {
     isSame: (a, b) =>
       a.kind !== 'command' || b.kind !== 'command' || equalBytes(a.payload, b.payload),
     ping: { kind: 'admin', timeoutMs: PING_TIMEOUT_MS, payload: encodeAdmin({ op: 'where' }) },
+    // A request that is not forwarded follows its leader instead.
+    movableAfterMs: ({ kind }, target) =>
+      target !== '' && (kind === 'command' || kind === 'query') ? 0 : undefined,
     isParked: isIdlePoll,
   }
 }

@@ -20,7 +20,7 @@ async function readWithout(failed: string, fail: (request: Request, hosts: Hosts
     while (read.state === 'waits') {
       for (const one of hosts.requests.splice(0)) {
         const isMap = one.request.kind === 'map'
-        if (one.at === failed && !isMap) asked++
+        if (one.at === failed && one.request.kind === 'query') asked++
         if (one.at === failed) fail(one, hosts)
         else one.reply(isMap ? ok(encodeMap(hosts.map)) : ABSENT)
       }

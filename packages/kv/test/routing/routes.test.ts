@@ -285,6 +285,25 @@ describe('a call', () => {
     expect(await outcome).toMatchObject({ code: 'OUTCOME_UNKNOWN', cause: { code: 'NO_SPACE' } })
   })
 
+  test('leaves a silent leader only for a host that reports itself as the leader', () => {
+    const asked = new AskedRouter()
+    const { first } = asked.write()
+    const respond = (leaders: Record<string, string>): void => {
+      for (const { to, reply } of asked.questions.splice(0))
+        reply(
+          ok(bytes(JSON.stringify({ host: to, replicas: [{ shard: 0, leader: leaders[to] }] }))),
+        )
+      asked.clock.advance(200)
+    }
+    asked.clock.advance(600)
+    expect(asked.questions.map(({ to }) => to)).toEqual(['b', 'c'])
+    respond({ b: 'a', c: 'b' })
+    expect(asked.sent).toEqual([])
+    respond({ b: 'c', c: 'c' })
+    asked.clock.advance(10)
+    expect(asked.sent.map((one) => [one.to, command(one)])).toEqual([['c', command(first)]])
+  })
+
   test('fails with the error that prevents opening or reopening a session', async () => {
     const asked = new AskedRouter()
     const { outcome, first } = asked.write()

@@ -54,6 +54,8 @@ export class AskedRouter {
   readonly clock = new ManualClock()
   /** What was sent and not taken yet. */
   readonly sent: Sent[] = []
+  /** The questions for the leader, which `sent` omits. */
+  readonly questions: Sent[] = []
   /** How often a newer map was asked for. */
   refreshes = 0
   readonly routes: RouteTable = routeTable({
@@ -72,7 +74,12 @@ export class AskedRouter {
       shardOf: () => 0,
       refresh: () => void this.refreshes++,
       exchange: {
-        send: (to, request, reply) => void this.sent.push({ to, request, reply }),
+        send: (to, request, reply) =>
+          void (request.kind === 'report' ? this.questions : this.sent).push({
+            to,
+            request,
+            reply,
+          }),
         nearest: (hosts) => hosts[1],
       },
     })

@@ -10,6 +10,8 @@ const HELLO_CALL = Number.MAX_SAFE_INTEGER
 
 export interface LogRequest extends TimedRequest {
   readonly bytes: Uint8Array
+  /** How long a working host may hold the request of a call. */
+  readonly heldMs?: number
 }
 
 /** `host` is the instance of the endpoint. */
@@ -55,5 +57,6 @@ export const logCodec: Codec<LogRequest, LogWelcome> = {
   isSame: (pending, retry, isStalled) =>
     pending === retry || (isStalled && pending.bytes === retry.bytes),
   ping: { bytes: pack({ op: 'endpoint' }), timeoutMs: PING_TIMEOUT_MS },
+  movableAfterMs: ({ heldMs }) => heldMs,
   redialsOnTimeout: () => true,
 }

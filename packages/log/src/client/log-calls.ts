@@ -143,7 +143,8 @@ export class LogCalls {
     if ('answer' in target)
       return this.retry(() => target.answer(request).then(unpackReply<Replies[O]>), signal, write)
     const partition = 'partition' in fields ? (fields as Address) : undefined
-    return target.run(request, partition, { write, read: read<Replies[O]>, ...RULES }, signal)
+    const rules = { write, read: read<Replies[O]>, ...RULES }
+    return target.run(request, partition, rules, signal, op === 'fetch')
   }
 
   /** Retries an operation until it succeeds, fails permanently or the signal is aborted. */

@@ -61,6 +61,7 @@ export class RemoteHosts {
     partition: Address | undefined,
     rules: Pick<RequestSpec<T, never>, 'what' | 'write' | 'read'>,
     signal: AbortSignal,
+    isPoll: boolean,
   ): Promise<T> {
     const nowMs = this.#options.clock.now()
     if (nowMs >= this.#discoverAtMs) {
@@ -71,7 +72,15 @@ export class RemoteHosts {
     const preferred = [route.hinted, route.leader, this.#route().leader]
     route.leader = this.pool.nearest(preferred.filter((host) => host !== undefined))
     if (route.leader === route.hinted) route.hinted = undefined
-    const request = (timeoutMs: number): LogRequest => ({ bytes, timeoutMs })
+    const heldMs = isPoll ? POLL_MS : 0
+    const request = (timeoutMs: number): LogRequest => ({ bytes, timeoutMs, heldMs })
+    const read: typeof rules.read = (body) => {
+      const result = rules.read(body)
+      if ('value' in result || result.error.code !== 'OUTCOME_UNKNOWN') return result
+      // A host that names a new leader is not at fault, and gets the retry too.
+      const isInformed = result.error.original?.details['leader'] !== undefined
+      return isInformed ? { error: { ...result.error, leader: route.leader } } : result
+    }
     const spec = {
       route,
       request,
@@ -79,6 +88,7 @@ export class RemoteHosts {
       polls: true,
       attemptMs: RESPONSE_MS,
       ...rules,
+      read,
     }
     return this.#calls.run(spec, { signal, timeoutMs: Infinity })
   }

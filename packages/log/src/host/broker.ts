@@ -2,6 +2,7 @@
 import type { NodeId, Random } from '@quorate/core'
 import { isId, isQuorateError, QuorateError } from '@quorate/core'
 import { finishesWithin } from '@quorate/core/internal'
+import type { LeaderCallOptions } from '@quorate/runtime/internal'
 import { missingTopic, retentionChange } from '../checks.ts'
 import type { Topic } from '../log.ts'
 import { catalogGroupOf } from '../compat/catalog.ts'
@@ -18,7 +19,7 @@ import type {
   Replies,
   Request,
 } from '../wire/requests.ts'
-import { ATTEMPT_MS, POLL_MS, readRequest } from '../wire/requests.ts'
+import { ATTEMPT_MS, keyOf, POLL_MS, readRequest } from '../wire/requests.ts'
 import type { Authorize } from './actions.ts'
 import { OPERATIONS } from './actions.ts'
 
@@ -74,7 +75,7 @@ export class Broker {
       throw missingTopic()
     }
     if (!('partition' in head)) return this.#answerFromList(head)
-    const { host, peers } = this.context
+    const { host, name, peers } = this.context
     const hosts = await this.#hostsFor(head, topicName)
     const to = this.#leaderOf(head, hosts)
     this.#leaders.set(hosts, to)
@@ -83,9 +84,11 @@ export class Broker {
       // The leader trusts the user that a host names. Only reads need one, and they have no body.
       const isAppend = head.op === 'append' || head.op === 'import'
       const forwarded = isAppend ? bytes : pack({ ...head, user: client?.user })
-      const reply = await host.call(to, peers.service, forwarded, {
+      const options: LeaderCallOptions = {
         timeoutMs: FORWARD_MS + (head.op === 'fetch' ? POLL_MS : 0),
-      })
+        leaderOf: { group: `${name}-${keyOf(head)}`, members: hosts },
+      }
+      const reply = await host.call(to, peers.service, forwarded, options)
       if (client !== undefined) this.#hint(client, head, to).catch(ignore)
       return reply
     } catch (error) {

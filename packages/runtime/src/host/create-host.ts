@@ -245,8 +245,12 @@ class RunningHost implements StartedHost {
     this.#meters = createMeters(this.metrics, id)
     this.#events = createEmitter<HostEvents>(logger)
     this.#outbox = createOutbox(turns, limits, options.transport, this.#meters)
+    const leaderOf = (group: GroupId): NodeId | undefined => {
+      const replica = this.#replicas.get(group)
+      return replica?.status === 'open' ? replica.consensus().leader : undefined
+    }
     this.#calls = new Calls(
-      { id, clock, limits, logger, meters: this.#meters },
+      { id, clock, limits, logger, meters: this.#meters, leaderOf },
       this.#outbox,
       start.fork('calls'),
     )
@@ -807,6 +811,7 @@ class RunningHost implements StartedHost {
     this.#meters.received.add(frame.length)
     this.#receivedBytes.set(from, this.receivedBytes(from) + frame.length)
     this.#context.liveness.heard(from)
+    this.#calls.heard(from)
     try {
       const reader = new ByteReader(frame)
       const version = reader.uint8()

@@ -1,8 +1,8 @@
 // Calls between hosts: a request, one answer, a deadline. The error of a call always shows whether
 // it may have run, because a caller needs this for a retry.
 import type {
-  CallOptions,
   Clock,
+  GroupId,
   Lane,
   Limits,
   Logger,
@@ -17,6 +17,8 @@ import { failureOf, writeCall, writeFailure, writeResult } from './frame.ts'
 import type { CallHandler } from '../api/host.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { Outbox } from './outbox.ts'
+import { LEADER_SERVICE, SilentLeaders } from './silent-leaders.ts'
+import type { LeaderCallOptions, LedGroup } from './silent-leaders.ts'
 import type { Waiter } from '../time/waiting.ts'
 import { answered } from '../time/waiting.ts'
 
@@ -28,6 +30,7 @@ const BULK_RESERVE = 1_024
 
 interface PendingCall extends Waiter<Uint8Array> {
   readonly to: NodeId
+  readonly leaderOf: LedGroup | undefined
 }
 
 /** What calls share with the rest of their host. */
@@ -41,6 +44,8 @@ export interface CallsContext {
   readonly logger: Logger
   /** Where calls are counted. */
   readonly meters: Pick<Meters, 'calls'>
+  /** The leader that this host's running replica of a group knows. */
+  readonly leaderOf?: (group: GroupId) => NodeId | undefined
 }
 
 /** The calls of one host, in both directions. */
@@ -51,6 +56,7 @@ export class Calls {
   readonly #pending = new Map<number, PendingCall>()
   readonly #arrivals = new Map<NodeId, Arrivals>()
   readonly #closing = new AbortController()
+  readonly #leaders: SilentLeaders
   #lastId: number
   #serving = 0
   /** The number of current calls of each host. */
@@ -62,6 +68,14 @@ export class Calls {
     this.#lastId = random.uint32() * 2 ** 16
     this.#host = host
     this.#outbox = outbox
+    this.#leaders = new SilentLeaders({
+      id: host.id,
+      clock: host.clock,
+      pending: () => this.#pending.values(),
+      leaderOf: (group) => host.leaderOf?.(group),
+      call: (...given) => this.call(...given),
+    })
+    this.serve(LEADER_SERVICE, (request) => this.#leaders.answer(request))
   }
 
   /** See `Host.serve`; the service chooses the lane on which its results travel. */
@@ -81,11 +95,13 @@ export class Calls {
     to: NodeId,
     service: string,
     request: Uint8Array,
-    options: CallOptions = {},
+    options: LeaderCallOptions = {},
   ): Promise<Uint8Array> {
     const { id: host, clock, meters } = this.#host
     const pending = this.#pending
+    const leaders = this.#leaders
     const { signal } = options
+    const leaderOf = to === host ? undefined : options.leaderOf
     if (!isBytes(request)) throw new TypeError('a request must be a Uint8Array')
     if (this.#closing.signal.aborted) throw new QuorateError('CLOSED', 'the host is closed')
     if (signal?.aborted) throw abortError(signal, `the call of "${service}"`)
@@ -102,12 +118,13 @@ export class Calls {
         late: (timeoutMs) => unknown(`had no answer in ${timeoutMs} ms`),
         aborted: (cause) => unknown('was aborted', cause),
         settled(error) {
-          pending.delete(id)
+          if (pending.delete(id) && leaderOf !== undefined) leaders.end()
           meters.calls.add(error?.code.toLowerCase() ?? 'ok')
         },
       },
       ({ resolve, reject }) => {
-        pending.set(id, { to, resolve, reject })
+        pending.set(id, { to, leaderOf, resolve, reject })
+        if (leaderOf !== undefined) leaders.begin()
         if (own !== undefined) {
           const how = { from: host, signal: this.#closing.signal }
           // As from another host, the handler may keep what it gets.
@@ -139,6 +156,11 @@ export class Calls {
     }
     if (record.type === 'result') call.resolve(record.body)
     else call.reject(record.error)
+  }
+
+  /** A frame has arrived. */
+  heard(from: NodeId): void {
+    this.#leaders.heard(from)
   }
 
   /** Ends the calls to a peer whose connection was lost. */

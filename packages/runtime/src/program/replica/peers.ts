@@ -3,6 +3,7 @@ import { ByteWriter, QuorateError, abortError, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import type { Host } from '../../api/host.ts'
 import { failureOf } from '../../rpc/frame.ts'
+import type { LeaderCallOptions } from '../../rpc/silent-leaders.ts'
 import { answered, ignore, timeoutOf } from '../../time/waiting.ts'
 import type { WaitEnds } from '../../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
@@ -39,7 +40,7 @@ export type Survey = ReadonlyMap<NodeId, Report>
 
 /** Sends a request once to another replica. */
 export async function askPeer(
-  { host, ask }: ProgramContext,
+  { host, ask, replica }: ProgramContext,
   to: NodeId,
   type: keyof typeof PEER_REQUESTS,
   body: Uint8Array,
@@ -50,8 +51,10 @@ export async function askPeer(
   writer.uint8(PEER_REQUESTS[type])
   writer.varint(Math.min(Math.ceil(timeoutOf(options)), Number.MAX_SAFE_INTEGER))
   writer.raw(body)
+  const how: LeaderCallOptions =
+    type === 'submit' ? { leaderOf: { group: replica.group }, ...options } : options
   try {
-    return await ask(to, writer.finish(), options)
+    return await ask(to, writer.finish(), how)
   } catch (cause) {
     throw failureOn(to, cause)
   }

@@ -1,0 +1,78 @@
+// Asks the other replicas of a shard who leads it, while its presumed leader is silent. The question is a host's report,
+// which every release sends at once. One report serves all shards of that host.
+import type { Attempts } from '@quorate/cluster/internal'
+import type { Clock, NodeId } from '@quorate/core'
+import type { KvReply } from '../protocol/wire.ts'
+import { decodeReport } from '../replica/report.ts'
+import type { HostReport } from '../replica/report.ts'
+import type { Exchange } from './call-types.ts'
+import type { RouteTable } from './routes.ts'
+
+const TIMEOUT_MS = 2_000
+const PAUSE_MS = 100
+/** The pause without a response. The first request may go through the silent host, while the other host is dialled. */
+const RETRY_MS = 400
+/** Large reports are requested less often, so that they take at most 4 Mbit/s. */
+const BYTES_PER_MS = 500
+
+/** The requests to one host. They share their attempts, so a connection carries only one of them at a time. */
+interface Questions extends Attempts {
+  afterMs: number
+  /** The hosts whose successors are wanted. */
+  readonly silent: Set<NodeId>
+}
+
+export class LeaderSearch {
+  readonly #clock: Clock
+  readonly #exchange: Exchange
+  readonly #routes: RouteTable
+  readonly #questions = new Map<NodeId, Questions>()
+
+  constructor(context: { clock: Clock; exchange: Exchange; routes: RouteTable }) {
+    this.#clock = context.clock
+    this.#exchange = context.exchange
+    this.#routes = context.routes
+  }
+
+  /** Updates the routes of shards that one of `members` has taken over from `silent`. */
+  ask(silent: NodeId, members: readonly NodeId[]): void {
+    const now = this.#clock.now()
+    for (const host of members) {
+      if (host === silent) continue
+      const questions = this.#questionsTo(host)
+      questions.silent.add(silent)
+      if (now < questions.afterMs) continue
+      questions.afterMs = now + RETRY_MS
+      const onReply = (reply: KvReply): void => {
+        if (reply.ok) this.#learn(host, reply.body, questions)
+      }
+      this.#exchange.send(host, { kind: 'report', timeoutMs: TIMEOUT_MS }, onReply, questions)
+    }
+  }
+
+  #questionsTo(host: NodeId): Questions {
+    let questions = this.#questions.get(host)
+    if (questions === undefined) {
+      questions = { untilMs: 0, unanswered: [], afterMs: -Infinity, silent: new Set() }
+      this.#questions.set(host, questions)
+    }
+    return questions
+  }
+
+  #learn(host: NodeId, body: Uint8Array, questions: Questions): void {
+    let report: HostReport
+    try {
+      report = decodeReport(body)
+    } catch {
+      return
+    }
+    for (const { shard, leader } of report.replicas) {
+      const route = this.#routes.all[shard]
+      // A follower may still name an earlier leader.
+      if (route === undefined || leader !== host) continue
+      if (route.leader === undefined || questions.silent.has(route.leader)) route.leader = host
+    }
+    questions.silent.clear()
+    questions.afterMs = this.#clock.now() + Math.max(PAUSE_MS, body.length / BYTES_PER_MS)
+  }
+}
