@@ -28,6 +28,8 @@ export interface StartFacts {
   readonly hasWaited: boolean
   /** Whether a repair may have dropped a shard map that began on this host alone. */
   readonly mayLackMap: boolean
+  /** Why the option `shards` is wrong, unless this host has missed a reshard. `own` has the stored number. */
+  readonly otherShards?: string | undefined
 }
 
 /** A host must not serve. `isFinal`: not after a restart either, when the evidence may be out of reach. */
@@ -58,6 +60,8 @@ const MAP_DROPPED =
 export function decideStart(facts: StartFacts): Decision {
   const refusal = refusalByRecord(facts) ?? refusalByPeers(facts)
   if (refusal !== undefined) return refusal
+  const doubt = checkOtherShards(facts)
+  if (doubt !== undefined) return doubt
   const { state, heldShards } = facts.own.record
   if (state === 'new') return decideEmpty(facts)
   // A host that has had all of its shards has lost nothing: the option was left in its configuration.
@@ -173,6 +177,20 @@ function refusalByPeers(facts: StartFacts): Refusal | undefined {
   const isOutvoted = differing.length * 2 > own.options.members.length
   const judge = differing.find(({ record }) => isOutvoted || isEstablished(record))
   return judge && refuse('INVALID_OPTIONS', conflictWith(own, judge) as string)
+}
+
+/** One peer that knows of a reshard explains another number of shards, and a majority that does not refutes it. */
+function checkOtherShards(facts: StartFacts): Decision | undefined {
+  const { own, otherShards } = facts
+  if (otherShards === undefined) return undefined
+  const peers = peersThatAre('accepted', facts).filter(({ record }) => isEstablished(record))
+  if ([own, ...peers].some(({ record }) => record.isResharded)) return undefined
+  if (peers.some(({ hosts }) => (peers.length + 1) * 2 > hosts.length))
+    return refuse('INVALID_OPTIONS', otherShards)
+  return {
+    action: 'wait',
+    reason: `it is waiting for a peer that knows of a reshard, because ${otherShards}`,
+  }
 }
 
 /** An empty disk may vote from the start only if no earlier disk of its host can have voted. */

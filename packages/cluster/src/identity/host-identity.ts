@@ -152,6 +152,8 @@ export class HostIdentity implements KvIdentity {
   #claimedBy: StartFacts['claimedBy']
   readonly #unlistedBy = new Set<NodeId>()
   readonly #separatePeers = new Set<NodeId>()
+  /** Why the options are wrong, unless the keys were resharded while this host was down. */
+  #otherShards: string | undefined
   #hasWarned = false
   /** Whether the host has had all of its replicas since this start. */
   #isComplete = false
@@ -453,7 +455,14 @@ export class HostIdentity implements KvIdentity {
       ? withUnknownDisks(migrated, [host.id, ...options.members])
       : (stored ?? empty)
     this.#initial = latest
-    if (latest.isResharded === true) this.#adoptShards(latest.layout)
+    const { layout, isResharded, disks } = latest
+    const hasPeers = layout?.managed === true && disks.some((known) => known.host !== host.id)
+    if (layout && (isResharded ?? hasPeers) && this.#adoptShards(layout) && !isResharded)
+      this.#otherShards = layoutConflict(
+        { ...layout, shards: options.shards },
+        layout,
+        'its stored data',
+      )
     this.#adoptPlacement(latest.layout)
     measureBackup(store, latest.backup)
     this.#writer = new RecordWriter(
@@ -513,6 +522,7 @@ export class HostIdentity implements KvIdentity {
       unlistedBy: [...this.#unlistedBy].find((peer) => !this.#context.store.host.reachable(peer)),
       hasWaited: this.#waitedMs >= BOOTSTRAP_GRACE_MS,
       mayLackMap: mayLackMap && this.#starting === undefined,
+      otherShards: this.#starting === undefined ? this.#otherShards : undefined,
     }
   }
 
@@ -569,8 +579,8 @@ export class HostIdentity implements KvIdentity {
 
   /** An empty disk first learns from a peer which placement and algorithm the store was created with. */
   #decide(): Decision {
-    if (this.record.state !== 'new') return decideStart(this.#facts())
-    const { own, peers, legacy, hasWaited } = this.#facts()
+    if (!this.#isEmpty()) return decideStart(this.#facts())
+    const { own, peers, legacy } = this.#facts()
     const witness = peers.find(
       (peer) => isEstablished(peer.record) && relationOf(own, peer) !== 'unrelated',
     )
@@ -591,15 +601,32 @@ export class HostIdentity implements KvIdentity {
     )
       this.#exchange.broadcast()
     const decision = decideStart(this.#facts())
-    // Only `rejoin` starts without a peer. An unmanaged store has no shard map that would correct the owners later.
-    // A managed store may have changed its algorithm, and its replicas must be created with the initial one. That wait
-    // is brief, because `rejoin` must be stored before the next start, which may lack the option.
+    // Only a host that rejoins starts without a peer. An unmanaged store has no shard map that would correct the owners
+    // later. A managed store may have changed its algorithm or its shards, and its replicas need the initial ones.
     const isUninformed = known === undefined && legacy.length === 0
     const waits =
-      decision.action === 'rejoin' &&
+      (decision.action === 'rejoin' || decision.action === 'resume') &&
       isUninformed &&
-      (own.options.managed ? this.consensus.algorithms && !hasWaited : this.#earlierPlacement())
+      (own.options.managed || this.#earlierPlacement())
     return waits ? WAIT_FOR_OWNERS : decision
+  }
+
+  /** Whether the disk is new, or has recorded only that it rejoins. */
+  #isEmpty(): boolean {
+    const { state, layout } = this.record
+    if (state !== 'joining' || layout !== undefined || this.#starting !== undefined)
+      return state === 'new'
+    const { store, options } = this.#context
+    return options.managed && !store.host.stored?.().some((group) => this.#groups.test(group))
+  }
+
+  /** Stores that a waiting host rejoins, because its next start may lack the option. */
+  async #recordRejoin(): Promise<void> {
+    if (this.record.state === 'new') {
+      this.#reportLoss()
+      this.#writer.latest = { ...this.record, state: 'joining', replacesDisk: true }
+    }
+    await this.#writer.flush()
   }
 
   #evaluate(): void {
@@ -620,7 +647,15 @@ export class HostIdentity implements KvIdentity {
       if (decision.action === 'wait') {
         this.#wait(decision.reason)
         const isBusy = isEarly || (isPatient && contacts.some((one) => this.#isRecording(one)))
-        if (!isBusy) this.#stalled.resolve()
+        // If its peers are running, wrong options fail the start itself.
+        const mayRefuse = this.#otherShards !== undefined && this.#waitedMs < BOOTSTRAP_GRACE_MS
+        if (isBusy || mayRefuse) return this.#save()
+        if (decision !== WAIT_FOR_OWNERS || !this.#context.options.managed) this.#stalled.resolve()
+        else
+          this.#recordRejoin().then(
+            () => this.#stalled.resolve(),
+            (error: unknown) => this.#fail(error),
+          )
       } else if (!isEarly) {
         this.#starting = this.#begin(decision).catch((error: unknown) => this.#fail(error))
       }
@@ -799,7 +834,8 @@ export class HostIdentity implements KvIdentity {
   #schedule(): void {
     const { host } = this.#context.store
     const { generation, cluster, state } = this.record
-    const isPending = this.#writer.isDirty || (this.#isComplete && state !== 'member')
+    const isWaiting = this.#otherShards !== undefined && this.#starting === undefined
+    const isPending = isWaiting || this.#writer.isDirty || (this.#isComplete && state !== 'member')
     const isSettled = generation !== undefined && cluster.length > 0 && !isPending
     if (isSettled || this.#isStopped || this.#timer !== undefined) return
     this.#timer = host.clock.setTimer(TICK_MS, () => {

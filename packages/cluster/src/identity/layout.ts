@@ -27,6 +27,7 @@ const LABELS: Partial<Record<keyof Layout, string>> = {
 const HINTS: Partial<Record<keyof Layout, string>> = {
   consensus:
     '; to change the algorithm, then call admin.setConsensus, for which createKv and createCluster need switchable()',
+  shards: '; to change the number of hash shards, then call admin.reshard ("quorate reshard")',
   members: '; to add hosts, join them to a managed store',
   placement:
     '; if its table was changed by with() up to release 0.3.0, add keepOwners: false to that change',

@@ -248,7 +248,8 @@ const MASKS = {
   reshards: 0x2e5a_2e5a,
 }
 
-function formatOf(
+/** The newest feature of a map that an earlier release lacks. */
+export function formatOf(
   { reshards, consensus, zones, kinds }: ShardMap,
   hasUsers: boolean,
 ): keyof typeof MASKS {

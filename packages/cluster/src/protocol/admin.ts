@@ -72,6 +72,8 @@ export type PlacementRequest<Change = PlacementChange> =
     }
   /** To a host that is to hold the map. */
   | { readonly op: 'prepare-map' }
+  /** To a host of the map: responds once its snapshot has the format of the committed map. Releases up to 0.6.0 refuse the request. */
+  | { readonly op: 'store-map' }
   /** To any host: its features, see `hosts/features.ts`. A host of the first 0.0.0 build refuses the request. */
   | { readonly op: 'features' }
   /** To any host: why it cannot change to an algorithm, or `null`. Releases up to 0.4.0 refuse the request. */
@@ -226,6 +228,7 @@ export function decodeRequest(
     op === 'where' ||
     op === 'weights' ||
     op === 'prepare-map' ||
+    op === 'store-map' ||
     op === 'features' ||
     op === 'failed' ||
     (op === 'change' &&

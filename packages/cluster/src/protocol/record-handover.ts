@@ -1,6 +1,6 @@
 // The requests with which the leader of the shard map moves records between the shards of a custom store.
 import type { NodeId } from '@quorate/core'
-import type { HandoverEntry } from '@quorate/runtime/internal'
+import type { FeedSelection, HandoverEntry } from '@quorate/runtime/internal'
 import type { Reshard } from './reshard.ts'
 
 /** The first byte of these requests. */
@@ -18,8 +18,14 @@ export type HandoverRequest =
       readonly entry: HandoverEntry
       readonly data?: Uint8Array | undefined
     }
-  /** Begins a feed on the responding replica, and responds with a {@link FeedPosition}. */
-  | ({ readonly op: 'follow' } & Pick<Reshard, 'hash' | 'to'>)
+  /**
+   * Begins a feed on the responding replica, and responds with a {@link FeedPosition}. Release 0.6.0 ignores `selection`,
+   * and refuses the request for a new shard with `CONFLICT`.
+   */
+  | ({ readonly op: 'follow'; readonly selection?: FeedSelection | undefined } & Pick<
+      Reshard,
+      'hash' | 'to'
+    >)
   /** Responds with a {@link RecordPage}. The last page can be requested again. */
   | ({ readonly op: 'read'; readonly isAfterSeal: boolean } & FeedPosition)
 
@@ -28,6 +34,8 @@ export interface FeedPosition {
   readonly feed: string
   /** The number of pages before this one. */
   readonly page: number
+  /** Confirms the `selection` of the request. */
+  readonly isSelective?: true | undefined
 }
 
 export interface RecordPage {

@@ -61,6 +61,18 @@ export function servingShards(reshard: Reshard): ShardId[] {
   ]
 }
 
+/** Whether a reshard has replaced a shard, or has yet to open it. */
+export function isOutOfService(
+  { reshards = [] }: { readonly reshards?: readonly Reshard[] | undefined },
+  shard: ShardId,
+): boolean {
+  return reshards.some(({ from, to, steps, floors }) => {
+    const isDone = ({ first, shards }: ShardLayout): boolean =>
+      (shard - first) * steps < floors.length * shards
+    return isInLayout(from, shard) ? isDone(from) : isInLayout(to, shard) && !isDone(to)
+  })
+}
+
 export function isInLayout({ first, shards }: ShardLayout, shard: ShardId): boolean {
   return shard >= first && shard < first + shards
 }

@@ -27,6 +27,8 @@ export interface ReshardStep {
   readonly sources: readonly ShardId[]
   /** Whether a forced recovery has undone a complete step. The targets may then have the only copies, and delete nothing. */
   readonly wasComplete: boolean
+  /** Whether an earlier attempt has sealed an old shard, so that calls are waiting. */
+  readonly hasSealed: boolean
   /** Only those that are not open yet. */
   readonly targets: readonly ShardId[]
   /** Waits for the move rate. It only counts the bytes if `isUrgent`. Throws once this host no longer leads the map. */

@@ -5,6 +5,7 @@ import { isBusy, isSetShard } from '../map/shards.ts'
 import { planLeaders } from '../plan/planner.ts'
 import { partOfKind } from '../plan/set-planner.ts'
 import type { MapPart } from '../plan/set-planner.ts'
+import { isOutOfService } from '../protocol/reshard.ts'
 import { ZoneLeaders } from './zone-leaders.ts'
 import type { LeaderContext } from './zone-leaders.ts'
 
@@ -44,7 +45,9 @@ export class LeaderBalancer {
     const { options, groups, detector, successors } = this.#context
     if (options.balanceLeaders === false || map.paused || map.shards.some(isBusy)) return false
     const transfer = await detector.planWithFreshReports(() => {
-      const leaders = numbers.map((shard) => groups.leaderOf(shard))
+      const leaders = numbers.map((shard) =>
+        isOutOfService(map, shard) ? undefined : groups.leaderOf(shard),
+      )
       const suitsZone = this.#zone.balancingRule()
       return planLeaders(
         map,

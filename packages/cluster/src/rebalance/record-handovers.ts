@@ -1,10 +1,10 @@
 // Copies records between the shards of a custom store. The text of the records is opaque here, so the leader of the map
 // need not run the store.
-import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import { firstPage, pageLength, retry } from '@quorate/runtime/internal'
-import type { HandoverEntry } from '@quorate/runtime/internal'
+import { BucketSums, firstPage, pageLength, retry } from '@quorate/runtime/internal'
+import type { FeedSelection, HandoverEntry } from '@quorate/runtime/internal'
 import { decodeWithData, encodeWithData } from '../protocol/admin.ts'
 import { HANDOVER_TAG } from '../protocol/record-handover.ts'
 import type {
@@ -88,6 +88,8 @@ export class RecordHandovers implements ShardHandovers {
   }
 }
 
+type Line = readonly [target: ShardId, text: string]
+
 interface Source {
   readonly shard: ShardId
   position: FeedPosition
@@ -99,32 +101,35 @@ interface Source {
 class RecordCopy implements ShardCopy {
   readonly #shards: RecordHandovers
   readonly #step: ReshardStep
-  readonly #token: string
+  #token: string
   /** The number of pieces that each target has. */
-  readonly #pieces: Map<ShardId, number>
+  readonly #pieces = new Map<ShardId, number>()
   #sources: readonly Source[] = []
+  /** Whether the targets keep what an earlier attempt has copied, and get only the differences. */
+  #continues: boolean
 
   constructor(shards: RecordHandovers, step: ReshardStep, token: string) {
     this.#shards = shards
     this.#step = step
     this.#token = token
-    this.#pieces = new Map(step.targets.map((shard) => [shard, 0]))
+    this.#continues = step.hasSealed && !step.wasComplete
   }
 
   async fence(): Promise<void> {
-    const keepsRecords = this.#step.wasComplete || undefined
+    const keepsRecords = this.#step.wasComplete || this.#continues || undefined
     const receive = { type: 'receive', token: this.#token, keepsRecords } as const
     await forEvery(this.#step.targets, (shard) => this.#shards.propose(shard, receive))
+    for (const shard of this.#step.targets) this.#pieces.set(shard, 0)
   }
 
   async copyWhileServed(): Promise<void> {
-    const { reshard, sources } = this.#step
-    const follow = { op: 'follow', hash: reshard.hash, to: reshard.to } as const
-    this.#sources = await forEvery(sources, async (shard) => ({
-      shard,
-      position: await this.#shards.ask<FeedPosition>(shard, follow),
-      rest: '',
-    }))
+    if (this.#continues) {
+      if (await this.#followDifferences()) return
+      this.#continues = false
+      this.#token += '/all'
+      await this.fence()
+    }
+    this.#sources = await this.#follow(this.#step.sources)
     // Every source is read in each round, because a feed that is not read expires.
     while (this.#sources.some(isScanning)) await this.#copyRound(this.#sources)
     for (let round = 0, before = Infinity; ; round++) {
@@ -159,17 +164,75 @@ class RecordCopy implements ShardCopy {
     })
   }
 
+  /**
+   * Deletes the buckets in which the targets differ from the sources, and leaves their copy to {@link copyRest}.
+   * Resolves with `false` if a host of release 0.6.0 cannot compare its shard.
+   */
+  async #followDifferences(): Promise<boolean> {
+    const { sources, targets } = this.#step
+    await this.seal()
+    // If a late duplicate of the fence followed another attempt, the missing piece would keep the target closed.
+    await forEvery(targets, (shard) => this.#install(shard, '[]\n'))
+    const digests = await this.#select([...sources, ...targets], { type: 'digests' })
+    if (digests === undefined) return false
+    const sums = new BucketSums()
+    await this.#scan(digests, (some) =>
+      forEvery(some, async (source) => {
+        const sign = this.#pieces.has(source.shard) ? -1 : 1
+        for (const [target, text] of await this.#read(source, false))
+          if (this.#pieces.has(target)) sums.add(text, sign)
+      }),
+    )
+    const buckets = sums.differing()
+    const deletions = await this.#select(targets, { type: 'deletions', buckets })
+    if (deletions === undefined) return false
+    await this.#scan(deletions, (some) => this.#copyRound(some))
+    const copies = await this.#select(sources, { type: 'copies', buckets })
+    this.#sources = copies ?? []
+    return copies !== undefined
+  }
+
+  #follow(shards: readonly ShardId[], selection?: FeedSelection): Promise<Source[]> {
+    const { hash, to } = this.#step.reshard
+    return forEvery(shards, async (shard) => ({
+      shard,
+      position: await this.#shards.ask<FeedPosition>(shard, { op: 'follow', hash, to, selection }),
+      rest: '',
+    }))
+  }
+
+  /** Resolves with `undefined` unless all shards have accepted the selection. */
+  async #select(
+    shards: readonly ShardId[],
+    selection: FeedSelection,
+  ): Promise<Source[] | undefined> {
+    try {
+      const feeds = await this.#follow(shards, selection)
+      return feeds.every(({ position }) => position.isSelective) ? feeds : undefined
+    } catch (error) {
+      if (isQuorateError(error, 'CONFLICT')) return undefined
+      throw error
+    }
+  }
+
+  /** Calls `read` with a few feeds at a time, until all have ended. */
+  async #scan(
+    feeds: readonly Source[],
+    read: (some: readonly Source[]) => Promise<unknown>,
+  ): Promise<void> {
+    for (let left = feeds; left.length > 0;) {
+      await read(left.slice(0, PARALLEL_SOURCES))
+      left = left.filter((feed) => isScanning(feed) || feed.page?.backlog !== 0)
+    }
+  }
+
   /** Copies one page of each source. */
   async #copyRound(sources: readonly Source[], isAfterSeal: boolean = false): Promise<void> {
     for (let at = 0; at < sources.length; at += PARALLEL_SOURCES) {
       const some = sources.slice(at, at + PARALLEL_SOURCES)
       const lines = (await forEvery(some, (source) => this.#read(source, isAfterSeal))).flat()
       const texts = new Map<ShardId, string>()
-      for (const line of lines) {
-        const space = line.indexOf(' ')
-        const shard = Number(line.slice(0, space))
-        texts.set(shard, `${texts.get(shard) ?? ''}${line.slice(space + 1)}\n`)
-      }
+      for (const [shard, text] of lines) texts.set(shard, `${texts.get(shard) ?? ''}${text}\n`)
       await forEvery([...this.#pieces.keys()], (shard) =>
         this.#install(shard, texts.get(shard) ?? ''),
       )
@@ -177,7 +240,7 @@ class RecordCopy implements ShardCopy {
   }
 
   /** Resolves with the lines that end in the next page. */
-  async #read(source: Source, isAfterSeal: boolean): Promise<string[]> {
+  async #read(source: Source, isAfterSeal: boolean): Promise<Line[]> {
     const { shard, position } = source
     const request = { op: 'read', isAfterSeal, ...position } as const
     const { data, ...page } = await this.#shards.ask<RecordPage>(shard, request)
@@ -190,7 +253,10 @@ class RecordCopy implements ShardCopy {
       rest: lines.pop(),
       position: { ...position, page: position.page + 1 },
     })
-    return lines
+    return lines.map((line) => {
+      const space = line.indexOf(' ')
+      return [Number(line.slice(0, space)), line.slice(space + 1)]
+    })
   }
 
   async #install(shard: ShardId, lines: string): Promise<void> {

@@ -5,6 +5,7 @@ import { allShards, isBusy } from '../map/shards.ts'
 import { leaderZoneOf } from '../plan/leader-zone.ts'
 import { THE_MAP } from '../protocol/admin.ts'
 import type { LeaderZoneStatus } from '../api/status.ts'
+import { isOutOfService } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { RebalancerContext } from './context.ts'
 import type { FailureDetector } from './failure-detector.ts'
@@ -111,7 +112,7 @@ export class ZoneLeaders {
       held,
       leader: groups.leaderOf(shard),
     }))
-    for (const { leader } of shards) count(leader)
+    for (const { shard, leader } of shards) if (!isOutOfService(placement, shard)) count(leader)
     const planned: Misplaced[] = []
     for (const { shard, held, leader } of shards) {
       if (leader === undefined || zone.has(leader) || !detector.isReachable(leader)) continue
@@ -121,7 +122,7 @@ export class ZoneLeaders {
         .filter((id) => leads.has(id))
         .sort((a, b) => loadOf(a) - loadOf(b))
       if (candidates.length === 0) continue
-      count(candidates[0])
+      if (!isOutOfService(placement, shard)) count(candidates[0])
       if (planned.push([shard, candidates]) === TRANSFERS_MAX) break
     }
     return planned.length > 0 ? planned : undefined

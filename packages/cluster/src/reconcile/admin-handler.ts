@@ -26,6 +26,7 @@ import { notLeader } from './group-leader.ts'
 import { keepAddress, retireAddress, storeAddress } from './host-addresses.ts'
 import type { LocalReplicas } from './local-replicas.ts'
 import type { MapFollower } from './map-follower.ts'
+import type { MapFormat } from './map-format.ts'
 import { briefAnswer } from './map-reader.ts'
 import type { MapReplica } from './map-replica.ts'
 import { hostProgress, isReady, jobReport, replicaProgress } from './replica-progress.ts'
@@ -38,6 +39,7 @@ export interface AdminParts {
   readonly follower: MapFollower
   readonly replicas: LocalReplicas
   readonly mapReplica: MapReplica
+  readonly mapFormat: MapFormat
   readonly setReplicas: LocalReplicas
   readonly setRequests: SetRequests
   readonly hooks: ReconcilerHooks
@@ -112,6 +114,9 @@ export class AdminHandler {
             ? hooks.reshardCheck?.()
             : this.#context.sets.reshardChecks.get(request.store)?.(),
         )
+      case 'store-map':
+        await this.#parts.mapFormat.confirm({ timeoutMs })
+        return encodeAnswerJson(null)
       case 'weights':
         return this.#weights()
       case 'set-zone':

@@ -24,6 +24,7 @@ import { ConsensusChanger } from './consensus-changer.ts'
 import type { ReconcilerContext, ReconcilerHooks } from './context.ts'
 import { MapFollower } from './map-follower.ts'
 import type { MapListener } from './map-follower.ts'
+import { MapFormat } from './map-format.ts'
 import { MapReplica } from './map-replica.ts'
 import { jobReport } from './replica-progress.ts'
 import { SetRecords } from './set-records.ts'
@@ -53,6 +54,7 @@ export class Reconciler implements Administration {
   readonly sets: LocalSets
   readonly setReplicas: SetReplicas
   readonly setRecords: SetRecords
+  readonly mapFormat: MapFormat
   readonly #context: ReconcilerContext
   readonly #mapReplica: MapReplica
   readonly #hooks: ReconcilerHooks
@@ -64,6 +66,7 @@ export class Reconciler implements Administration {
   #stopRecording: (() => Promise<void>) | undefined
 
   constructor(context: ReconcilerContext, extend: (tools: ReconcilerTools) => ReconcilerHooks) {
+    this.mapFormat = new MapFormat(context)
     const follower = new MapFollower(context, this.#listener(context.store))
     const mapReplica = new MapReplica(context, follower)
     const hooks = extend({
@@ -80,6 +83,7 @@ export class Reconciler implements Administration {
       follower,
       replicas,
       mapReplica,
+      mapFormat: this.mapFormat,
       setReplicas,
       setRequests,
       hooks,
@@ -125,8 +129,12 @@ export class Reconciler implements Administration {
   followMap(): void {
     const { machine } = this.#context.map() ?? {}
     if (machine === undefined) return
-    machine.onChange(() => this.follower.install(machine.placement))
-    this.follower.install(machine.placement)
+    const follow = (): void => {
+      this.follower.install(machine.placement)
+      void this.mapFormat.update()
+    }
+    machine.onChange(follow)
+    follow()
   }
 
   refresh(): void {
@@ -181,6 +189,7 @@ export class Reconciler implements Administration {
     this.follower.close()
     this.#changer.close()
     this.#timer?.cancel()
+    await this.mapFormat.update()
     await this.#mapReplica.idle
     await this.#replicas.idle
     await this.setReplicas.idle
@@ -219,6 +228,7 @@ export class Reconciler implements Administration {
       this.#replicas.poll()
       this.setReplicas.poll()
       this.setRecords.update()
+      void this.mapFormat.update()
       this.#zone.update()
       this.#changer.update()
       this.sets.measure(this.setReplicas.failed())

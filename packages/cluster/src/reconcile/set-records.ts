@@ -1,5 +1,5 @@
 // Keeps what the shard map records about this host current: its kinds and services, and the deleted sets that it has dropped.
-import type { CallOptions, Replica } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
 import { registrationOf } from '../map/shards.ts'
 import type { ReconcilerContext } from './context.ts'
 import type { MapFollower } from './map-follower.ts'
@@ -13,8 +13,6 @@ export class SetRecords {
   readonly #follower: MapFollower
   readonly #replicas: SetReplicas
   #isUpdating = false
-  /** The replica of the map that no release before 0.2.0 opens any more. */
-  #sealed: Replica | undefined
 
   constructor(context: ReconcilerContext, follower: MapFollower, replicas: SetReplicas) {
     this.#context = context
@@ -59,14 +57,5 @@ export class SetRecords {
       if (set.deletedFrom?.includes(host) !== true || !this.#replicas.isClean(set)) continue
       await this.#follower.changeSets({ type: 'set-dropped', set: set.id, host }, CHANGE)
     }
-    await this.#seal()
-  }
-
-  /** Releases before 0.2.0 refuse a snapshot with sets. From the log they would derive a map without them. */
-  async #seal(): Promise<void> {
-    const map = this.#context.map()
-    if (map?.machine.placement.kinds === undefined || this.#sealed === map.replica) return
-    await map.replica.takeSnapshot()
-    this.#sealed = map.replica
   }
 }

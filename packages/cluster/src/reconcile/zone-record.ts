@@ -1,6 +1,6 @@
 // Records the zone of this host in the shard map, and on the map's leader accepts the zones of other hosts.
 import { isQuorateError } from '@quorate/core'
-import type { NodeId, Replica } from '@quorate/core'
+import type { NodeId } from '@quorate/core'
 import { hostsForResizing } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
@@ -19,8 +19,6 @@ export class ZoneRecord {
   readonly #follower: MapFollower
   #isUpdating = false
   #refusals = 0
-  /** The replica of the map that has a snapshot with zones. */
-  #sealed: Replica | undefined
 
   constructor(context: ReconcilerContext, follower: MapFollower) {
     this.#context = context
@@ -30,8 +28,7 @@ export class ZoneRecord {
   /** Records a new or changed zone in the background. The next call retries a failure. */
   update(): void {
     const { zone, store } = this.#context
-    const isUsed = zone !== undefined || this.#follower.placement.zones !== undefined
-    if (!isUsed || this.#isUpdating) return
+    if (zone === undefined || this.#isUpdating) return
     this.#isUpdating = true
     this.#update()
       .finally(() => (this.#isUpdating = false))
@@ -55,11 +52,6 @@ export class ZoneRecord {
     const host = store.host.id
     if (zone !== undefined && hosts[host] !== undefined && zones?.[host] !== zone)
       await this.#follower.askLeader({ op: 'set-zone', host, zone }, { timeoutMs: TIMEOUT_MS })
-    const map = this.#context.map()
-    if (map?.machine.placement.zones === undefined || this.#sealed === map.replica) return
-    // Releases before 0.3.0 refuse this snapshot. From the log they would derive a map with a lower version.
-    await map.replica.takeSnapshot()
-    this.#sealed = map.replica
   }
 }
 

@@ -1,12 +1,13 @@
 // Resharding a store with `perKey` on simulated hosts.
-import { createRandom, silentLogger } from '@quorate/core'
+import { QuorateError, createRandom, silentLogger } from '@quorate/core'
 import type { Logger } from '@quorate/core'
 import { hashRing, redisSlotHash } from '@quorate/ring'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { backupSections } from '../../src/backup/section.ts'
 import { defineStore, hostStore, withTasks } from '../../src/index.ts'
 import type { Cluster, ClusterOptions } from '../../src/index.ts'
 import { shardNumber } from '../../src/map/shards.ts'
+import { RecordHandovers } from '../../src/rebalance/record-handovers.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
 import { connectByName } from '../../src/store/remote/connect-store.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
@@ -319,7 +320,9 @@ test('an export of records that a reshard overtakes fails instead of missing rec
     await fill(world.on('a').part)
     const { records } = await connect()
     await reshard(world, 2)
+    const beganMs = world.sim.nowMs
     await expect(records(scan, 10_000)).rejects.toThrow('being resharded')
+    expect(world.sim.nowMs - beganMs).toBeLessThan(500)
     const later = await connect()
     const pages = await Promise.all(
       [0, 1].map((shard) => later.records({ ...scan, shard }, 10_000)),
@@ -421,6 +424,88 @@ test('a new leader of the map completes a step that has sealed, although moves a
     await load.check(remote)
     expect(load.failures).toEqual([])
   }, SLOW))
+
+test.each([
+  ['copies only the differences', false],
+  ['copies everything again if a host cannot compare', true],
+])('a step that has failed after its seal %s', (_, hasOldHost) =>
+  run(async (world) => {
+    const { part } = world.on('a')
+    const once = (key: string) => part.key(key, { idempotencyKey: 'once', ...PATIENT }).append(' ')
+    await fill(part)
+    const { ask } = RecordHandovers.prototype
+    let hasFailed = false
+    let installedBytes = 0
+    let changed: Promise<unknown[]> | undefined
+    const spy = vi.spyOn(RecordHandovers.prototype, 'ask')
+    onTestFinished(() => spy.mockRestore())
+    spy.mockImplementation(async function (this: RecordHandovers, shard, request) {
+      if (request.op === 'propose' && request.entry.type === 'seal') {
+        // The first attempt never reads these changes.
+        await (changed ??= Promise.all([once(KEYS[0]!), part.key(KEYS[1]!, PATIENT).remove()]))
+      } else if (request.op === 'read' && request.isAfterSeal && installedBytes === 0) {
+        hasFailed = true
+        throw new QuorateError('CONFLICT', 'the host of the feed has failed')
+      } else if (request.op === 'follow' && hasOldHost && shard % 2 === 0) {
+        return ask.call(this, shard, { ...request, selection: undefined })
+      } else if (request.op === 'propose' && hasFailed) installedBytes += request.data?.length ?? 0
+      return ask.call(this, shard, request)
+    })
+    await reshard(world, 5)
+    expect(installedBytes).toBeGreaterThan(hasOldHost ? 59_000 : 1_000)
+    expect(installedBytes).toBeLessThan(hasOldHost ? Infinity : 3_000)
+    expect((await part.keys()).keys).toEqual(KEYS.filter((key) => key !== KEYS[1]).toSorted())
+    expect(await once(KEYS[0]!)).toBe(1_001)
+    await part.key(KEYS[1]!).append(KEYS[1]!)
+    await expectFilled(part)
+  }),
+)
+
+test('every replica of the map has a snapshot with the reshard before the first seal', () =>
+  run(async (world) => {
+    await fill(world.on('a').part)
+    const sealedAtSnapshot: string[][] = []
+    for (const id of 'abc') {
+      const map = world.on(id).cluster.host.replica('cluster-map')!
+      const take = map.takeSnapshot.bind(map)
+      map.takeSnapshot = async () => {
+        await world.pass(id === 'a' ? 2_500 : 3_000)
+        const index = await take()
+        sealedAtSnapshot.push(
+          stagesOf(world.on(id).part).filter((stage) => stage === 'sealed' || stage === 'cleared'),
+        )
+        return index
+      }
+    }
+    await reshard(world, 2)
+    await world.pass(3_000)
+    expect(sealedAtSnapshot).toEqual([[], [], []])
+  }))
+
+test('leaders are balanced over the shards that serve', () =>
+  run(
+    async (world) => {
+      await fill(world.on('a').part)
+      await reshard(world, 6)
+      const replicasOn = (id: string, isServing: boolean) =>
+        (world.on(id).part as unknown as CustomStore).handle
+          .locals()
+          .filter(({ program }) => (program.machine.handover === undefined) === isServing)
+          .map(({ replica }) => replica)
+      const led = (id: string, isServing: boolean) =>
+        replicasOn(id, isServing).filter((replica) => replica.consensus().role === 'leader')
+      // Over all ten shards, this would be nearly even.
+      for (const id of 'abc') {
+        for (const replica of led(id, false)) if (id !== 'a') await replica.transferLeadership('a')
+        for (const replica of id === 'a' ? led(id, true) : []) await replica.transferLeadership('b')
+      }
+      await world.pass(120_000)
+      expect(['a', 'b', 'c'].map((id) => led(id, true).length)).toEqual([2, 2, 2])
+      expect(led('a', false)).toHaveLength(4)
+    },
+    undefined,
+    { runMs: 400_000 },
+  ))
 
 test('a step that a forced recovery has undone is repeated and reported', () => {
   const alarms: unknown[] = []

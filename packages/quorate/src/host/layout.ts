@@ -1,7 +1,7 @@
 // The layout of the store and the addresses of its hosts: from the options, from the address table (ID.hosts.json), or
 // from the cluster that the host joins. Whether the host is new, returning or wiped is decided later, by `createKv`.
 import { join } from 'node:path'
-import { recordedAlgorithms } from '@quorate/cluster/internal'
+import { recordedAlgorithms, storedLayouts } from '@quorate/cluster/internal'
 import { compareIds, isQuorateError, QuorateError } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -43,6 +43,8 @@ export interface Layout {
   readonly topicHosts?: HostFile['topicHosts']
   /** Set if the address table lacks the algorithm of the options; see {@link checkAlgorithm}. */
   readonly algorithmRefusal?: QuorateError
+  /** The option `shards`, if the address table lacks it. The host may have missed a reshard, so the store asks its peers. */
+  readonly otherShards?: number | undefined
 }
 
 type Found = Omit<Layout, 'placing'>
@@ -100,9 +102,13 @@ function fromTable(options: StartOptions, table: HostFile): Found {
   const { wording = PROGRAM_WORDING, peers = { [idOf(options)]: '' } } = options
   checkPeers(options, table)
   const plan = { ...table.plan, replicas: replicasOf(options, table) }
-  const given = expectedOf(options)
+  const { shards, ...others } = expectedOf(options)
+  const mayBeResharded = plan.shards !== 'auto' && presentHosts(table.hosts).length > 1
+  const isOther = mayBeResharded && shards !== 'auto' && differing({ shards }, plan) !== undefined
+  const otherShards = isOther ? shards : undefined
+  const given: ExpectedPlan = isOther ? others : { ...others, shards }
   const name = differing(given, plan)
-  const found = { plan, hosts: withAddresses(table.hosts, peers), exists: true }
+  const found = { plan, hosts: withAddresses(table.hosts, peers), exists: true, otherShards }
   if (name === undefined) return found
   const remedies: Partial<Record<typeof name, string>> = {
     consensus: `use the algorithm that made it, or another directory. To change the algorithm and keep the data, start the store with ${plan.consensus}, and run "quorate consensus ${given.consensus}" or call kv.admin.setConsensus('${given.consensus}')`,
@@ -119,7 +125,6 @@ function fromTable(options: StartOptions, table: HostFile): Found {
   return { ...found, algorithmRefusal: error }
 }
 
-/** A host that was stopped during a reshard learns the new number only once it runs. */
 function reshardAdvice(plan: ClusterPlan, { shards }: ExpectedPlan): string {
   const current = currentShards(plan)
   const since = current === plan.shards ? '' : `it has been resharded to ${current}: `
@@ -140,6 +145,24 @@ export async function checkAlgorithm(
   if (algorithmRefusal === undefined) return
   const used = await recordedAlgorithms(storage, options.kv?.name ?? 'kv')
   if (!used.some((name) => name === expectedOf(options).consensus)) throw algorithmRefusal
+}
+
+/**
+ * Refuses {@link Layout.otherShards} for data of release 0.1.0, whose host record does not have the initial number yet.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`
+ */
+export async function checkOtherShards(
+  storage: HostStorage,
+  { kv: { name = 'kv' } = {}, wording = PROGRAM_WORDING }: StartOptions,
+  { plan, otherShards }: Layout,
+): Promise<void> {
+  const hasShards = storage.groups().some(({ id }) => id.replace(/\d+$/, '') === `${name}-`)
+  if (otherShards === undefined || !hasShards || (await storedLayouts(storage)).get(name)) return
+  throw refusal(
+    `it was created with ${wording.option('shards', plan.shards)}: ${reshardAdvice(plan, { shards: otherShards })}`,
+    { mismatch: 'shards' },
+  )
 }
 
 async function fromCluster(

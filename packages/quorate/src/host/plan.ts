@@ -104,8 +104,11 @@ function withDefaults<T extends object>(given: T | undefined, defaults: T): T {
 
 /** The partitioner that a cluster was bootstrapped with. */
 export function ringOf({
-  plan: { members, shards, replicas, redisSlots },
-}: Pick<Layout, 'plan'>): KvOptions['partitioner'] {
+  plan,
+  otherShards,
+}: Pick<Layout, 'plan' | 'otherShards'>): KvOptions['partitioner'] {
+  const { members, replicas, redisSlots } = plan
+  const shards = otherShards ?? plan.shards
   if (shards === 'auto') {
     if (redisSlots === true)
       throw invalid(

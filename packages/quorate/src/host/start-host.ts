@@ -27,6 +27,7 @@ import { storesOf } from './host-parts.ts'
 import type { Layout } from './layout.ts'
 import {
   checkAlgorithm,
+  checkOtherShards,
   checkAutoShards,
   checkNotEmptied,
   checkStored,
@@ -81,6 +82,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     checkNewStore(plan.host.storage, options, layout, host.logger)
     if (layout !== undefined) {
       await checkAlgorithm(plan.host.storage, options, layout)
+      await checkOtherShards(plan.host.storage, options, layout)
       checkNotEmptied(plan.host.storage, options, layout)
       checkStored(host, options, layout)
       await checkAutoShards(plan.host.storage, options, layout)

@@ -1,5 +1,5 @@
 // Hosts of a resharded store restart, join, change their storage and reload their code.
-import { mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { silentLogger } from '@quorate/core'
@@ -120,3 +120,71 @@ test('a client that first meets an empty host with the new number of shards find
     (await client.getMany(KEYS, { timeoutMs: 1_000 })).map((entry) => entry?.text())
   await expect.poll(read, POLL).toEqual(KEYS)
 }, 120_000)
+
+async function threeHosts() {
+  const { data, open } = directory()
+  const ports = await freePorts(3)
+  const peers = Object.fromEntries(ports.map((port, at) => ['abc'[at]!, `ws://127.0.0.1:${port}`]))
+  const start = (id: string, shards?: number, more?: StoreOptions) =>
+    open({ id, peers, shards, ...more })
+  const hosts = await Promise.all([start('a', 2), start('b', 2), start('c', 2)])
+  await fill(hosts[0])
+  await Promise.all(hosts.map((host) => host.ready({ timeoutMs: 30_000 })))
+  return { data, start, hosts }
+}
+
+async function expectServes(store: RunningStore): Promise<void> {
+  await store.ready({ timeoutMs: 30_000 })
+  expect((await store.kv.getMany(KEYS)).map((entry) => entry?.text())).toEqual(KEYS)
+}
+
+test.each([
+  [2, 'after'],
+  [4, 'after'],
+  [4, 'before'],
+])(
+  'a host that has missed a reshard starts with %i shards %s its peers',
+  async (shards, when) => {
+    const { data, start, hosts } = await threeHosts()
+    const [a, b, c] = hosts
+    await c.close()
+    // The command needs all hosts, so its entry is proposed as if c had failed just after its response.
+    const voters = Array.from({ length: 4 }, () => ['a', 'b', 'c'])
+    const change = { type: 'reshard', from: 0, hash: 'murmur3', voters, group: 'kv-s{set}-{shard}' }
+    await a.host.replica('kv-map')!.propose(Buffer.from(JSON.stringify(change)))
+    await reshard(a, 4)
+    await b.kv.count()
+    expect(readFileSync(join(data, 'c.hosts.json'), 'utf8')).not.toContain('reshards')
+    if (when === 'before') await Promise.all([a.close(), b.close()])
+    const restarted = await start('c', shards)
+    if (when === 'before') await Promise.all([start('a', 4), start('b', 4)])
+    await expectServes(restarted)
+  },
+  120_000,
+)
+
+test('a host refuses another number of shards if its peers know of no reshard', async () => {
+  const { start, hosts } = await threeHosts()
+  await hosts[2].close()
+  await expect(start('c', 4)).rejects.toThrow(
+    /shards 4, but its stored data has shards 2.*reshard/s,
+  )
+  await expectServes(await start('c'))
+}, 120_000)
+
+test.each([2, 4])(
+  'an empty host with rejoin and %i shards starts before its peers',
+  async (shards) => {
+    const { data, start, hosts } = await threeHosts()
+    await reshard(hosts[0], 4)
+    for (const { kv } of hosts) await kv.count()
+    await Promise.all(hosts.map((host) => host.close()))
+    for (const name of ['c', 'c.hosts.json']) rmSync(join(data, name), { recursive: true })
+    await (await start('c', shards, { rejoin: true })).close()
+    const alone = await start('c', shards)
+    expect(alone.kv.identity.status()).toMatchObject({ state: 'joining', replacesDisk: true })
+    await Promise.all([start('a', 4), start('b', 4)])
+    await expectServes(alone)
+  },
+  120_000,
+)

@@ -55,7 +55,9 @@ class RecordCall {
   /** The positions of shards change with each step of a reshard, so an export that went on would miss records. */
   async #scan(request: RecordRequest & { readonly op: 'scan' }): Promise<RecordPage> {
     const { routes } = this.#store
-    if ((request.routing ?? 0) > (routes.layouts()?.version ?? 0)) await routes.relearn()
+    const isBehind = (): boolean => (request.routing ?? 0) > (routes.layouts()?.version ?? 0)
+    if (isBehind()) await routes.relearn()
+    if (isBehind()) throw new QuorateError('UNAVAILABLE', 'this host has an outdated shard map')
     const layouts = routes.layouts()
     if (request.routing !== layouts?.version) throw movedError()
     return this.#page(servingUnder(this.#store, layouts), request.shard, request)

@@ -18,6 +18,7 @@ export type WhileServing = (read: Promise<Uint8Array>) => Promise<Uint8Array>
 interface Feed {
   readonly id: string
   readonly records: RecordFeed
+  readonly isSelective: boolean
   /** The number of pages that have been read, and the last of them. */
   pages: number
   last: Uint8Array | undefined
@@ -36,7 +37,9 @@ export class ShardHandover {
     this.#replica = replica
     this.#program = program
     const stop = program.onChange(() => {
-      if (program.machine.handover?.stage !== 'cleared') return
+      const stage = program.machine.handover?.stage
+      if (stage === undefined && this.#feed?.isSelective === true) this.close()
+      if (stage !== 'cleared') return
       stop()
       this.close()
       // The disk keeps the deleted records until the next snapshot.
@@ -82,17 +85,25 @@ export class ShardHandover {
     return { ...entry, declared: entry.declared ?? { version, initial } }
   }
 
-  #follow({ hash, to }: HandoverRequest & { readonly op: 'follow' }): FeedPosition {
+  #follow({ hash, to, selection }: HandoverRequest & { readonly op: 'follow' }): FeedPosition {
     const { id: host, clock } = this.#host
     const { machine } = this.#program
-    if (machine.handover !== undefined && machine.handover.stage !== 'sealed') throw lost()
+    const stage = machine.handover?.stage ?? 'serving'
+    if (stage !== 'sealed' && stage !== (selection ? 'filling' : 'serving')) throw lost()
     const table = tableOf(hash, to.shards)
-    const records = new RecordFeed(machine, (key) => to.first + table.shardOf(key))
+    const records = new RecordFeed(machine, (key) => to.first + table.shardOf(key), selection)
     const id = `${clock.wallNow()}/${clock.now()}/${this.#feeds++}`
     this.close()
-    this.#feed = { id, records, pages: 0, last: undefined, idle: undefined }
+    this.#feed = {
+      id,
+      records,
+      isSelective: !!selection,
+      pages: 0,
+      last: undefined,
+      idle: undefined,
+    }
     this.#keep(this.#feed)
-    return { host, feed: id, page: 0 }
+    return { host, feed: id, page: 0, ...(selection && { isSelective: true }) }
   }
 
   #read({ feed: id, page }: FeedPosition): Uint8Array {

@@ -57,7 +57,7 @@ export type HandoverEntry =
   | {
       readonly type: 'receive'
       readonly token: string
-      /** Set after a forced recovery, if the records of a cleared shard may exist only here. */
+      /** Set if the attempt continues an earlier copy, or if after a forced recovery the records may exist only here. */
       readonly keepsRecords?: true | undefined
     }
   /** Continues the lines of steps that fill a new shard. Pieces are numbered from 1. */

@@ -10,11 +10,21 @@ import { firstPage } from '../../state/entries.ts'
 import type { Step } from '../../state/entries.ts'
 import type { ProgramMachine } from '../../state/machine.ts'
 import { TABLES, partsOf } from '../callers/caller-tables.ts'
+import { BucketSums, bucketOf } from './item-digests.ts'
 
 const MEMBERS = ['state', ...TABLES] as const
 const RECORDS_PATH = '["state"]'
+/** An item counts as at least so many characters toward its page, which bounds the time of a page that skips items. */
+const ITEM_LENGTH_MIN = 32
 
 type Item = readonly [member: (typeof MEMBERS)[number], id: string]
+
+/** What a feed has instead of all items. It does not follow changes, so the shard must not serve. */
+export type FeedSelection =
+  /** A text for `BucketSums` in place of each line of steps. */
+  | { readonly type: 'digests' }
+  /** The steps that copy, or that delete, the items of some buckets. */
+  | { readonly type: 'copies' | 'deletions'; readonly buckets: readonly number[] }
 
 export class RecordFeed {
   /** Whether some items have not been read once. */
@@ -23,6 +33,8 @@ export class RecordFeed {
   readonly #machine: ProgramMachine
   readonly #tree: Tree
   readonly #targetOf: (key: string) => ShardId
+  readonly #selected: FeedSelection['type'] | undefined
+  readonly #buckets: ReadonlySet<number> | undefined
   readonly #changed = {
     state: new Set<string>(),
     receipts: new Set<string>(),
@@ -33,14 +45,22 @@ export class RecordFeed {
   #unsent = ''
 
   /** @param targetOf - the new shard of a key */
-  constructor(machine: ProgramMachine, targetOf: (key: string) => ShardId) {
+  constructor(
+    machine: ProgramMachine,
+    targetOf: (key: string) => ShardId,
+    selection?: FeedSelection,
+  ) {
     this.#machine = machine
     this.#tree = machine.tree
     this.#targetOf = targetOf
-    const subscriptions = [
-      machine.onRecord((key) => key === undefined || this.#changed.state.add(key)),
-      machine.callers.onRow((table, id) => this.#changed[table].add(id)),
-    ]
+    this.#selected = selection?.type
+    this.#buckets = selection && 'buckets' in selection ? new Set(selection.buckets) : undefined
+    const subscriptions = selection
+      ? []
+      : [
+          machine.onRecord((key) => key === undefined || this.#changed.state.add(key)),
+          machine.callers.onRow((table, id) => this.#changed[table].add(id)),
+        ]
     this.close = () => subscriptions.forEach((unsubscribe) => unsubscribe())
   }
 
@@ -58,10 +78,14 @@ export class RecordFeed {
   read(lengthMax: number): string {
     let text = this.#unsent
     const changed = this.#changedItems()
-    while (text.length < lengthMax) {
+    for (let length = text.length; length < lengthMax;) {
       const { done, value } = (this.isScanning ? this.#scan : changed).next()
-      if (done !== true) text += this.#lineOf(value)
-      else if (this.isScanning) this.isScanning = false
+      if (done !== true) {
+        const [, id] = value
+        const steps = this.#buckets?.has(bucketOf(id)) === false ? '' : this.#stepsOf(value)
+        if (steps !== '') text += this.#lineOf(value, steps)
+        length = Math.max(text.length, length + Math.max(ITEM_LENGTH_MIN, steps.length))
+      } else if (this.isScanning) this.isScanning = false
       else break
     }
     const page = firstPage(text, lengthMax)
@@ -85,16 +109,19 @@ export class RecordFeed {
       }
   }
 
-  #lineOf([member, id]: Item): string {
+  #lineOf([member, id]: Item, steps: string): string {
+    const target = this.#targetOf(member === 'state' ? id : (partsOf(id)[0] ?? ''))
+    return `${target} ${this.#selected === 'digests' ? BucketSums.textOf(id, steps) : steps}\n`
+  }
+
+  #stepsOf([member, id]: Item): string {
     const { records, callers } = this.#machine
+    const isDeleted = this.#selected === 'deletions'
     if (member !== 'state') {
-      const step: Step = ['row', member, id, callers.get(member, id)]
-      return `${this.#targetOf(partsOf(id)[0] ?? '')} [${JSON.stringify(step)}]\n`
+      const step: Step = ['row', member, id, isDeleted ? null : callers.get(member, id)]
+      return `[${JSON.stringify(step)}]`
     }
-    const record = records.get(id)
-    const step = record
-      ? setText(RECORDS_PATH, id, JSON.stringify(record))
-      : deleteText(RECORDS_PATH, id)
-    return `${this.#targetOf(id)} [${step}]\n`
+    const record = isDeleted ? undefined : records.get(id)
+    return `[${record ? setText(RECORDS_PATH, id, JSON.stringify(record)) : deleteText(RECORDS_PATH, id)}]`
   }
 }
