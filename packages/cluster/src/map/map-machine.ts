@@ -16,7 +16,7 @@ import { isAlgorithmName, isRangeJson, isZone } from '../protocol/shard-map.ts'
 import type { HostState, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import { canonicalMap } from './canonical-map.ts'
 import { inNextEpoch } from './first-voters.ts'
-import { isMapChange, mapChanged } from './map-group.ts'
+import { isMapChange, isResizing, mapChanged } from './map-group.ts'
 import { isReshardChange, isWholeReshardChange, reshardChanged } from './reshard-changes.ts'
 import { isSetChange, isWholeSetChange, pruned, setChanged } from './set-changes.ts'
 import {
@@ -236,7 +236,7 @@ export class MapMachine implements StateMachine {
 }
 
 /**
- * Early 0.0.0 builds would ignore users, 0.1.0 would ignore sets, 0.2.0 zones, 0.4.0 a change of algorithm, and 0.5.0
+ * Early 0.0.0 builds would ignore users, 0.1.0 sets and resizing, 0.2.0 zones, 0.4.0 a change of algorithm, and 0.5.0
  * a reshard. The mask of the checksum makes them refuse such a snapshot.
  */
 const MASKS = {
@@ -249,13 +249,11 @@ const MASKS = {
 }
 
 /** The newest feature of a map that an earlier release lacks. */
-export function formatOf(
-  { reshards, consensus, zones, kinds }: ShardMap,
-  hasUsers: boolean,
-): keyof typeof MASKS {
+export function formatOf(map: ShardMap, hasUsers: boolean): keyof typeof MASKS {
+  const { reshards, consensus, zones, kinds } = map
   if (reshards !== undefined) return 'reshards'
   if (consensus !== undefined) return 'consensus'
-  return zones ? 'zones' : kinds ? 'sets' : hasUsers ? 'users' : 'first'
+  return zones ? 'zones' : kinds || isResizing(map) ? 'sets' : hasUsers ? 'users' : 'first'
 }
 
 function checksumOf(bytes: Uint8Array, mask: number): string {

@@ -25,7 +25,7 @@ import type { Obstacle } from './stuck-moves.ts'
 
 /** Old shards stay this long, so that a client can still learn the outcome of a call whose response was lost. */
 const RETIRE_AFTER_MS = 600_000
-const STORE_MAP_TIMEOUT_MS = 2_000
+const STORE_MAP_TIMEOUT_MS = 5_000
 
 interface ResharderContext extends Pick<RebalancerContext, 'store' | 'reconciler' | 'map'> {
   readonly groups: GroupClient
@@ -119,14 +119,21 @@ export class Resharder {
   async #run(store: string | undefined): Promise<void> {
     const { epoch } = this.#context.map.replica.consensus()
     const reshards = reshardsOf(this.#map, store).filter(({ isRetired }) => isRetired !== true)
-    const last = reshards.at(-1) as Reshard
     // No shard serves the keys of a step that has begun to seal, so it waits neither for `resume` nor for earlier steps.
     // If it fails, a forced recovery may have left an earlier step to complete first.
-    await this.#context.groups.attempt(async () => {
-      if (isRunning(last) && (await this.#hasSealed(last)))
-        await this.#step(last, last.floors.length, epoch)
-    })
-    for (const reshard of reshards) if (!(await this.#complete(reshard, epoch))) break
+    const completeSealed = (): Promise<boolean> =>
+      this.#context.groups.attempt(async () => {
+        const last = reshardsOf(this.#map, store).at(-1) as Reshard
+        if (isRunning(last) && (await this.#hasSealed(last)))
+          await this.#step(last, last.floors.length, epoch)
+      })
+    await completeSealed()
+    try {
+      for (const reshard of reshards) if (!(await this.#complete(reshard, epoch))) break
+    } catch (error) {
+      await completeSealed()
+      throw error
+    }
     this.#failures.delete(store)
   }
 

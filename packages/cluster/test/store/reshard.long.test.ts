@@ -469,7 +469,7 @@ test('every replica of the map has a snapshot with the reshard before the first 
       const map = world.on(id).cluster.host.replica('cluster-map')!
       const take = map.takeSnapshot.bind(map)
       map.takeSnapshot = async () => {
-        await world.pass(id === 'a' ? 2_500 : 3_000)
+        await world.pass(id === 'a' ? 3_000 : 4_000)
         const index = await take()
         sealedAtSnapshot.push(
           stagesOf(world.on(id).part).filter((stage) => stage === 'sealed' || stage === 'cleared'),

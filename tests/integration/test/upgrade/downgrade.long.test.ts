@@ -50,8 +50,14 @@ async function libraryOf(release: keyof typeof COMMITS): Promise<Library> {
   return (await import((await buildRelease(COMMITS[release])).library)) as Library
 }
 
-const tallyOf = (library: Library) =>
+const tallies = new Map<Library, ReturnType<typeof defineTally>>()
+const defineTally = (library: Library) =>
   library.defineStore({ ...TALLY, shards: 2, perKey: { count: 0 } })
+
+function tallyOf(library: Library): ReturnType<typeof defineTally> {
+  if (!tallies.has(library)) tallies.set(library, defineTally(library))
+  return tallies.get(library)!
+}
 
 /** The hosts on which a task can end. */
 const mayEnd = new WeakSet<RunningStore>()
@@ -141,6 +147,8 @@ interface Row {
   readonly serves?: true
 }
 
+const running = new Map<string, { store: RunningStore; count: Count }>()
+
 type Check = (store: RunningStore) => Promise<void>
 
 function reshard(name: string | undefined, until: 'begun' | 'complete' | 'retired'): Row['change'] {
@@ -152,7 +160,9 @@ function reshard(name: string | undefined, until: 'begun' | 'complete' | 'retire
     if (until === 'complete') return
     // The leader of the map would propose this after ten minutes.
     const retire = JSON.stringify({ type: 'reshard-retire', id: (await last()).id })
-    await host.replica('kv-map')!.propose(Buffer.from(retire), CALL)
+    const map = host.replica('kv-map')!
+    const leader = () => running.get(map.consensus().leader!)!.store.host.replica('kv-map')!
+    await expect.poll(() => leader().propose(Buffer.from(retire), CALL), POLL).toBeDefined()
     const isOld = (group: string): boolean =>
       name === undefined ? /^kv-[01]$/.test(group) : /^kv-s\d+-0$/.test(group)
     await expect.poll(() => host.stored!().filter(isOld).length, POLL).toBe(name ? 1 : 0)
@@ -191,8 +201,8 @@ const OTHERS: readonly Row[] = [
     release: '0.4.0',
     subject: 'records',
     async change(store) {
-      const once = async (running: RunningStore): Promise<void> => {
-        const client = running.use(tallyOf(current))
+      const once = async (opened: RunningStore): Promise<void> => {
+        const client = opened.use(tallyOf(current))
         for (const key of KEYS)
           expect(await client.key(`{${key}}`, { idempotencyKey: 'k', ...CALL }).add()).toBe(1)
       }
@@ -309,7 +319,7 @@ const OTHERS: readonly Row[] = [
     release: '0.1.0',
     subject: 'keys',
     async change({ kv }) {
-      await kv.transaction(async (tx) => {
+      await kv.transact(async (tx) => {
         for (const key of KEYS) tx.put(`tx-{${key}}`, 'v')
       }, CALL)
       return async (store) => expect(await store.kv.count({ prefix: 'tx-' })).toBe(KEYS.length)
@@ -328,86 +338,81 @@ const OTHERS: readonly Row[] = [
   },
 ]
 
+const ROWS = [...RESHARDS, ...OTHERS].map(
+  (row) => [`${row.release} after ${row.name}`, row] as const,
+)
+
 // A shallow clone has no release to build.
 describe.skipIf(!hasReleases())('a downgrade', { timeout: 300_000 }, () => {
-  test.for(sampledCases([...RESHARDS, ...OTHERS], 5))(
-    'to $release after $name leaves the data whole',
-    async (row) => {
-      const { hosts = 'a', downgraded = hosts } = row
-      const released = await libraryOf(row.release)
-      const data = await mkdtemp(join(tmpdir(), 'quorate-downgrade-'))
-      const ports = await freePorts(hosts.length)
-      const peers = Object.fromEntries(
-        ports.map((port, at) => [hosts[at]!, `ws://127.0.0.1:${port}`]),
+  test.for(sampledCases(ROWS, 5))('to %s leaves the data whole', async ([, row]) => {
+    const { hosts = 'a', downgraded = hosts } = row
+    const released = await libraryOf(row.release)
+    const data = await mkdtemp(join(tmpdir(), 'quorate-downgrade-'))
+    const ports = await freePorts(hosts.length)
+    const peers = Object.fromEntries(
+      ports.map((port, at) => [hosts[at]!, `ws://127.0.0.1:${port}`]),
+    )
+    async function stop(ids: string): Promise<void> {
+      await Promise.allSettled(ids.split('').map(async (id) => running.get(id)?.store.close()))
+      for (const id of ids) running.delete(id)
+    }
+    onTestFinished(async () => {
+      await stop(hosts)
+      await rm(data, { recursive: true, force: true })
+    })
+    async function start(library: Library, id: string): Promise<void> {
+      const options = {
+        data,
+        shards: 2,
+        host: { logger: silentLogger },
+        ...(hosts.length > 1 && { id, peers }),
+        ...(library !== released && row.options),
+      }
+      running.set(id, await SUBJECTS[row.subject](library, options))
+    }
+    let expected = 0
+    async function countOn(id: string): Promise<void> {
+      const counts = await Promise.all(running.get(id)!.count(CALL))
+      expect(new Set(counts.map(Number))).toEqual(new Set([++expected]))
+    }
+    async function restartAll(library: Library): Promise<RunningStore> {
+      await stop(hosts)
+      await Promise.all(hosts.split('').map((id) => start(library, id)))
+      for (const id of hosts) await countOn(id)
+      return running.get('a')!.store
+    }
+
+    // The release creates the data, which shows that it accepts these options and calls.
+    await restartAll(released)
+    const changing = row.changedBy === undefined ? current : await libraryOf(row.changedBy)
+    const check = await row.change(await restartAll(changing), data)
+    if (changing !== current) await restartAll(current)
+    for (const { store } of running.values()) await store.kv.admin.placement(CALL)
+
+    await stop(downgraded)
+    await Promise.all(
+      downgraded.split('').map(async (id) => {
+        const refusal = await start(released, id).catch((error: unknown) => error)
+        if (row.serves) return expect(refusal).toBeUndefined()
+        if (refusal !== undefined) return expect(refusal).toMatchObject({ name: 'QuorateError' })
+        const outcomes = await Promise.allSettled(running.get(id)!.count(BRIEF))
+        expect(outcomes.filter(({ status }) => status === 'fulfilled')).toEqual([])
+      }),
+    )
+
+    if (row.serves) for (const id of downgraded) await countOn(id)
+
+    const upgraded = await restartAll(current)
+    await check?.(upgraded)
+    const maps = [...running.values()].flatMap(({ store }) => store.host.replica('kv-map') ?? [])
+    const placements = async () =>
+      new Set(
+        await Promise.all(
+          maps.map(async (map) => String(Buffer.from(await map.query(new Uint8Array(0), CALL)))),
+        ),
       )
-      const running = new Map<string, { store: RunningStore; count: Count }>()
-      async function stop(ids: string): Promise<void> {
-        await Promise.allSettled(ids.split('').map(async (id) => running.get(id)?.store.close()))
-        for (const id of ids) running.delete(id)
-      }
-      onTestFinished(async () => {
-        await stop(hosts)
-        await rm(data, { recursive: true, force: true })
-      })
-      async function start(library: Library, id: string): Promise<void> {
-        const options = {
-          data,
-          shards: 2,
-          host: { logger: silentLogger },
-          ...(hosts.length > 1 && { id, peers }),
-          ...(library !== released && row.options),
-        }
-        running.set(id, await SUBJECTS[row.subject](library, options))
-      }
-      let expected = 0
-      async function countOn(id: string): Promise<void> {
-        const counts = await Promise.all(running.get(id)!.count(CALL))
-        expect(new Set(counts.map(Number))).toEqual(new Set([++expected]))
-      }
-      async function restartAll(library: Library): Promise<RunningStore> {
-        await stop(hosts)
-        await Promise.all(hosts.split('').map((id) => start(library, id)))
-        for (const id of hosts) await countOn(id)
-        return running.get('a')!.store
-      }
-
-      // The release creates the data, which shows that it accepts these options and calls.
-      await restartAll(released)
-      const changing = row.changedBy === undefined ? current : await libraryOf(row.changedBy)
-      const check = await row.change(await restartAll(changing), data)
-      if (changing !== current) await restartAll(current)
-      for (const { store } of running.values()) await store.kv.admin.placement(CALL)
-
-      await stop(downgraded)
-      await Promise.all(
-        downgraded.split('').map(async (id) => {
-          const refusal = await start(released, id).catch((error: unknown) => error)
-          if (row.serves) return countOn(id)
-          if (refusal !== undefined) return expect(refusal).toMatchObject({ name: 'QuorateError' })
-          const outcomes = await Promise.allSettled(running.get(id)!.count(BRIEF))
-          console.log(
-            'LATE',
-            row.name,
-            outcomes
-              .map((o) => String((o as any).reason ?? (o as any).value).slice(0, 130))
-              .slice(0, 3),
-          )
-          expect(outcomes.filter(({ status }) => status === 'fulfilled')).toEqual([])
-        }),
-      )
-
-      const upgraded = await restartAll(current)
-      await check?.(upgraded)
-      const maps = [...running.values()].flatMap(({ store }) => store.host.replica('kv-map') ?? [])
-      const placements = async () =>
-        new Set(
-          await Promise.all(
-            maps.map(async (map) => String(Buffer.from(await map.query(new Uint8Array(0), CALL)))),
-          ),
-        )
-      await expect.poll(async () => (await placements()).size, POLL).toBe(1)
-    },
-  )
+    await expect.poll(async () => (await placements()).size, POLL).toBe(1)
+  })
 
   test('to 0.6.0 after the recovery of a composed host serves its resharded records', async () => {
     const disks = { a: memoryDisk(), b: memoryDisk(), c: memoryDisk() }
