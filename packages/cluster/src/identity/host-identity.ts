@@ -81,8 +81,9 @@ export interface KvIdentity {
   /**
    * Resolves once the host has started its replicas.
    *
-   * A host with an empty disk first needs responses from its peers, which can arrive after
-   * `createKv` has resolved. Rejects if the start is refused or the store is closed first.
+   * A host with an empty disk, or one that may have missed a reshard, first needs responses from
+   * its peers, which can arrive after `createKv` has resolved.
+   * Rejects if the start is refused or the store is closed first.
    */
   readonly decided: Promise<KvStart>
   /** Resolves with cause and remedy if the store closes itself, for example because its data belongs to another cluster. */

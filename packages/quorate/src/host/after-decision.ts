@@ -14,10 +14,8 @@ export async function afterDecision(
   step: StartStep,
   fail: (error: unknown) => void,
 ): Promise<void> {
-  if (identity.status().state !== 'new') {
-    await identity.decided
-    return step(open)
-  }
+  const hasDecided = (await Promise.race([identity.decided, Promise.resolve()])) !== undefined
+  if (hasDecided) return step(open)
   const opened: Pick<Closeable, 'close'>[] = []
   let isClosed = false
   let running: Promise<void> | undefined

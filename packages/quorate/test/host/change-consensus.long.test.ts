@@ -210,23 +210,20 @@ it('a host with rejoin waits for its peers to create the store, and then gets it
 
 it('a host with rejoin records that without a peer, and keeps it after a restart', async () => {
   const { run, start } = manualStores(members)
-  expect(await run((await start('c', { rejoin: true })).kv.identity!.decided)).toBe('rejoin')
+  await start('c', { rejoin: true })
   expect((await start('c')).kv.identity!.status().state).toBe('joining')
 })
 
-it('a host that has rejoined alone with the new algorithm is refused, and rejoins beside its peers', async () => {
+it('a host that rejoins with the new algorithm waits for its peers, also after a restart', async () => {
   const { run, on, start, disks, change, settled } = await started()
   const options = { consensus: paxos(), rejoin: true }
   await change('paxos')
   await run(Promise.all(members.map((id) => on(id).close())))
   disks.delete('c')
-  const { kv } = await start('c', options)
-  await run(kv.identity!.decided)
+  await start('c', options)
+  await start('c', options)
   for (const id of ['a', 'b']) await start(id)
-  const refusal = await run(kv.identity!.refused)
-  expect(refusal.message).toContain('but host a has consensus raft')
-  disks.delete('c')
-  await run((await start('c', options)).ready())
+  await run(on('c').ready())
   await settled('paxos')
 })
 

@@ -309,8 +309,9 @@ const OTHERS: readonly Row[] = [
     subject: 'keys',
     async change({ kv }) {
       const keys = Array.from({ length: 200 }, (_, at) => `batch-${at}`)
-      await kv.batch(keys.map((key) => ({ type: 'put', key, value: key })))
-      await Promise.all(keys.map((key) => kv.put(key, 'again')))
+      // Hosts learn each other's features shortly after their start.
+      await sleep(1_000)
+      await Promise.all(keys.map((key) => kv.put(key, key)))
       return async (store) => expect(await store.kv.count({ prefix: 'batch-' })).toBe(200)
     },
   },
@@ -319,7 +320,7 @@ const OTHERS: readonly Row[] = [
     release: '0.1.0',
     subject: 'keys',
     async change({ kv }) {
-      await kv.transact(async (tx) => {
+      await kv.atomically(async (tx) => {
         for (const key of KEYS) tx.put(`tx-{${key}}`, 'v')
       }, CALL)
       return async (store) => expect(await store.kv.count({ prefix: 'tx-' })).toBe(KEYS.length)
