@@ -151,7 +151,9 @@ test.each([
     // The command needs all hosts, so its entry is proposed as if c had failed just after its response.
     const voters = Array.from({ length: 4 }, () => ['a', 'b', 'c'])
     const change = { type: 'reshard', from: 0, hash: 'murmur3', voters, group: 'kv-s{set}-{shard}' }
-    await a.host.replica('kv-map')!.propose(Buffer.from(JSON.stringify(change)))
+    const propose = ({ host }: RunningStore) =>
+    host.replica('kv-map')!.propose(Buffer.from(JSON.stringify(change)))
+  await expect.poll(() => Promise.any([a, b].map(propose)), POLL).toBeDefined()
     await reshard(a, 4)
     await b.kv.count()
     expect(readFileSync(join(data, 'c.hosts.json'), 'utf8')).not.toContain('reshards')
