@@ -13,6 +13,7 @@ import type { PlannedMove } from '../plan/planner.ts'
 import { nextSetMoves } from '../plan/set-planner.ts'
 import { THE_MAP } from '../protocol/admin.ts'
 import type { ShardWeights } from '../protocol/admin.ts'
+import { isRunning } from '../protocol/reshard.ts'
 import type { Reshard } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { LAG_ENTRIES_MAX } from './context.ts'
@@ -32,6 +33,7 @@ import { Successors } from './successors.ts'
 
 /** The pause between the extra steps of the moves of sets, and the number of such steps without progress. */
 const SET_STEP_MS = 25
+const STANDBY_MS = 100
 const SET_IDLE_STEPS_MAX = 4
 
 /** Manages the placement while this host leads the map's group. */
@@ -136,9 +138,15 @@ export class Rebalancer {
   #schedule(): void {
     if (this.#stop.signal.aborted) return
     const { options, store } = this.#context
-    this.#timer = store.host.clock.setTimer(options.intervalMs ?? 1_000, () => {
-      this.#currentCheck = this.#check().then(() => this.#schedule())
-    })
+    const { intervalMs = 1_000 } = options
+    // If the leader fails after a seal, calls wait until its successor continues the step.
+    const isOnStandby = !this.#isLeader && this.#placement.reshards?.some(isRunning) === true
+    this.#timer = store.host.clock.setTimer(
+      isOnStandby ? Math.min(intervalMs, STANDBY_MS) : intervalMs,
+      () => {
+        this.#currentCheck = this.#check().then(() => this.#schedule())
+      },
+    )
   }
 
   async #check(): Promise<void> {

@@ -6,6 +6,7 @@ import { programOf } from '../../src/program/program.ts'
 import { encodeEntry } from '../../src/program/state/entries.ts'
 import type { Header } from '../../src/program/state/entries.ts'
 import { ProgramMachine } from '../../src/program/state/machine.ts'
+import { ItemDigest } from '../../src/program/store/records/item-digests.ts'
 import { RecordFeed } from '../../src/program/store/records/record-feed.ts'
 
 const program = programOf(
@@ -160,4 +161,13 @@ test('a feed has the changes behind its scan, and is lost when the state is repl
   ])
   await shard.machine.restore([...shard.machine.snapshot()])
   expect(feed.isLost).toBe(true)
+})
+
+test('the digests of similar values differ', () => {
+  const texts = ['', 'a', 'a\0', 'ab', 'ba', 'abc', 'abd', '1', 'null']
+  const values = [...texts, 1, null, [], {}, [1], { 0: 1 }, [[1], 2], [[1, 2]], ['a', 'b']]
+  const digests = values.flatMap((value) =>
+    ['k', 'l'].map((id) => new ItemDigest(id).add(value).text),
+  )
+  expect(new Set(digests).size).toBe(digests.length)
 })

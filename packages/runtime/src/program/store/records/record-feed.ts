@@ -10,12 +10,10 @@ import { firstPage } from '../../state/entries.ts'
 import type { Step } from '../../state/entries.ts'
 import type { ProgramMachine } from '../../state/machine.ts'
 import { TABLES, partsOf } from '../callers/caller-tables.ts'
-import { BucketSums, bucketOf } from './item-digests.ts'
+import { ItemDigest, bucketOf } from './item-digests.ts'
 
 const MEMBERS = ['state', ...TABLES] as const
 const RECORDS_PATH = '["state"]'
-/** An item counts as at least so many characters toward its page, which bounds the time of a page that skips items. */
-const ITEM_LENGTH_MIN = 32
 
 type Item = readonly [member: (typeof MEMBERS)[number], id: string]
 
@@ -81,10 +79,9 @@ export class RecordFeed {
     for (let length = text.length; length < lengthMax;) {
       const { done, value } = (this.isScanning ? this.#scan : changed).next()
       if (done !== true) {
-        const [, id] = value
-        const steps = this.#buckets?.has(bucketOf(id)) === false ? '' : this.#stepsOf(value)
-        if (steps !== '') text += this.#lineOf(value, steps)
-        length = Math.max(text.length, length + Math.max(ITEM_LENGTH_MIN, steps.length))
+        const [line, cost] = this.#lineOf(value)
+        text += line
+        length += Math.max(line.length, cost)
       } else if (this.isScanning) this.isScanning = false
       else break
     }
@@ -109,9 +106,16 @@ export class RecordFeed {
       }
   }
 
-  #lineOf([member, id]: Item, steps: string): string {
+  /** The line of an item, and its least share of a page, which bounds the time of a page with little text. */
+  #lineOf(item: Item): readonly [line: string, cost: number] {
+    const [member, id] = item
+    if (this.#buckets?.has(bucketOf(id)) === false) return ['', id.length + 16]
     const target = this.#targetOf(member === 'state' ? id : (partsOf(id)[0] ?? ''))
-    return `${target} ${this.#selected === 'digests' ? BucketSums.textOf(id, steps) : steps}\n`
+    if (this.#selected !== 'digests') return [`${target} ${this.#stepsOf(item)}\n`, 0]
+    const { records, callers } = this.#machine
+    const digest = new ItemDigest(id).add(member)
+    digest.add(member === 'state' ? records.get(id) : callers.get(member, id))
+    return [`${target} ${digest.text}\n`, digest.length / 4]
   }
 
   #stepsOf([member, id]: Item): string {
