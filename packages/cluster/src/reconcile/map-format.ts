@@ -15,11 +15,16 @@ export class MapFormat {
     this.#context = context
   }
 
-  /** Takes a snapshot if one is due. Never rejects: the next call retries a failure. */
-  update(): Promise<void> {
-    return this.#store().catch((error: unknown) =>
+  /** Takes a snapshot in the background if one is due. The next call retries a failure. */
+  update(): void {
+    this.#store().catch((error: unknown) =>
       this.#context.store.host.logger.debug({ error }, 'the shard map has no current snapshot yet'),
     )
+  }
+
+  /** Waits for a snapshot that is due. */
+  close(): Promise<void> {
+    return this.#store().catch(() => {})
   }
 
   /** Resolves once the format of the committed map is durable here, or at once without a replica. */

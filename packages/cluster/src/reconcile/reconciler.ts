@@ -131,7 +131,7 @@ export class Reconciler implements Administration {
     if (machine === undefined) return
     const follow = (): void => {
       this.follower.install(machine.placement)
-      void this.mapFormat.update()
+      this.mapFormat.update()
     }
     machine.onChange(follow)
     follow()
@@ -189,7 +189,7 @@ export class Reconciler implements Administration {
     this.follower.close()
     this.#changer.close()
     this.#timer?.cancel()
-    await this.mapFormat.update()
+    await this.mapFormat.close()
     await this.#mapReplica.idle
     await this.#replicas.idle
     await this.setReplicas.idle
@@ -228,7 +228,7 @@ export class Reconciler implements Administration {
       this.#replicas.poll()
       this.setReplicas.poll()
       this.setRecords.update()
-      void this.mapFormat.update()
+      this.mapFormat.update()
       this.#zone.update()
       this.#changer.update()
       this.sets.measure(this.setReplicas.failed())

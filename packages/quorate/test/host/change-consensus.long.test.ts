@@ -209,7 +209,7 @@ it('a host with rejoin waits for its peers to create the store, and then gets it
 })
 
 it('a host with rejoin records that without a peer, and keeps it after a restart', async () => {
-  const { run, start } = manualStores(members)
+  const { start } = manualStores(members)
   await start('c', { rejoin: true })
   expect((await start('c')).kv.identity!.status().state).toBe('joining')
 })
@@ -224,6 +224,7 @@ it('a host that rejoins with the new algorithm waits for its peers, also after a
   await start('c', options)
   for (const id of ['a', 'b']) await start(id)
   await run(on('c').ready())
+  expect(await on('c').kv.identity!.decided).toBe('rejoin')
   await settled('paxos')
 })
 

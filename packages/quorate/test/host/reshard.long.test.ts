@@ -152,8 +152,8 @@ test.each([
     const voters = Array.from({ length: 4 }, () => ['a', 'b', 'c'])
     const change = { type: 'reshard', from: 0, hash: 'murmur3', voters, group: 'kv-s{set}-{shard}' }
     const propose = ({ host }: RunningStore) =>
-    host.replica('kv-map')!.propose(Buffer.from(JSON.stringify(change)))
-  await expect.poll(() => Promise.any([a, b].map(propose)), POLL).toBeDefined()
+      host.replica('kv-map')!.propose(Buffer.from(JSON.stringify(change)))
+    await expect.poll(() => Promise.any([a, b].map(propose)), POLL).toBeDefined()
     await reshard(a, 4)
     await b.kv.count()
     expect(readFileSync(join(data, 'c.hosts.json'), 'utf8')).not.toContain('reshards')
@@ -184,7 +184,7 @@ test.each([2, 4])(
     for (const name of ['c', 'c.hosts.json']) rmSync(join(data, name), { recursive: true })
     await (await start('c', shards, { rejoin: true })).close()
     const alone = await start('c', shards)
-    expect(alone.kv.identity.status()).toMatchObject({ state: 'joining', replacesDisk: true })
+    expect(alone.kv.identity!.status()).toMatchObject({ state: 'joining', replacesDisk: true })
     await Promise.all([start('a', 4), start('b', 4)])
     await expectServes(alone)
   },

@@ -3,6 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+// Hosts do not report when they know each other's features, and a task must wait in real time.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createCluster, hostStore, recoverCluster, shardedStore, withTasks } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
@@ -13,7 +14,7 @@ import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { defineStore, openStore } from 'quorate'
 import type { RunningStore, StoreOptions } from 'quorate'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { assert, describe, expect, onTestFinished, test } from 'vitest'
 import {
   hasReleases,
   V0_1_0,
@@ -344,7 +345,7 @@ const TRANSACTION: Row = {
   },
 }
 
-async function downgrade(row: Row): Promise<void> {
+async function expectWholeData(row: Row): Promise<void> {
   const { hosts = 'a', downgraded = hosts } = row
   const released = await libraryOf(row.release)
   const data = await mkdtemp(join(tmpdir(), 'quorate-downgrade-'))
@@ -391,8 +392,8 @@ async function downgrade(row: Row): Promise<void> {
   await Promise.all(
     downgraded.split('').map(async (id) => {
       const refusal = await start(released, id).catch((error: unknown) => error)
-      if (row.serves) return expect(refusal).toBeUndefined()
-      if (refusal !== undefined) return expect(refusal).toMatchObject({ name: 'QuorateError' })
+      if (row.serves) return assert.isUndefined(refusal)
+      if (refusal !== undefined) return assert.propertyVal(refusal, 'name', 'QuorateError')
       const outcomes = await Promise.allSettled(running.get(id)!.count(BRIEF))
       expect(outcomes.filter(({ status }) => status === 'fulfilled')).toEqual([])
     }),
@@ -414,10 +415,11 @@ async function downgrade(row: Row): Promise<void> {
 
 // A shallow clone has no release to build.
 describe.skipIf(!hasReleases())('a downgrade', { timeout: 300_000 }, () => {
-  test.for(sampledCases(ROWS, 5))('to %s leaves the data whole', ([, row]) => downgrade(row))
+  test.for(sampledCases(ROWS, 5))('to %s leaves the data whole', ([, row]) => expectWholeData(row))
 
   // A known issue: until a shard's next snapshot, 0.1.0 skips the entries of the transaction and serves.
-  test.fails('to 0.1.0 after a transaction across shards is refused', () => downgrade(TRANSACTION))
+  test.fails('to 0.1.0 after a transaction across shards is refused', () =>
+    expectWholeData(TRANSACTION))
 
   test('to 0.6.0 after the recovery of a composed host serves its resharded records', async () => {
     const disks = { a: memoryDisk(), b: memoryDisk(), c: memoryDisk() }
