@@ -170,7 +170,7 @@ export {
 export { callBudgetOf } from './store/remote/call-budget.ts'
 export type { CallBudget } from './store/remote/call-budget.ts'
 export { markedForm, protocolOf } from './store/form-protocol.ts'
-export { PAGE_KEYS_MAX } from './store/keys/key-range.ts'
+export { EACH_KEYS_MAX, PAGE_KEYS_MAX } from './store/keys/key-range.ts'
 export type { ShardCalls } from './store/store-client.ts'
 export { connectByName, listStores } from './store/remote/connect-store.ts'
 export { endUserLimits } from './store/end-users/options.ts'

@@ -31,6 +31,7 @@ export const STEPS: Steps = {
   reshard: 'reshard',
   'custom-store': 'custom-store --megabytes 50',
   'per-key': 'per-key --records 30000 --rounds 3',
+  each: 'each --rounds 3',
   restart: 'restart --rounds 2',
   'resident-memory': 'resident-memory',
 }

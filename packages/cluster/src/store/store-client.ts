@@ -10,18 +10,21 @@ import type {
   ShardId,
   Unsubscribe,
 } from '@quorate/core'
-import { activeCalls, rejectUnknownOptions } from '@quorate/core/internal'
+import { activeCalls, checkSignal, rejectUnknownOptions } from '@quorate/core/internal'
 import type { Calls } from '@quorate/runtime'
 import {
   SessionClient,
   invocationOf,
   parsedValueOf,
+  queryCalls,
   requestBatcher,
 } from '@quorate/runtime/internal'
 import type { PreparedCall, SubmitOptions } from '@quorate/runtime/internal'
 import { checkedIdempotencyKey } from './command-options.ts'
 import type { StoreCallOptions } from './command-options.ts'
-import { checkedRange, noKeysError } from './keys/key-range.ts'
+import { eachResults, parsedPage } from './keys/each-query.ts'
+import type { EachPage, EachResults } from './keys/each-query.ts'
+import { EACH_KEYS_MAX, checkedRange, noKeysError } from './keys/key-range.ts'
 import type { KeyRange, StoreKeysOptions, StoreKeysPage } from './keys/key-range.ts'
 import { watchResults } from './queries/watch-results.ts'
 import type { Subscriber } from './queries/watch-results.ts'
@@ -175,6 +178,8 @@ export interface ShardChannel {
   query(shard: ShardId, query: string, options: CallOptions): Promise<string>
   subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
   listKeys?(range: KeyRange, options: CallOptions): Promise<StoreKeysPage>
+  /** Resolves with the JSON of an `EachPage`. The query has no key. */
+  queryEach?(range: KeyRange, query: string, options: CallOptions): Promise<string>
 }
 
 type KeysRequest = Omit<StoreKeysOptions, 'prefix' | 'after'> &
@@ -205,6 +210,7 @@ export class ShardCalls {
   readonly #methods: Readonly<Record<string, 'call' | 'query'>>
   readonly #active = activeCalls(this)
   readonly #lanes: CommandLanes | undefined
+  #newCall: ((query: string) => string) | undefined
   #draining: Promise<void> | undefined
 
   constructor(spec: ClientSpec, channel: ShardChannel) {
@@ -263,6 +269,29 @@ export class ShardCalls {
     return this.#active.run(() => listKeys(range, within))
   }
 
+  each(
+    options: Omit<KeysRequest, 'limit'> = {},
+  ): Record<string, (...args: unknown[]) => EachResults<unknown>> {
+    rejectUnknownOptions(options, ['prefix', 'after', 'timeoutMs', 'signal'], 'each')
+    const { prefix, after, ...within } = options
+    checkSignal(within.signal)
+    if (!protocolOf(this.#spec).hasRecords) throw noKeysError()
+    const range = checkedRange({ prefix: flatPrefix(prefix), after: flatKey(after) })
+    const iterate = (name: string, ...args: unknown[]): EachResults<unknown> => {
+      const invocation = invocationOf(name, args)
+      return eachResults(range, within.signal, (part) => this.#page(part, invocation, within))
+    }
+    const names = Object.keys(this.#spec.program.queries)
+    return Object.fromEntries(names.map((name) => [name, iterate.bind(undefined, name)]))
+  }
+
+  /** One page of {@link each}, for callers that keep the cursor themselves. */
+  async eachPage(name: string, args: readonly unknown[], options: KeysRequest): Promise<EachPage> {
+    const { prefix, after, limit, ...within } = options
+    const range = checkedRange({ prefix, after, limit }, EACH_KEYS_MAX)
+    return this.#page(range, invocationOf(name, args), within)
+  }
+
   /** The commands and queries of a key whose shard the caller knows, or of a shard without a key. After a reshard, only the key counts. */
   at(shard: ShardId, key: string | undefined, options?: StoreCallOptions): UntypedCalls {
     const queryKey = protocolOf(this.#spec).queryKey(key)
@@ -319,6 +348,14 @@ export class ShardCalls {
     return followingMoves(routes, options, (layouts, left) =>
       this.#sessionOf(layouts?.shardOf(call.key as string) ?? shard).sendQuery(call, left),
     )
+  }
+
+  async #page(range: KeyRange, invocation: string, options: CallOptions): Promise<EachPage> {
+    const { clock, random, isFromHost, queryEach } = this.#channel
+    if (!protocolOf(this.#spec).hasRecords || queryEach === undefined) throw noKeysError()
+    this.#newCall ??= queryCalls(clock, random.fork('each'))
+    const query = this.#newCall(`{${invocation}${isFromHost ? ',"isFromHost":true' : ''}}`)
+    return parsedPage(await this.#active.run(() => queryEach(range, query, options)))
   }
 
   #checked(shard: ShardId): ShardId {

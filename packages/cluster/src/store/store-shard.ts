@@ -119,6 +119,8 @@ export async function openStoreShard(
           return encodeUtf8(await query(decodeUtf8(body), within))
         case TAGS.queries:
           return monitor.timed('query', () => program.queryMany(body, within))
+        case TAGS.each:
+          return monitor.timed('query', () => program.queryEach(body, within))
         case TAGS.revision:
           return waits.answer(body, within)
         case TAGS.keys:

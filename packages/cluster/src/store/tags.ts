@@ -19,6 +19,7 @@ export const TAGS = {
   queries: 16,
   revision: 17,
   keys: 18,
+  each: 19,
   listTimers: 32,
   cancelTimer: 33,
   recordAdmin: 40,

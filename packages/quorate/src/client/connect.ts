@@ -1,6 +1,7 @@
 // The remote clients in Node: of the key-value store, and of a custom store. Browsers get those in browser.ts.
 import type {
   ClosableClient,
+  EachClientOf,
   PerKeyClientFor,
   PerKeyDefinition,
   PublicCommands,
@@ -99,7 +100,7 @@ export function connectStore<Definition extends StoreDefinition>(
   name: string,
   addresses: string | readonly string[],
   options?: StoreClientOptions,
-): Promise<RemoteClientOf<Definition>>
+): Promise<RemoteClientOf<Definition> & EachClientOf<Definition>>
 /** Connects to a store with one state per shard. */
 export function connectStore<Commands, Queries, Internal = unknown>(
   definition: StoreDefinition<Commands, Queries, Internal>,

@@ -6,6 +6,8 @@ import type { CallOptions, KeyPart } from '@quorate/core'
 
 /** Most keys in a page. */
 export const PAGE_KEYS_MAX = 1_000
+/** Most keys that a page of `each` covers. */
+export const EACH_KEYS_MAX = 4_096
 
 export interface KeyRange {
   readonly prefix: string
@@ -36,11 +38,10 @@ export interface StoreKeysPage {
 }
 
 /** @throws QuorateError `INVALID_ARGUMENT` */
-export function checkedRange({
-  prefix = '',
-  after,
-  limit = 100,
-}: Partial<Record<keyof KeyRange, unknown>>): KeyRange {
+export function checkedRange(
+  { prefix = '', after, limit = 100 }: Partial<Record<keyof KeyRange, unknown>>,
+  limitMax: number = PAGE_KEYS_MAX,
+): KeyRange {
   if (!isCallKey(prefix) || (after !== undefined && !isCallKey(after)))
     throw new QuorateError(
       'INVALID_ARGUMENT',
@@ -49,12 +50,13 @@ export function checkedRange({
   return {
     prefix,
     after,
-    limit: checkInteger('limit', limit as number, 1, PAGE_KEYS_MAX, 'INVALID_ARGUMENT'),
+    limit: checkInteger('limit', limit as number, 1, limitMax, 'INVALID_ARGUMENT'),
   }
 }
 
 /** The error of a listing in a store with `initial`. */
 export function noKeysError(): QuorateError {
-  const message = 'only a store with perKey can list its keys; for this store, write a query'
+  const message =
+    'only a store with perKey can list its keys, or run a query on each; for this store, write a query'
   return new QuorateError('NOT_SUPPORTED', message)
 }

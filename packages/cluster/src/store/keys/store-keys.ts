@@ -25,17 +25,19 @@ export async function listStoreKeys(
   )
 }
 
-async function listPage(
+/** @param shardLimit - below `range.limit`, it saves listing keys in vain, but the page may have fewer keys */
+export async function listPage(
   { cluster, exists }: StoreAccess,
   { shards, send }: ServingShards,
   range: KeyRange,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
+  shardLimit: number = range.limit,
 ): Promise<StoreKeysPage> {
   const { clock } = cluster.host
   const untilMs = clock.now() + timeoutMs
   let page: StoreKeysPage = { keys: [] }
   if (!(await exists({ signal, timeoutMs }))) return page
-  const request = tagged(TAGS.keys, toJson(range))
+  const request = tagged(TAGS.keys, toJson({ ...range, limit: shardLimit }))
   let unread = 0
   const read = async (): Promise<void> => {
     for (let shard = unread++; shard < shards; shard = unread++) {

@@ -38,6 +38,7 @@ import type { TimerAdmin } from '../timers/protocol.ts'
 import { remoteTimers } from '../timers/remote-timers.ts'
 import type {
   ClosableClient,
+  EachClientOf,
   PerKeyClientFor,
   PerKeyDefinition,
   PublicCommands,
@@ -161,7 +162,7 @@ export function connectStore<Definition extends StoreDefinition>(
   name: string,
   addresses: string | readonly string[],
   options: RemoteStoreOptions,
-): Promise<RemoteClientOf<Definition>>
+): Promise<RemoteClientOf<Definition> & EachClientOf<Definition>>
 /** Connects to a store with one state per shard. */
 export function connectStore<Commands, Queries, Internal = unknown>(
   definition: StoreDefinition<Commands, Queries, Internal>,
@@ -247,7 +248,7 @@ class RemoteCalls extends ShardCalls {
   constructor(spec: ClientSpec, hosts: RemoteHosts, { commandBytesMax }: StoreWelcome) {
     const subscriptions = new RemoteSubscriptions(hosts)
     const send = async (
-      kind: 'commands' | 'query',
+      kind: 'commands' | 'query' | 'each',
       shard: ShardId,
       lines: readonly string[],
       options: CallOptions,
@@ -266,6 +267,8 @@ class RemoteCalls extends ShardCalls {
         send('commands', shard, requests, options).then(linesOf),
       query: (shard, query, options) => send('query', shard, [query], options).then(decodeUtf8),
       listKeys: (range, options) => hosts.callJson('keys', range, options),
+      queryEach: (range, query, options) =>
+        send('each', 0, [JSON.stringify(range), query], options).then(decodeUtf8),
       subscribe(shard, query, subscriber) {
         checkSize(encodeUtf8(query).length, commandBytesMax)
         return subscriptions.subscribe(shard, query, subscriber)
@@ -330,10 +333,11 @@ export function remoteHosts(
   })
 }
 
-/** Only a command with an idempotency key has a type that a host may not know. */
+/** Of the calls, only a command with an idempotency key has a type that a host may not know, and only `each` such a kind. */
 function explainOldHost(cause: QuorateError): never {
-  if (cause.code !== 'MALFORMED' || !cause.message.includes('an unknown type')) throw cause
-  const message = 'the host runs a release without idempotency keys: upgrade all hosts'
+  const unknown = cause.code === 'MALFORMED' && /an unknown (type|kind)/.exec(cause.message)?.[1]
+  if (!unknown) throw cause
+  const message = `the host runs a release without ${unknown === 'type' ? 'idempotency keys' : 'each()'}: upgrade all hosts`
   throw new QuorateError('NOT_SUPPORTED', message, { cause })
 }
 

@@ -4,7 +4,7 @@ import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import type { StoreDefinition } from '../definition.ts'
 import { SPEC, specOf } from '../spec.ts'
 import type { StoreSpec } from '../spec.ts'
-import type { HostClientOf, TaskFunctions } from '../typing/clients.ts'
+import type { EachClientOf, HostClientOf, TaskFunctions } from '../typing/clients.ts'
 
 const CONCURRENCY_MAX = 4_096
 
@@ -35,6 +35,19 @@ export interface TaskContext {
    * @throws `INVALID_ARGUMENT` if the host does not run the store.
    */
   use<Definition extends StoreDefinition>(definition: Definition): HostClientOf<Definition>
+}
+
+/** A {@link TaskContext} as hosts provide it, whose clients also have `each`. */
+export interface HostTaskContext extends TaskContext {
+  /**
+   * Returns this host's client for a store, including its internal commands.
+   *
+   * @typeParam Definition - the result of `defineStore`
+   * @throws `INVALID_ARGUMENT` if the host does not run the store.
+   */
+  use<Definition extends StoreDefinition>(
+    definition: Definition,
+  ): HostClientOf<Definition> & EachClientOf<Definition, 'host'>
 }
 
 /** Options of {@link withTasks}. */
@@ -77,7 +90,7 @@ export interface WithTasksOptions {
  */
 export function withTasks<Definition extends StoreDefinition>(
   definition: Definition,
-  tasks: TaskFunctions<NoInfer<Definition>, TaskContext>,
+  tasks: TaskFunctions<NoInfer<Definition>, HostTaskContext>,
   options: WithTasksOptions = {},
 ): Definition {
   const base = specOf(definition)

@@ -1,8 +1,9 @@
 // The shards of one store in a test, and the clients that reach them without a network.
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ShardId, Unsubscribe } from '@quorate/core'
-import { AGAIN, LocalProgram, sizeOver } from '@quorate/runtime/internal'
+import { AGAIN, LocalProgram, refuseInternal, sizeOver } from '@quorate/runtime/internal'
 import type { KeyRange, StoreKeysPage } from '../keys/key-range.ts'
+import { eachPageOf } from '../keys/store-each.ts'
 import type { Subscriber } from '../queries/watch-results.ts'
 import { checkSize } from '../remote/protocol.ts'
 import { checkedCommands, checkedQuery } from '../remote/untrusted.ts'
@@ -41,6 +42,7 @@ export class LocalStore {
         subscribe: (shard, query, subscriber) =>
           this.#subscribe(() => this.#query(user, shard, query), subscriber),
         listKeys: async (range) => this.listKeys(range, [...this.shards.values()]),
+        queryEach: async (range, query) => this.#each(user, range, sized([query])[0]),
       })
     this.#clients.set(user, client)
     return client
@@ -103,6 +105,20 @@ export class LocalStore {
     const checked =
       user === undefined ? `${query.slice(0, -1)},"isFromHost":true}` : checkedQuery(query, user)[0]
     return this.programOf(shard).machine.answer(JSON.parse(checked) as never)
+  }
+
+  #each(user: string | undefined, range: KeyRange, query: string): string {
+    const { program, partitioner } = this.spec
+    const [checked, target] = user === undefined ? [query] : checkedQuery(query, user)
+    if (target !== undefined) refuseInternal(program, target.name ?? '')
+    const listed = this.listKeys(range, [...this.shards.values()])
+    const answer = (key: string): string =>
+      this.programOf(partitioner.shardOf(key)).machine.answer({
+        ...JSON.parse(checked),
+        key,
+        each: range.prefix,
+      } as never)
+    return eachPageOf(listed, listed.keys.map(answer))
   }
 
   #subscribe(run: () => string, subscriber: Subscriber): Unsubscribe {

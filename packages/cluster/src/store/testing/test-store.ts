@@ -4,8 +4,8 @@ import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
 import { adminLinks } from '../admin-link.ts'
 import type { StoreDefinition } from '../definition.ts'
 import { withTasks } from '../tasks/with-tasks.ts'
-import type { TaskContext } from '../tasks/with-tasks.ts'
-import type { ClientOf, HostClientOf, TaskFunctions } from '../typing/clients.ts'
+import type { HostTaskContext } from '../tasks/with-tasks.ts'
+import type { ClientOf, EachClientOf, HostClientOf, TaskFunctions } from '../typing/clients.ts'
 import { localAdmin } from './local-admin.ts'
 import { TestHost } from './test-host.ts'
 
@@ -16,7 +16,7 @@ import { TestHost } from './test-host.ts'
  */
 export interface TestStoreOptions<Definition extends StoreDefinition> {
   /** Stubs of tasks, by name. They replace the functions of `withTasks`. */
-  readonly tasks?: Partial<TaskFunctions<Definition, TaskContext>> | undefined
+  readonly tasks?: Partial<TaskFunctions<Definition, HostTaskContext>> | undefined
   /** Other stores that tasks call. They share the clock. */
   readonly stores?: readonly StoreDefinition[] | undefined
   /**
@@ -42,7 +42,7 @@ export interface TestStoreOptions<Definition extends StoreDefinition> {
  */
 export interface TestControls<Definition extends StoreDefinition> {
   /** Returns the client of a remote caller with this `this.user`. Internal commands and queries are refused. */
-  as(user: string): ClientOf<Definition>
+  as(user: string): ClientOf<Definition> & EachClientOf<Definition>
   /** The result of `this.now()`, in milliseconds since 1970. */
   now(): number
   /**
@@ -76,6 +76,7 @@ export interface TestControls<Definition extends StoreDefinition> {
  * @typeParam Definition - the type of a result of `defineStore`
  */
 export type TestStore<Definition extends StoreDefinition> = HostClientOf<Definition> &
+  EachClientOf<Definition, 'host'> &
   TestControls<Definition>
 
 /**

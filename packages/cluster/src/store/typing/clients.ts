@@ -6,9 +6,10 @@ import type { StoreDefinition } from '../definition.ts'
 import type { StoreClient, WatchedQueries } from '../store-client.ts'
 import type { Declared, TaskArguments, TaskResult } from './functions.ts'
 import type { Unchecked } from './values.ts'
+import type { EachClient, EachOptions, EachQueries, EachResults } from '../keys/each-query.ts'
 import type { StoreKeysOptions, StoreKeysPage } from '../keys/key-range.ts'
 
-export type { StoreKeysOptions, StoreKeysPage }
+export type { EachClient, EachOptions, EachQueries, EachResults, StoreKeysOptions, StoreKeysPage }
 
 /**
  * A custom store with one record per key.
@@ -56,7 +57,7 @@ export interface PerKeyClient<Commands, Queries> {
 }
 
 /**
- * The result of an overload for {@link PerKeyDefinition}: a {@link PerKeyClient}.
+ * The result of an overload for {@link PerKeyDefinition}: a {@link PerKeyClient} with {@link EachClient.each}.
  *
  * A definition of type `any` also selects that overload, and keeps the client type of release 0.3.0.
  *
@@ -65,7 +66,21 @@ export interface PerKeyClient<Commands, Queries> {
  */
 export type PerKeyClientFor<Commands, Queries> = unknown extends Commands
   ? StoreClient<Commands, Queries>
-  : PerKeyClient<Commands, Queries>
+  : PerKeyClient<Commands, Queries> & EachClient<Queries>
+
+/**
+ * The method `each` of a definition with `perKey`. To require it in a parameter, write `ClientOf<typeof orders> & EachClientOf<typeof orders>`.
+ *
+ * @typeParam Definition - the type of a result of `defineStore`
+ * @typeParam Caller - with `'host'`, it includes the internal queries
+ */
+export type EachClientOf<
+  Definition extends StoreDefinition,
+  Caller extends 'host' | 'remote' = 'remote',
+> =
+  Definition extends PerKeyDefinition<unknown, infer Queries, infer Internal>
+    ? EachClient<Caller extends 'host' ? Queries : PublicQueries<Queries, Internal>>
+    : unknown
 
 /** The part of a client that ends it. */
 export interface ClosableClient extends AsyncDisposable {

@@ -8,20 +8,25 @@ import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
 import { withStoreClient } from './timers.ts'
 
-interface KeysFlags extends ClientOptions {
+export interface KeysFlags extends ClientOptions {
   readonly prefix?: string
   readonly after?: string
   readonly limit?: number
 }
 
 export function addKeys(stores: Command): void {
-  withTuples(withClient(stores.command('keys')), '--prefix', '--after')
+  withRange(withClient(stores.command('keys')))
     .description('print the keys of a store with perKey in order, one per line')
     .argument('<store>')
+    .action(printKeys)
+}
+
+/** Adds the options of {@link KeysFlags}. */
+export function withRange(command: Command): Command {
+  return withTuples(command, '--prefix', '--after')
     .option('--prefix <prefix>', 'only keys with this prefix')
     .option('--after <key>', 'start after this key')
     .option('--limit <count>', 'stop after this many keys', integer(1, Number.MAX_SAFE_INTEGER))
-    .action(printKeys)
 }
 
 function printKeys(store: string, flags: KeysFlags): Promise<void> {

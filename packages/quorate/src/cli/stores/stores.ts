@@ -13,6 +13,7 @@ import {
 } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { roundedNumbers, roundingWarning } from '../../json/record-json.ts'
+import { shownKey } from '../../output/keys.ts'
 import { jsonLine, printNote, printResult, table, writeLine } from '../../output/report.ts'
 import { FunctionFailure } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
@@ -20,7 +21,8 @@ import { connected, integer, refuseUnknown, withClient } from '../options/option
 import type { ClientOptions } from '../options/options.ts'
 import { withTuples } from '../options/tuples.ts'
 import { addExportAndImport } from './export-import.ts'
-import { addKeys } from './keys.ts'
+import { addKeys, withRange } from './keys.ts'
+import type { KeysFlags } from './keys.ts'
 import { addRecords } from './records.ts'
 import { addTimers, withStoreClient } from './timers.ts'
 
@@ -59,17 +61,24 @@ export function addStores(program: Command): void {
     .description('print the result of a query whenever it changes, until ctrl-C')
     .option('--count <count>', 'exit after this many results', integer(1, Number.MAX_SAFE_INTEGER))
     .action((...given: Given) => withStore(given, 'watch', watch))
+  withRange(withFunction(stores.command('each')))
+    .description('run a query on every record of a store with perKey, and print keys and results')
+    .action(each)
   addKeys(stores)
   addRecords(stores)
   addExportAndImport(stores)
   addTimers(stores)
 }
 
-function withCall(command: Command): Command {
-  return withTuples(withClient(command), '--key')
+function withFunction(command: Command): Command {
+  return withClient(command)
     .argument('<store>')
     .argument('<function>')
     .argument('[arguments...]', 'JSON values; any other text is a string')
+}
+
+function withCall(command: Command): Command {
+  return withTuples(withFunction(command), '--key')
     .option('--key <key>', 'use this key, in its shard')
     .option('--shard <number>', 'use this shard', integer(0, 8_191))
     .option('--all', 'run a query on every shard')
@@ -118,6 +127,29 @@ const watch: Job = async (client, named, { timeout, json, count }) => {
   } finally {
     interrupted.forget()
   }
+}
+
+function each(store: string, name: string, given: string[], flags: KeysFlags): Promise<void> {
+  const { prefix, after, limit, json, timeout: timeoutMs } = flags
+  return withStoreClient(store, flags, async ({ client, description }) => {
+    const args = given.map(parseArgument)
+    checkCall(description, { name, args, shard: 0, key: undefined }, 'each')
+    const results = client.each({ prefix, after, timeoutMs })[name]?.(...args) ?? []
+    let seen = 0
+    try {
+      for await (const [key, value] of results) {
+        await writeLine(
+          json === true ? jsonLine({ key, value }) : `${shownKey(key)}\t${jsonLine(value)}`,
+        )
+        if (++seen === limit) break
+      }
+    } catch (error) {
+      const { key } = error as { key?: string }
+      if (key === undefined) throw error
+      printNote(`the query has failed for the key ${shownKey(key)}; pass it as --after to continue`)
+      throw isQuorateError(error) ? error : new FunctionFailure(error as Error)
+    }
+  })
 }
 
 async function withStore(

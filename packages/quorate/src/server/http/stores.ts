@@ -1,13 +1,14 @@
 // Custom stores over HTTP: commands, queries, and subscriptions as server-sent events.
 import type { ApplicationError, StoreAction } from '@quorate/cluster'
-import { PAGE_KEYS_MAX, gatewayOf, unknownStore } from '@quorate/cluster/internal'
+import { EACH_KEYS_MAX, PAGE_KEYS_MAX, gatewayOf, unknownStore } from '@quorate/cluster/internal'
+import type { ShardCalls } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import { chargeResponse } from '@quorate/core/internal'
 import { callNamed, checkCall, selectKey, selectShard } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { textOf } from '../../json/bytes-json.ts'
 import { storeNeeds } from '../stores/store-needs.ts'
-import { send, sendJson } from './answer.ts'
+import { send, sendJson, statusOf } from './answer.ts'
 import { timeoutOf, withinBudget } from './call.ts'
 import type { Call } from './call.ts'
 import { EVENT_HEADERS, event, keepAlive, sendInChunks, takeSlot } from './event-stream.ts'
@@ -36,11 +37,7 @@ export async function listStoreKeys(call: Call): Promise<void> {
   const store = textOf(call.key) ?? ''
   await permit(call, { operation: 'query', store })
   if (!stores.has(store)) return sendUnknownStore(call, store)
-  const range = {
-    prefix: keyParameter(call, 'prefix'),
-    after: keyParameter(call, 'after'),
-    limit: query.integer('limit', 1, PAGE_KEYS_MAX),
-  }
+  const range = rangeOf(call, PAGE_KEYS_MAX)
   const client = gatewayOf(stores.get(store)).clientOf(caller?.user)
   await withinBudget(call, call.key, async (timeoutMs) =>
     sendJson(response, 200, await client.keys({ ...range, timeoutMs })),
@@ -51,7 +48,11 @@ export async function listStoreKeys(call: Call): Promise<void> {
 export async function callStore(call: Call): Promise<void> {
   const { query, request, response, stores } = call
   const isPost = request.method === 'POST'
-  query.allow('key', 'shard', 'all', 'timeoutMs', ...(isPost ? [] : ['args', 'watch', 'heartbeat']))
+  const isEach = query.flag('each')
+  const selectors = isEach
+    ? ['prefix', 'after', 'limit']
+    : ['key', 'shard', 'all', ...(isPost ? [] : ['watch', 'heartbeat'])]
+  query.allow(...selectors, 'each', 'timeoutMs', ...(isPost ? [] : ['args']))
   const [, store = '', name = ''] = /^([^/]*)\/?(.*)$/s.exec(textOf(call.key) ?? '') ?? []
   if (!stores.has(store)) {
     await permit(call, { operation: isPost ? 'command' : 'query', store })
@@ -61,15 +62,17 @@ export async function callStore(call: Call): Promise<void> {
   const isCommand = gateway.description.commands.includes(name)
   const operation = isCommand ? 'command' : query.flag('watch') ? 'watch' : 'query'
   const check = await permit(call, { operation, store })
-  const key = selectKey(gateway.description, 'the parameter key', keyParameter(call, 'key'))
-  const shard = shardOf(call, gateway)
+  const key = isEach
+    ? undefined
+    : selectKey(gateway.description, 'the parameter key', keyParameter(call, 'key'))
+  const shard = isEach ? 0 : shardOf(call, gateway)
   const json = isPost
     ? await call.bodies.readJson(request, response, BODY_BYTES_MAX)
     : (query.bytes('args') ?? Buffer.from('[]'))
   // Parsed arguments are large, so nothing that waits outside the call budget may hold them.
   const parse = (): NamedCall => {
     const named = { name, shard, key, args: argumentsOf(json) }
-    checkCall(gateway.description, named, isPost ? undefined : 'GET')
+    checkCall(gateway.description, named, isEach ? 'each' : isPost ? undefined : 'GET')
     call.storeWarnings.noteArguments(store, name, json)
     // The body and the budget may have taken a long time.
     check()
@@ -78,12 +81,16 @@ export async function callStore(call: Call): Promise<void> {
   try {
     if (operation === 'watch' && request.method === 'GET')
       await watch(call, (signal) => subscribe(call, gateway, parse(), signal), check)
-    else await withinBudget(call, json, (timeoutMs) => run(call, gateway, parse(), timeoutMs))
+    else
+      await withinBudget(call, json, (timeoutMs) =>
+        (isEach ? runEach : run)(call, gateway, parse(), timeoutMs),
+      )
   } catch (error) {
     call.storeWarnings.noteFailure(store, name, error)
     if (response.headersSent) response.end(event('failure', undefined, failureOf(error)))
-    else if (isQuorateError(error)) throw error
-    else sendJson(response, 422, { error: failureOf(error) })
+    else if (isQuorateError(error) && !('key' in error)) throw error
+    else
+      sendJson(response, isQuorateError(error) ? statusOf(error) : 422, { error: failureOf(error) })
   }
 }
 
@@ -107,6 +114,14 @@ function sendUnknownStore({ response, stores }: Call, store: string): void {
 function keyParameter({ query }: Call, name: string): string | Uint8Array | undefined {
   const bytes = query.bytes(name)
   return bytes && (textOf(bytes) ?? bytes)
+}
+
+function rangeOf(call: Call, limitMax: number): Parameters<ShardCalls['keys']>[0] {
+  return {
+    prefix: keyParameter(call, 'prefix'),
+    after: keyParameter(call, 'after'),
+    limit: call.query.integer('limit', 1, limitMax),
+  }
 }
 
 function shardOf({ query }: Call, { description, spec }: Gateway): NamedCall['shard'] {
@@ -168,6 +183,19 @@ async function run(
   await Promise.all(Array.from({ length: PARALLEL_SHARDS }, read))
   const body = Buffer.concat([Buffer.from('{"value":['), ...values, Buffer.from(']}')])
   send(response, 200, 'application/json', body)
+}
+
+/** Responds with one page of the results for many records. */
+async function runEach(
+  call: Call,
+  gateway: Gateway,
+  { name, args }: NamedCall,
+  timeoutMs: number,
+): Promise<void> {
+  const client = gateway.clientOf(call.caller?.user)
+  const page = await client.eachPage(name, args, { ...rangeOf(call, EACH_KEYS_MAX), timeoutMs })
+  const entries = page.entries.map(([key, value]) => ({ key, value }))
+  sendJson(call.response, 200, { entries, next: page.next })
 }
 
 function subscribe(
@@ -238,8 +266,8 @@ async function watch(
 
 /** The function's own error has a code that the cluster never uses. */
 function failureOf(error: unknown): object {
-  const { name, code, message, details } = error as ApplicationError
+  const { name, code, message, details, key } = error as ApplicationError & { key?: string }
   return isQuorateError(error)
-    ? { code, message }
-    : { code: 'APPLICATION_ERROR', message, cause: { name, code, details } }
+    ? { code, message, key }
+    : { code: 'APPLICATION_ERROR', message, key, cause: { name, code, details } }
 }

@@ -29,6 +29,8 @@ export interface Invocation {
    * Marking the remote calls instead would fail open, because a gateway of release 0.3.0 would not set the mark.
    */
   readonly isFromHost?: true
+  /** The prefix of a query that runs on many records. Such a query has no result for a key that does not exist. */
+  readonly each?: string | undefined
 }
 
 /** A call of a command in a session. */

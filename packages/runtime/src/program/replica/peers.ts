@@ -20,7 +20,14 @@ const REPLICA_FAILURES: ReadonlySet<string> = new Set([
 ])
 
 /** The first byte of a request. `submit` goes to the leader, which sends `execute` to the host that runs commands. */
-export const PEER_REQUESTS = { report: 0, submit: 1, execute: 2, query: 3, keep: 4 } as const
+export const PEER_REQUESTS = {
+  report: 0,
+  submit: 1,
+  execute: 2,
+  query: 3,
+  keep: 4,
+  each: 5,
+} as const
 
 /** What a member says about its program. */
 export interface Report {

@@ -245,6 +245,11 @@ export class ProgramReplica {
     return encodeUtf8(page.slice(1))
   }
 
+  /** Runs one query on the first of several records, and responds with a line for each; see {@link Queries.runEach}. */
+  async queryEach(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    return (await this.#eachHere(message, options)) ?? this.#askDelegate('each', message, options)
+  }
+
   /** Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version. */
   async whenReadable<T>(
     mode: ReadMode,
@@ -275,8 +280,10 @@ export class ProgramReplica {
       case PEER_REQUESTS.query: {
         const response = await this.#queryHere(decodeUtf8(body), options)
         if (response !== undefined) return encodeUtf8(response)
-        throw new QuorateError('UNAVAILABLE', `the version of ${this.#context.name} has changed`)
+        throw this.#versionChanged()
       }
+      case PEER_REQUESTS.each:
+        return (await this.#eachHere(body, options)) ?? Promise.reject(this.#versionChanged())
       case PEER_REQUESTS.keep:
         this.#context.slow.keep(linesOf(body))
         return new Uint8Array(0)
@@ -313,6 +320,17 @@ export class ProgramReplica {
     return this.#queries.runOne(query, options)
   }
 
+  async #eachHere(message: Uint8Array, options: CallOptions): Promise<Uint8Array | undefined> {
+    await this.#context.replica.readBarrier('quorum', options)
+    const [query = '', keys = ''] = linesOf(message)
+    const responses = await this.#queries.runEach(query, JSON.parse(keys) as string[], options)
+    return responses && messageOf(responses)
+  }
+
+  #versionChanged(): QuorateError {
+    return new QuorateError('UNAVAILABLE', `the version of ${this.#context.name} has changed`)
+  }
+
   /**
    * Whether requests must be logged for replay, because a host may still run release 0.2.0. If no
    * host does, a group that has replayed commands first switches to effects.
@@ -329,7 +347,7 @@ export class ProgramReplica {
   }
 
   async #askDelegate(
-    type: 'execute' | 'query',
+    type: 'execute' | 'query' | 'each',
     body: Uint8Array,
     options: CallOptions,
   ): Promise<Uint8Array> {

@@ -1,6 +1,7 @@
 // Runs queries on the local state, in pages, under the time limit.
 import { QuorateError, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
+import { isContainer } from '../../json/values.ts'
 import { retry } from '../../time/retry.ts'
 import { ignore, timeoutOf } from '../../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
@@ -13,12 +14,14 @@ import {
 } from '../calls/messages.ts'
 import type { Invocation } from '../calls/messages.ts'
 import { declare } from '../batches/proposer.ts'
-import type { Begin } from '../limits/slow-functions.ts'
+import type { Begin, Run } from '../limits/slow-functions.ts'
 import { interruptedError, keyOf, stoppedError } from '../limits/time-limits.ts'
 import { askPeer } from './peers.ts'
 
 const PAGE_QUERIES_MAX = 512
 const PAGE_MS_MAX = 10
+/** Several shards of a host may run such a page before its next command. */
+const EACH_MS_MAX = 3
 /** Less than the watchdog's first notice, after which peers wait for the response. */
 const SHARED_FROM_MS = 150
 /** A longer query is identified by its checksum. */
@@ -64,6 +67,60 @@ export class Queries {
 
   /** Resolves with the responses to the first queries: at least one, unless there are no queries. */
   async runPage(queries: readonly string[], options: CallOptions): Promise<string[] | undefined> {
+    return this.#page(queries.length, options, (responses, begin) =>
+      this.#fill(responses, queries, begin),
+    )
+  }
+
+  /**
+   * Runs a query on the first of `keys`, at least one, and ends after an error. The query has `each` and `lengthMax`, the
+   * characters after which the responses end.
+   *
+   * All records share the ID of their runs. Otherwise an endless query would block a host once for each record.
+   */
+  async runEach(
+    query: string,
+    keys: readonly string[],
+    options: CallOptions,
+  ): Promise<string[] | undefined> {
+    const { host, replica, slow } = this.#context
+    const parsed = (): Invocation & { readonly lengthMax: number } => JSON.parse(query) as never
+    const first = parsed()
+    const { name, args, user, isFromHost, each, lengthMax } = first
+    // The query may change its arguments, and the next record must not see that.
+    const hasObjects = Object.values(args).some(isContainer)
+    const text = JSON.stringify([name, args, user, each])
+    const page = await this.#page(keys.length, options, (responses, begin) => {
+      const untilMs = host.clock.now() + EACH_MS_MAX
+      const shared = this.#runOf(first, text)
+      const refusal = this.#refusalOf(shared)
+      if (refusal !== undefined) throw refusal
+      let length = 0
+      for (const key of keys) {
+        const request = `${shared.call}/${JSON.stringify(key)}`
+        const run = { ...shared, call: shared.call && shortened(request) }
+        const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
+        const response =
+          slow.responseTo(replica.group, `${shared.id}/${request}`) ??
+          this.#invoke(run, own as Invocation, `${shared.id}/${request}`, begin)
+        responses.push(response)
+        length += response.length
+        if (isErrorResponse(response) || length > lengthMax || host.clock.now() > untilMs) return
+      }
+    })
+    if (page?.[0] === POSTPONED)
+      throw new QuorateError(
+        'UNAVAILABLE',
+        `the query "${name}" must wait for a slow function or a reshard`,
+      )
+    return page?.filter((response) => response !== POSTPONED)
+  }
+
+  async #page(
+    count: number,
+    options: CallOptions,
+    fill: (responses: string[], begin: Begin) => void,
+  ): Promise<string[] | undefined> {
     const { machine, slow } = this.#context
     const responses: string[] = []
     // After a stop, the next round finds the query among those that must fail.
@@ -72,9 +129,9 @@ export class Queries {
       await slow.run(machine.program.limits.functionTimeoutMs, (begin) => {
         responses.length = 0
         // The state may become unreadable before the watchdog starts the page.
-        if (this.#isReadable) this.#fill(responses, queries, begin)
+        if (this.#isReadable) fill(responses, begin)
       })
-    } while (responses.length === 0 && queries.length > 0)
+    } while (responses.length === 0 && count > 0)
     for (const response of responses)
       if (response !== POSTPONED && response !== MOVED)
         this.#context.onRun?.('query', isErrorResponse(response))
@@ -120,8 +177,7 @@ export class Queries {
   }
 
   #answer(query: string, begin: Begin): string {
-    const { host, machine, replica, slow, runOf } = this.#context
-    const { limits } = machine.program
+    const { replica, slow } = this.#context
     const kept = slow.responseTo(replica.group, query)
     if (kept !== undefined) return kept
     const invocation = JSON.parse(query) as Invocation
@@ -129,23 +185,41 @@ export class Queries {
     const text = query.endsWith(FROM_HOST)
       ? `${query.slice(from, -FROM_HOST.length)}}`
       : query.slice(from)
+    const run = this.#runOf(invocation, text)
+    const refusal = this.#refusalOf(run)
+    return refusal ? errorResponse(refusal) : this.#invoke(run, invocation, query, begin)
+  }
+
+  /** @param text - the same for equal calls */
+  #runOf({ name, call }: Invocation, text: string): Run {
+    const { machine, runOf } = this.#context
     // A release with a higher limit gets a new chance.
-    const id = `${limits.functionTimeoutMs}/${text.length > ID_LENGTH_MAX ? keyOf(text) : text}`
-    const run = runOf('query', invocation.name, id, invocation.call)
+    const id = `${machine.program.limits.functionTimeoutMs}/${shortened(text)}`
+    return runOf('query', name, id, call)
+  }
+
+  /** Why a query must not run again. */
+  #refusalOf(run: Run): QuorateError | undefined {
+    const { machine, slow } = this.#context
     const what = `the query "${run.name}"`
     if (slow.wasStopped(run)) {
-      const { code, message, details } = stoppedError(what, limits)
-      return errorResponse(new QuorateError(code, `${message}; ${REFUSAL}`, { details }))
+      const { code, message, details } = stoppedError(what, machine.program.limits)
+      return new QuorateError(code, `${message}; ${REFUSAL}`, { details })
     }
-    if (slow.interrupted((other) => other.id === id && other.store === run.store))
-      return errorResponse(interruptedError(what))
+    const isEqual = ({ id, store }: Run): boolean => id === run.id && store === run.store
+    return slow.interrupted(isEqual) && interruptedError(what)
+  }
+
+  /** @param request - what a retry finds the response of a slow query by */
+  #invoke(run: Run, invocation: Invocation, request: string, begin: Begin): string {
+    const { host, machine, replica, slow } = this.#context
     if (slow.mustWait(run)) return POSTPONED
     if (slow.hasJustRun(run) && this.#peers().length > 0) return POSTPONED
     const beganMs = host.clock.now()
     begin(run)
     const response = machine.answer(invocation)
     if (run.call !== '' && host.clock.now() - beganMs >= SHARED_FROM_MS)
-      this.#share([replica.group, query, response])
+      this.#share([replica.group, request, response])
     return response
   }
 
@@ -165,4 +239,8 @@ export class Queries {
     const { host, replica } = this.#context
     return membersOf(replica.consensus().membership).filter((id) => id !== host.id)
   }
+}
+
+function shortened(text: string): string {
+  return text.length > ID_LENGTH_MAX ? keyOf(text) : text
 }

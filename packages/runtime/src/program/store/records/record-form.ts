@@ -4,6 +4,7 @@ import { ROOT } from '../../../json/effects.ts'
 import type { Position } from '../../../json/effects.ts'
 import { emptyLike } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
+import { valueResponse } from '../../calls/messages.ts'
 import type { Invocation } from '../../calls/messages.ts'
 import { KEY_BYTES_MAX, checkPlacement, isCallKey } from '../../state/placement.ts'
 import { invoke } from '../../program.ts'
@@ -40,6 +41,7 @@ export const recordForm: StateForm = {
   runQuery(machine, query) {
     const { program, shard } = machine
     const state = currentState(machine, query)
+    if (state === undefined && query.each !== undefined) return valueResponse(undefined)
     const context = { user: query.user, key: query.key, shard, exists: state !== undefined }
     return invoke(program, 'query', query, machine.view(state ?? program.initial), context)
   },

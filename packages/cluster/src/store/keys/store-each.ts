@@ -1,0 +1,145 @@
+// Computes one page of `each` on any host: lists the keys, checks their permissions, and runs the query at their shards (ADR 116).
+import type { CallOptions, Clock, MaybePromise, ShardId } from '@quorate/core'
+import { checkTimeout } from '@quorate/core/internal'
+import { MOVED, isErrorResponse, linesOf, movedError } from '@quorate/runtime/internal'
+import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
+import { valueJsonOf } from '../queries/watch-results.ts'
+import { callBudgetOf } from '../remote/call-budget.ts'
+import { followingMoves, leftMs } from '../reshard/routes.ts'
+import { servingUnder } from '../store-access.ts'
+import type { ServingShards, StoreAccess } from '../store-access.ts'
+import { TAGS, taggedText } from '../tags.ts'
+import type { KeyRange, StoreKeysPage } from './key-range.ts'
+import { listPage } from './store-keys.ts'
+
+/** In characters. A page ends with the result that exceeds it. */
+const PAGE_LENGTH_MAX = 1_048_576
+/** The results of a page and of its last round, as bytes and as text. */
+const PAGE_HEAP_BYTES = 16 * PAGE_LENGTH_MAX
+/** The permissions and the queries of a page each get this part of its timeout, after which the page ends early. */
+const STEP_RATIO = 1 / 8
+const PARALLEL_SHARDS = 8
+const PARALLEL_PERMITS = 64
+/** A custom partitioner may put all keys of a prefix into one shard. */
+const SHARD_KEYS_MIN = 128
+
+/** Throws or rejects to refuse the query for a key. */
+export type KeyPermit = (key: string) => MaybePromise<void>
+
+/** Resolves with the JSON of an `EachPage`. `query` is a checked query without a key. */
+export async function queryEach(
+  store: StoreAccess,
+  range: KeyRange,
+  query: string,
+  options: CallOptions,
+  permit?: KeyPermit,
+): Promise<string> {
+  checkTimeout(options.timeoutMs)
+  const { host } = store.cluster
+  const { clock } = host
+  const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
+  const [untilMs, stepMs] = [clock.now() + timeoutMs, STEP_RATIO * timeoutMs]
+  const left = (): { signal: AbortSignal | undefined; timeoutMs: number } => ({
+    signal,
+    timeoutMs: leftMs(clock, untilMs),
+  })
+  const disconnection = (): AbortSignal => signal ?? new AbortController().signal
+  return followingMoves(store.routes, options, async (layouts) => {
+    const serving = servingUnder(store, layouts)
+    const share = Math.max(Math.ceil(range.limit / serving.shards), SHARD_KEYS_MIN)
+    const listed = await listPage(store, serving, range, left(), Math.min(share, range.limit))
+    const keys = permit ? await permitted(clock, stepMs, listed.keys, permit) : listed.keys
+    const lengthMax = Math.ceil(PAGE_LENGTH_MAX / serving.shards)
+    const head = `${JSON.stringify({ each: range.prefix, lengthMax }).slice(0, -1)},${query.slice(1)}`
+    const ask = async (shard: ShardId, own: readonly string[]): Promise<readonly string[]> => {
+      const request = taggedText([TAGS.each], `${head}\n${JSON.stringify(own)}`)
+      return linesOf(await serving.send(shard, request, left()))
+    }
+    const call = { user: undefined, json: new Uint8Array(0), heapBytes: PAGE_HEAP_BYTES }
+    return callBudgetOf(host).run({ ...call, ...left(), disconnection }, async () =>
+      eachPageOf(listed, await responsesTo(clock, stepMs, keys, serving, ask)),
+    )
+  })
+}
+
+/** The JSON of an `EachPage`. It ends before the first key that has no response, or an error. */
+export function eachPageOf(
+  listed: StoreKeysPage,
+  responses: readonly (string | undefined)[],
+): string {
+  const { keys } = listed
+  const entries: string[] = []
+  let count = 0
+  for (let length = 0; length <= PAGE_LENGTH_MAX; count++) {
+    const [key, response] = [keys[count], responses[count]]
+    if (response === undefined) break
+    if (isErrorResponse(response)) {
+      if (count === 0) return JSON.stringify({ entries, count, failure: { key, response } })
+      break
+    }
+    const value = valueJsonOf(response)
+    if (value === undefined) continue
+    const entry = `[${JSON.stringify(key)},${value}]`
+    entries.push(entry)
+    length += entry.length
+  }
+  const next = count < keys.length ? keys[count - 1] : listed.next
+  return `{"entries":[${entries.join()}],${JSON.stringify({ count, next }).slice(1)}`
+}
+
+/** The keys before the first that is refused. If there are none, it throws the refusal. */
+async function permitted(
+  clock: Clock,
+  stepMs: number,
+  keys: readonly string[],
+  permit: KeyPermit,
+): Promise<readonly string[]> {
+  const untilMs = clock.now() + stepMs
+  let count = 0
+  do {
+    const group = keys.slice(count, count + PARALLEL_PERMITS)
+    for (const verdict of await Promise.allSettled(group.map(async (key) => permit(key)))) {
+      if (verdict.status === 'fulfilled') count++
+      else if (count === 0) throw verdict.reason
+      else return keys.slice(0, count)
+    }
+  } while (count < keys.length && clock.now() < untilMs)
+  return keys.slice(0, count)
+}
+
+/**
+ * The responses by position, including the first. A shard responds for as many of its keys as fit its limits, so each round
+ * asks the shards with the lowest keys left. The rounds begin narrow, because the query may be slow or its results large.
+ */
+async function responsesTo(
+  clock: Clock,
+  stepMs: number,
+  keys: readonly string[],
+  { shardOf }: ServingShards,
+  ask: (shard: ShardId, keys: readonly string[]) => Promise<readonly string[]>,
+): Promise<readonly (string | undefined)[]> {
+  const untilMs = clock.now() + stepMs
+  const responses = keys.map((): string | undefined => undefined)
+  const positions = new Map<ShardId, number[]>()
+  for (const [at, key] of keys.entries()) {
+    const shard = shardOf(key)
+    if (positions.get(shard)?.push(at) === undefined) positions.set(shard, [at])
+  }
+  let [end, length] = [keys.length, 0]
+  const advance = async ([shard, left]: [ShardId, number[]]): Promise<void> => {
+    const own = left.map((at) => keys[at] as string)
+    const lines = await ask(shard, own)
+    for (const [index, at] of left.splice(0, lines.length).entries()) {
+      const response = (responses[at] = lines[index] as string)
+      if (response === MOVED) throw movedError()
+      if (isErrorResponse(response)) end = Math.min(end, at)
+      length += response.length
+    }
+  }
+  for (let width = 1; ; width = Math.min(2 * width, PARALLEL_SHARDS)) {
+    const open = [...positions].filter(([, [first = end]]) => first < end)
+    open.sort(([, [one = 0]], [, [other = 0]]) => one - other)
+    await Promise.all(open.slice(0, width).map(advance))
+    if (open.length === 0 || length > 2 * PAGE_LENGTH_MAX || clock.now() > untilMs) return responses
+  }
+}
