@@ -184,6 +184,7 @@ test('an end user lists nothing, and has limits that span connections and spare 
     const signIn = (token: string) => connect(world, { token, timeoutMs: 1_000 })
     const [first, second, bob] = await Promise.all([signIn('ada'), signIn('ada'), signIn('bob')])
     expect(await failure(bob.keys())).toMatch(/^UNAUTHORIZED/)
+    expect(await failure(bob.each().get().next())).toMatch(/^UNAUTHORIZED: an end-user port/)
     expect(await failure(signIn('ada'))).toContain('limited to 2 connections')
     expect(await failure(bob.key('k').add('x'.repeat(1_024)))).toMatch(/^LIMIT_EXCEEDED/)
 

@@ -60,6 +60,8 @@ class Schedule {
     await remote.key('first', PATIENT).append('x'.repeat(300))
     load.write('remote', () => remote, 500)
     load.write('embedded', () => world.on(OPERATOR).part, 700)
+    load.scan(() => remote, 900)
+    load.scan(() => world.on(OPERATOR).part, 900)
     load.watch(remote, load.keys.slice(0, 3))
     let backup:
       | readonly [Awaited<ReturnType<typeof backupOf>>, Map<string, Set<string>>]

@@ -46,6 +46,9 @@ function journalsOf(shards: number, clock?: Clock, version = 1) {
     queries: {
       read: (journal) => journal,
       count: (journal) => Object.values(journal.entries).flat().length,
+      entriesUnless(journal, omitted: string) {
+        return this.key === omitted ? undefined : journal.entries
+      },
     },
   })
   return withTasks(definition, { wait: () => sleep(clock!, 400).then(() => null) })
@@ -115,6 +118,7 @@ export class JournalLoad {
   /** By key, the commands that must be applied. */
   readonly acknowledged = new Map(this.keys.map((key) => [key, new Set<string>()]))
   readonly #refused = new Set<string>()
+  readonly #keyOf = new Map<string, string>()
   readonly #shown = new Map<string, number>()
   readonly #pending = new Set<Promise<unknown>>()
   readonly #stop = new AbortController()
@@ -143,6 +147,7 @@ export class JournalLoad {
       if (calls === undefined) return
       const atLeast = known.size
       const sent = Array.from({ length: 3 }, () => this.#add(calls, known, writer, ++number))
+      for (const back of [0, 1, 2]) this.#keyOf.set(`${writer}/${number - back}`, key)
       const read = calls
         .count()
         .then((count) => assert.isAtLeast(count, atLeast, `a read of ${key}`), this.#note)
@@ -167,6 +172,40 @@ export class JournalLoad {
       this.#shown.set(key, 0)
       follow(key).catch((error: unknown) => this.#world.sim.fail(error))
     }
+  }
+
+  /** Reads all records with `each` again and again. Each pass stops at a random record, and resumes from its cursor. */
+  scan(client: () => Journals, pauseMs: number): void {
+    const random = this.#random.fork(`scan/${this.#pending.size}`)
+    const pass = async (): Promise<void> => {
+      const [omitted, stop] = [0, 1].map(() => this.keys[random.below(this.keys.length)]!)
+      const before = new Map([...this.acknowledged].map(([key, ids]) => [key, [...ids]]))
+      const read = (after?: string) =>
+        client()
+          .each({ prefix: 'key-', after, ...PATIENT })
+          .entriesUnless(omitted!)
+      const seen: [string, Journal['entries']][] = []
+      const first = read()
+      for await (const entry of first) if (seen.push(entry) > 0 && entry[0] >= stop!) break
+      await this.#world.pass(random.below(pauseMs))
+      for await (const entry of read(first.cursor)) seen.push(entry)
+      const keys = seen.map(([key]) => key)
+      assert.deepEqual(
+        keys,
+        this.keys.filter((key) => keys.includes(key) && key !== omitted).sort(),
+      )
+      for (const [key, ids] of before) {
+        const applied = appliedOf(new Map(seen).get(key) ?? {})
+        if (key !== omitted)
+          assert.includeMembers(applied, ids, `each has missed commands of ${key}`)
+        const isOwn = (id: string): boolean => this.#keyOf.get(id) === key && !this.#refused.has(id)
+        assert.isTrue(applied.every(isOwn), `each has returned foreign commands for ${key}`)
+      }
+    }
+    const repeat = async (): Promise<void> => {
+      while (this.#isWriting) await pass()
+    }
+    this.#pending.add(repeat().catch((error: unknown) => this.#world.sim.fail(error)))
   }
 
   /** Ends the load, and checks that every command, timer and task took effect once, and commands in call order. */
@@ -199,6 +238,10 @@ export class JournalLoad {
   }
 }
 
+function appliedOf(entries: Journal['entries']): string[] {
+  return Object.entries(entries).flatMap(([writer, all]) => all.map((one) => `${writer}/${one}`))
+}
+
 export async function checkJournals(
   client: Journals,
   acknowledged: ReadonlyMap<string, ReadonlySet<string>>,
@@ -206,9 +249,7 @@ export async function checkJournals(
 ): Promise<void> {
   for (const [key, known] of acknowledged) {
     const { entries, started, ended } = await client.key(key, PATIENT).read()
-    const applied = Object.entries(entries).flatMap(([writer, all]) =>
-      all.map((one) => `${writer}/${one}`),
-    )
+    const applied = appliedOf(entries)
     for (const numbers of Object.values(entries))
       expect(numbers, `the order of ${key}`).toEqual([...new Set(numbers)].sort((a, b) => a - b))
     expect(

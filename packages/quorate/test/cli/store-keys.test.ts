@@ -9,7 +9,13 @@ const votes = defineStore({
   shards: 2,
   perKey: { count: 0 },
   commands: { vote: (option) => ++option.count },
-  queries: { count: (option) => option.count },
+  queries: {
+    count: (option) => option.count,
+    over(option, min: number) {
+      if (this.key === 'e/4') throw new Error('broken')
+      return option.count >= min ? option.count : undefined
+    },
+  },
 })
 const plain = defineStore({
   name: 'plain',
@@ -67,6 +73,32 @@ it('HTTP and the CLI list keys in pages, and tuples in the order of their parts'
   expect(await quorate('stores keys votes --tuple --prefix ["poll"]')).toBe(
     '["poll",9]\n["poll",10]',
   )
+})
+
+it('HTTP and the CLI run a query on each record, and name the key for which it throws', async () => {
+  for (const key of ['e/1', 'e/2', 'e/2', 'e/3', 'e/4', 'e/5'])
+    await store.use(votes).key(key).vote()
+  const over = '/v1/stores/votes/over?each&prefix=e/'
+  expect(await json(`${over}&args=[2]&limit=1`)).toEqual({ entries: [], next: 'e/1' })
+  expect(await json(over, { ...post, body: '[2]' })).toEqual({
+    entries: [{ key: 'e/2', value: 2 }],
+    next: 'e/3',
+  })
+  const failed = await http(`${over}&args=[1]&after=e/3`)
+  expect([failed.status, await failed.json()]).toMatchObject([
+    422,
+    { error: { message: 'broken', key: 'e/4' } },
+  ])
+  expect(await json(`${over}&args=[1]&after=e/4`)).toEqual({ entries: [{ key: 'e/5', value: 1 }] })
+  expect((await http('/v1/stores/votes/vote?each', post)).status).toBe(400)
+  expect((await http(`${over}&key=a`)).status).toBe(400)
+
+  expect(await quorate('stores each votes over 1 --prefix e/ --limit 2')).toBe('e/1 1\ne/2 2')
+  expect(await quorate('stores each votes over 1 --prefix e/ --after e/4 --json')).toBe(
+    '{"key":"e/5","value":1}',
+  )
+  expect(await quorate('stores each votes over 1 --prefix e/')).toContain('for the key e/4')
+  expect(await quorate('stores each votes vote')).toContain('takes only queries')
 })
 
 it('a call without a valid key, and a listing of another kind of store, are refused', async () => {

@@ -29,6 +29,15 @@ export function copyOf<T>(value: T, name: string): T {
   return withoutPrototypes(JSON.parse(exactJson(value, name)) as T, DEPTH_MAX)
 }
 
+/** The JSON of a value that {@link copyOf} accepts. */
+export function checkedJson(value: unknown, name: string): string {
+  const json = exactJson(value, name)
+  // Each level takes two characters.
+  if (json.length > 2 * DEPTH_MAX && isContainer(value))
+    withoutPrototypes(JSON.parse(json), DEPTH_MAX)
+  return json
+}
+
 /** Removes the prototypes of parsed objects, so that `constructor` and `__proto__` are ordinary keys. */
 export function withoutPrototypes<T>(
   value: T,

@@ -3,6 +3,7 @@ import { ApplicationError, defineStore, withTasks } from '@quorate/cluster'
 import type {
   BackupSource,
   Cluster,
+  EachClient,
   StandaloneCluster,
   StoreClient,
   StoreDefinition,
@@ -105,6 +106,12 @@ export function taskAnswers(
     reshard: (shards: number) => cluster.admin.reshard!(shards, { store: 'perKey', ...CALL }),
     verify: () => cluster.admin.verify({ restore: false, ...CALL }),
     sets: async () => (await cluster.status(CALL)).sets,
+    async each() {
+      const entries: unknown[] = []
+      const client = perKey as never as EachClient<{ jobs(state: object): object }>
+      for await (const entry of client.each(CALL).jobs()) entries.push(entry)
+      return entries
+    },
     async backup() {
       const chunks: Uint8Array[] = []
       for await (const chunk of backups.backup({ compress: false, ...CALL })) chunks.push(chunk)

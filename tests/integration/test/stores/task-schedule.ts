@@ -58,12 +58,18 @@ export class TaskSchedule {
   /** The tasks that must be stored. A restore replaces the list with that of its backup. */
   #acknowledged: string[] = []
   #ids = 0
+  /** The key of each job. */
+  readonly #keyOf = new Map<string, string>()
+  /** Present while the load includes `each`. */
+  #scans: Random | undefined
 
-  constructor(driver: Driver, seed: number) {
+  /** @param mayScan - `false` keeps the timing of a seed that was chosen without `each` */
+  constructor(driver: Driver, seed: number, mayScan: boolean = true) {
     this.#driver = driver
     this.#random = createRandom(seed)
     // Every third schedule uses the store with `initial`.
     this.#keys = seed % 3 === 0 ? [0, 0, 0] : [1, 2, 3]
+    this.#scans = mayScan && seed % 3 !== 0 ? createRandom(seed).fork('each') : undefined
   }
 
   /** The outcomes are checked before the restore too, which would otherwise erase a wrong one. */
@@ -95,6 +101,9 @@ export class TaskSchedule {
       await this.#untilSettled(drained)
     }
     const before = await this.#check()
+    if (this.#scans !== undefined) assert.deepEqual(await this.#scan('a'), before)
+    // The restore removes acknowledged jobs.
+    this.#scans = undefined
     await this.#underLoad([
       () => this.#restart(this.#pick(TASK_HOSTS), 2),
       async () => {
@@ -120,10 +129,33 @@ export class TaskSchedule {
         const [host, ms] = [this.#pick(TASK_HOSTS), random.below(this.#pick([30, 300, 2_000]))]
         load.push(this.#driver.sleep(random.below(300)).then(() => this.#begin(host, key, ms)))
       }
+      if (this.#scans !== undefined) load.push(this.#scanDuringFault(this.#scans))
       await this.#driver.sleep(random.below(400))
       await faults.splice(random.below(faults.length), 1)[0]!()
     }
     await Promise.all(load)
+  }
+
+  async #scanDuringFault(random: Random): Promise<void> {
+    for (let count = 0; count < 4; count++) {
+      await this.#driver.sleep(random.below(500))
+      await this.#scan(TASK_HOSTS[random.below(TASK_HOSTS.length)]!).catch((error: unknown) => {
+        if ((error as { code?: string }).code !== 'KILLED') throw error
+      })
+    }
+  }
+
+  /** `each` returns every key once and in order, and every acknowledged job under its own key. */
+  async #scan(host: string): Promise<Jobs> {
+    const acknowledged = [...this.#acknowledged]
+    const entries = (await this.#driver.call(host, 0, 'each', [])) as [string, Jobs][]
+    const keys = entries.map(([key]) => key)
+    assert.deepEqual(keys, [...new Set(keys)].sort(), 'the keys of each')
+    for (const [key, jobs] of entries)
+      for (const id of Object.keys(jobs)) assert.equal(key, this.#keyOf.get(id), `the key of ${id}`)
+    const all = Object.assign({}, ...entries.map(([, jobs]) => jobs)) as Jobs
+    assert.includeMembers(Object.keys(all), acknowledged, 'each has missed jobs')
+    return all
   }
 
   #untilSettled(drained: string): Promise<void> {
@@ -153,6 +185,7 @@ export class TaskSchedule {
   /** Starts a job, and makes its steps without waiting for any response. */
   async #begin(host: string, key: number, ms: number, steps: number = STEPS): Promise<void> {
     const [id, acknowledged] = [`job-${this.#ids++}`, this.#acknowledged]
+    this.#keyOf.set(id, `key-${key}`)
     const errors: { code: string }[] = []
     const note = (error: { code: string }): number => errors.push(error)
     const call = (name: string, ...args: unknown[]) =>

@@ -41,7 +41,7 @@ describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
       })
       expect(
         await finish(
-          new TaskSchedule(driver, seed).run(
+          new TaskSchedule(driver, seed, seed !== MOVED_MIGRATOR[consensus.name]).run(
             seed !== MOVED_MIGRATOR[consensus.name] && seed % 4 !== 0,
           ),
         ),

@@ -19,6 +19,8 @@ const PAGE_HEAP_BYTES = 16 * PAGE_LENGTH_MAX
 /** The permissions and the queries of a page each get this part of its timeout, after which the page ends early. */
 const STEP_RATIO = 1 / 8
 const PARALLEL_SHARDS = 8
+/** A client asks for many keys only if the previous page has shown that the query is quick. */
+const KEYS_PER_FIRST_SHARD = 256
 const PARALLEL_PERMITS = 64
 /** A custom partitioner may put all keys of a prefix into one shard. */
 const SHARD_KEYS_MIN = 128
@@ -49,7 +51,7 @@ export async function queryEach(
     const share = Math.max(Math.ceil(range.limit / serving.shards), SHARD_KEYS_MIN)
     const listed = await listPage(store, serving, range, left(), Math.min(share, range.limit))
     const keys = permit ? await permitted(clock, stepMs, listed.keys, permit) : listed.keys
-    const lengthMax = Math.ceil(PAGE_LENGTH_MAX / serving.shards)
+    const lengthMax = Math.ceil(PAGE_LENGTH_MAX / 2 / serving.shards)
     const head = `${JSON.stringify({ each: range.prefix, lengthMax }).slice(0, -1)},${query.slice(1)}`
     const ask = async (shard: ShardId, own: readonly string[]): Promise<readonly string[]> => {
       const request = taggedText([TAGS.each], `${head}\n${JSON.stringify(own)}`)
@@ -136,10 +138,10 @@ async function responsesTo(
       length += response.length
     }
   }
-  for (let width = 1; ; width = Math.min(2 * width, PARALLEL_SHARDS)) {
+  for (let width = Math.ceil(keys.length / KEYS_PER_FIRST_SHARD); ; width *= 2) {
     const open = [...positions].filter(([, [first = end]]) => first < end)
     open.sort(([, [one = 0]], [, [other = 0]]) => one - other)
-    await Promise.all(open.slice(0, width).map(advance))
-    if (open.length === 0 || length > 2 * PAGE_LENGTH_MAX || clock.now() > untilMs) return responses
+    await Promise.all(open.slice(0, Math.min(width, PARALLEL_SHARDS)).map(advance))
+    if (open.length === 0 || length > PAGE_LENGTH_MAX || clock.now() > untilMs) return responses
   }
 }

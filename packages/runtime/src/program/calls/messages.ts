@@ -1,7 +1,7 @@
 // What a command client and a group exchange, as JSON. Release 0.2.0 stored the requests in the log.
-import { QuorateError, decodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import { BytePool } from '@quorate/core/internal'
-import { copyOf, isContainer } from '../../json/values.ts'
+import { checkedJson, isContainer } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
 import { ignore, isPromise } from '../../time/waiting.ts'
 import { ApplicationError, errorData } from './application-error.ts'
@@ -154,8 +154,7 @@ export function valueResponse(value: unknown): string {
     value.then(ignore, ignore)
     throw new TypeError('a command or read must be synchronous, but returned a promise')
   }
-  if (isContainer(value)) return JSON.stringify({ value: copyOf(value, 'the result') })
-  return value === undefined ? '{}' : `{"value":${exactJson(value, 'the result')}}`
+  return value === undefined ? '{}' : `{"value":${checkedJson(value, 'the result')}}`
 }
 
 /** The response for what the function `name` has returned. */

@@ -95,14 +95,17 @@ export class Queries {
       const shared = this.#runOf(first, text)
       const refusal = this.#refusalOf(shared)
       if (refusal !== undefined) throw refusal
+      const head = `${shared.id}/${shared.call}/`
       let length = 0
       for (const key of keys) {
-        const request = `${shared.call}/${JSON.stringify(key)}`
-        const run = { ...shared, call: shared.call && shortened(request) }
+        // Keys can contain the separators of labels and messages.
+        const json = JSON.stringify(key)
+        const call = shared.call && `${shared.call}/${shortened(json)}`
+        const request = head + json
         const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
         const response =
-          slow.responseTo(replica.group, `${shared.id}/${request}`) ??
-          this.#invoke(run, own as Invocation, `${shared.id}/${request}`, begin)
+          slow.responseTo(replica.group, request) ??
+          this.#invoke({ ...shared, call }, own as Invocation, request, begin)
         responses.push(response)
         length += response.length
         if (isErrorResponse(response) || length > lengthMax || host.clock.now() > untilMs) return

@@ -2,10 +2,11 @@
 import { hostStore, serveStores } from '@quorate/cluster'
 import type { DefineStoreOptions, ServeStoresOptions } from '@quorate/cluster'
 import type { StateFunctions } from '@quorate/runtime'
-import { defineStore, taskTypes } from 'quorate'
+import { defineStore, taskTypes, withTasks } from 'quorate'
 import type {
   ClientOf,
   CommandContext,
+  EachClientOf,
   KeyCommandContext,
   Store,
   StoreClient,
@@ -45,6 +46,22 @@ typeOf(await store.use(orders).key('a').status()).is<string>(true)
 typeOf((await store.use(orders).keys()).keys).is<string[]>(true)
 await hostStore(store.kv.cluster, orders).key('a').paid()
 export const anyClient: ClientOf<typeof orders> = store.use(orders)
+export const withEach: ClientOf<typeof orders> & EachClientOf<typeof orders> = store.use(orders)
+for await (const entry of withEach.each({ prefix: ['eu'] }).status())
+  typeOf(entry).is<[string, string]>(true)
+typeOf<keyof ReturnType<typeof withEach.each>>('status').is<'status'>(true)
+// An implementation that was written for release 0.6.0 has no `each`.
+export const fake: ClientOf<typeof orders> = {
+  shards: 1,
+  key: (key) => anyClient.key(key),
+  keys: () => anyClient.keys(),
+  watch: anyClient.watch,
+}
+withTasks(orders, {
+  async charge() {
+    for await (const [key] of this.use(orders).each().status()) typeOf(key).is<string>(true)
+  },
+})
 
 type Json = string | number | boolean | null | Json[] | { [field: string]: Json }
 type Expression = number | ['sum', Expression, Expression]
