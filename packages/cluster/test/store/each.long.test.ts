@@ -31,6 +31,7 @@ function tenantsOf(version = 1, runs: string[] = [], blocking?: Blocking) {
         : {
             2(tenant: { used: number }) {
               if (tenant.used === 2) this.delete()
+              if (tenant.used === 4) throw new Error('no')
               tenant.used *= 10
             },
           },
@@ -213,7 +214,7 @@ test('a query that blocks its host still completes, and an endless one blocks on
     expect(blocking.long().length - before).toBe(1)
   }))
 
-test('during a deployment, results have the version of the state, and omit what a migration deletes', () =>
+test('during a deployment, results have the version of the state, and a migration may delete or fail a record', () =>
   scene(keysOf(5), async ({ on, sim, start, remote, versions, eventually }) => {
     const deploy = async (id: string): Promise<void> => {
       versions.set(id, 2)
@@ -236,8 +237,7 @@ test('during a deployment, results have the version of the state, and omit what 
         10,
         't/1003',
         30,
-        't/1004',
-        40,
+        expect.objectContaining({ code: 'NOT_SUPPORTED', key: 't/1004' }),
       ])
     })
   }))

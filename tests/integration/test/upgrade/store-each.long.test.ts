@@ -1,5 +1,4 @@
 // A query over many records while a host still runs release 0.6.0.
-import { silentLogger } from '@quorate/core'
 import { memoryStorage } from '@quorate/storage-memory'
 import * as current from 'quorate'
 import { expect, onTestFinished, test } from 'vitest'
@@ -20,7 +19,7 @@ const countersOf = (library: typeof current) =>
 
 async function start(library: typeof current, id: string, ports: readonly number[]) {
   const peers = { a: `ws://127.0.0.1:${ports[0]}`, b: `ws://127.0.0.1:${ports[1]}` }
-  const options = { id, peers, shards: 1, clients: 0, logger: silentLogger }
+  const options = { id, peers, shards: 1, clients: 0 }
   const store = await library.openStore({
     ...options,
     storage: memoryStorage(),
