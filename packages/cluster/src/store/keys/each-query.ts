@@ -72,10 +72,12 @@ export interface EachClient<Queries> {
   each(options?: EachOptions): EachQueries<Queries>
 }
 
-/** One page, as hosts send it in JSON. It may have no entries, although more pages follow. */
+/** One page, as hosts send it in JSON. It may have no keys, although more pages follow. */
 export interface EachPage {
-  readonly entries: [key: string, result: unknown][]
-  /** The number of keys that the page covers. */
+  readonly keys: readonly string[]
+  /** The result for each of the keys. */
+  readonly values: readonly unknown[]
+  /** The number of keys that the page covers, including those left out. */
   readonly count: number
   /** The `after` of the next page; absent on the last page. */
   readonly next?: string | undefined
@@ -107,11 +109,11 @@ export function eachResults(
   async function* results(): AsyncGenerator<[string, unknown]> {
     for (let limit = FIRST_PAGE_KEYS; ;) {
       checkAbort()
-      const { entries, count, next } = await read({ prefix, after: cursor, limit })
-      for (const entry of entries) {
+      const { keys, values, count, next } = await read({ prefix, after: cursor, limit })
+      for (let at = 0; at < keys.length; at++) {
         checkAbort()
-        cursor = entry[0]
-        yield entry
+        cursor = keys[at] as string
+        yield [cursor, values[at]]
       }
       if (next === undefined) return
       cursor = next

@@ -70,23 +70,24 @@ export function eachPageOf(
   responses: readonly (string | undefined)[],
 ): string {
   const { keys } = listed
-  const entries: string[] = []
+  const [found, values]: [string[], string[]] = [[], []]
   let count = 0
   for (let length = 0; length <= PAGE_LENGTH_MAX; count++) {
-    const [key, response] = [keys[count], responses[count]]
+    const [key, response] = [keys[count] as string, responses[count]]
     if (response === undefined) break
     if (isErrorResponse(response)) {
-      if (count === 0) return JSON.stringify({ entries, count, failure: { key, response } })
+      if (count === 0)
+        return JSON.stringify({ keys: [], values, count, failure: { key, response } })
       break
     }
     const value = valueJsonOf(response)
     if (value === undefined) continue
-    const entry = `[${JSON.stringify(key)},${value}]`
-    entries.push(entry)
-    length += entry.length
+    found.push(key)
+    values.push(value)
+    length += key.length + value.length
   }
   const next = count < keys.length ? keys[count - 1] : listed.next
-  return `{"entries":[${entries.join()}],${JSON.stringify({ count, next }).slice(1)}`
+  return `{"values":[${values.join()}],${JSON.stringify({ keys: found, count, next }).slice(1)}`
 }
 
 /** The keys before the first that is refused. If there are none, it throws the refusal. */

@@ -64,9 +64,15 @@ export async function listPage(
 /** A page with `next` says nothing about later keys, so the merged page must not go beyond it. */
 function merged(one: StoreKeysPage, other: StoreKeysPage, limit: number): StoreKeysPage {
   const [end] = [one.next, other.next].filter((next) => next !== undefined).sort()
-  const known = [...one.keys, ...other.keys].filter((key) => key <= (end ?? key)).sort()
-  const keys = known.slice(0, limit)
-  return end === undefined && known.length <= limit
-    ? { keys }
-    : { keys, next: keys.at(-1) as string }
+  const keys: string[] = []
+  for (let [left, right] = [0, 0]; ;) {
+    const [a, b] = [one.keys[left], other.keys[right]]
+    const key = a !== undefined && (b === undefined || a < b) ? a : b
+    if (key === undefined && end === undefined) return { keys }
+    if (key === undefined || keys.length === limit) return { keys, next: keys.at(-1) as string }
+    keys.push(key)
+    if (key === end) return { keys, next: end }
+    if (key === a) left++
+    else right++
+  }
 }

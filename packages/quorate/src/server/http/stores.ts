@@ -194,7 +194,7 @@ async function runEach(
 ): Promise<void> {
   const client = gateway.clientOf(call.caller?.user)
   const page = await client.eachPage(name, args, { ...rangeOf(call, EACH_KEYS_MAX), timeoutMs })
-  const entries = page.entries.map(([key, value]) => ({ key, value }))
+  const entries = page.keys.map((key, at) => ({ key, value: page.values[at] }))
   sendJson(call.response, 200, { entries, next: page.next })
 }
 

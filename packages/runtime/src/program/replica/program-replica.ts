@@ -323,7 +323,7 @@ export class ProgramReplica {
   async #eachHere(message: Uint8Array, options: CallOptions): Promise<Uint8Array | undefined> {
     await this.#context.replica.readBarrier('quorum', options)
     const [query = '', keys = ''] = linesOf(message)
-    const responses = await this.#queries.runEach(query, JSON.parse(keys) as string[], options)
+    const responses = await this.#queries.runEach(query, keys, options)
     return responses && messageOf(responses)
   }
 

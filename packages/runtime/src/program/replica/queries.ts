@@ -73,50 +73,52 @@ export class Queries {
   }
 
   /**
-   * Runs a query on the first of `keys`, at least one, and ends after an error. The query has `each` and `lengthMax`, the
-   * characters after which the responses end.
+   * Runs a query on the first of `keys`, a JSON array, and responds for at least one. The responses end after an error, or
+   * after the query's `lengthMax` characters.
    *
-   * All records share the ID of their runs. Otherwise an endless query would block a host once for each record.
+   * They count as one function, whose ID has no key. Otherwise an endless query would block a host once for each record.
    */
-  async runEach(
-    query: string,
-    keys: readonly string[],
-    options: CallOptions,
-  ): Promise<string[] | undefined> {
-    const { host, replica, slow } = this.#context
+  async runEach(query: string, keys: string, options: CallOptions): Promise<string[] | undefined> {
+    const { replica, slow } = this.#context
+    const { call, name, args, user, each } = JSON.parse(query) as Invocation
+    const invocation = { name, args, call: call && `${call}/${keyOf(keys)}` }
+    const request = query + keys
+    const page = await this.#page(1, options, (responses, begin) => {
+      const run = this.#runOf(invocation, JSON.stringify([name, args, user, each]))
+      const refusal = this.#refusalOf(run)
+      if (refusal !== undefined) throw refusal
+      const { functionTimeoutMs } = this.#context.machine.program.limits
+      // The last record gets its whole time limit.
+      const beginAll: Begin = () => begin(run, functionTimeoutMs + EACH_MS_MAX)
+      const joined =
+        slow.responseTo(replica.group, request) ??
+        this.#invoke(run, request, beginAll, () => this.#answerEach(query, keys).join('\t'))
+      responses.push(...joined.split('\t'))
+    })
+    if (page?.[0] !== POSTPONED) return page
+    throw new QuorateError(
+      'UNAVAILABLE',
+      `the query "${name}" must wait for a slow function or a reshard`,
+    )
+  }
+
+  #answerEach(query: string, keys: string): string[] {
+    const { host, machine } = this.#context
+    const untilMs = host.clock.now() + EACH_MS_MAX
     const parsed = (): Invocation & { readonly lengthMax: number } => JSON.parse(query) as never
-    const first = parsed()
-    const { name, args, user, isFromHost, each, lengthMax } = first
+    const { name, args, user, isFromHost, each, lengthMax } = parsed()
     // The query may change its arguments, and the next record must not see that.
     const hasObjects = Object.values(args).some(isContainer)
-    const text = JSON.stringify([name, args, user, each])
-    const page = await this.#page(keys.length, options, (responses, begin) => {
-      const untilMs = host.clock.now() + EACH_MS_MAX
-      const shared = this.#runOf(first, text)
-      const refusal = this.#refusalOf(shared)
-      if (refusal !== undefined) throw refusal
-      const head = `${shared.id}/${shared.call}/`
-      let length = 0
-      for (const key of keys) {
-        // Keys can contain the separators of labels and messages.
-        const json = JSON.stringify(key)
-        const call = shared.call && `${shared.call}/${shortened(json)}`
-        const request = head + json
-        const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
-        const response =
-          slow.responseTo(replica.group, request) ??
-          this.#invoke({ ...shared, call }, own as Invocation, request, begin)
-        responses.push(response)
-        length += response.length
-        if (isErrorResponse(response) || length > lengthMax || host.clock.now() > untilMs) return
-      }
-    })
-    if (page?.[0] === POSTPONED)
-      throw new QuorateError(
-        'UNAVAILABLE',
-        `the query "${name}" must wait for a slow function or a reshard`,
-      )
-    return page?.filter((response) => response !== POSTPONED)
+    const responses: string[] = []
+    let length = 0
+    for (const key of JSON.parse(keys) as string[]) {
+      const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
+      const response = machine.answer(own as Invocation)
+      responses.push(response)
+      length += response.length
+      if (isErrorResponse(response) || length > lengthMax || host.clock.now() > untilMs) break
+    }
+    return responses
   }
 
   async #page(
@@ -180,7 +182,7 @@ export class Queries {
   }
 
   #answer(query: string, begin: Begin): string {
-    const { replica, slow } = this.#context
+    const { machine, replica, slow } = this.#context
     const kept = slow.responseTo(replica.group, query)
     if (kept !== undefined) return kept
     const invocation = JSON.parse(query) as Invocation
@@ -190,14 +192,15 @@ export class Queries {
       : query.slice(from)
     const run = this.#runOf(invocation, text)
     const refusal = this.#refusalOf(run)
-    return refusal ? errorResponse(refusal) : this.#invoke(run, invocation, query, begin)
+    if (refusal !== undefined) return errorResponse(refusal)
+    return this.#invoke(run, query, begin, () => machine.answer(invocation))
   }
 
   /** @param text - the same for equal calls */
   #runOf({ name, call }: Invocation, text: string): Run {
     const { machine, runOf } = this.#context
     // A release with a higher limit gets a new chance.
-    const id = `${machine.program.limits.functionTimeoutMs}/${shortened(text)}`
+    const id = `${machine.program.limits.functionTimeoutMs}/${text.length > ID_LENGTH_MAX ? keyOf(text) : text}`
     return runOf('query', name, id, call)
   }
 
@@ -214,13 +217,13 @@ export class Queries {
   }
 
   /** @param request - what a retry finds the response of a slow query by */
-  #invoke(run: Run, invocation: Invocation, request: string, begin: Begin): string {
-    const { host, machine, replica, slow } = this.#context
+  #invoke(run: Run, request: string, begin: Begin, answer: () => string): string {
+    const { host, replica, slow } = this.#context
     if (slow.mustWait(run)) return POSTPONED
     if (slow.hasJustRun(run) && this.#peers().length > 0) return POSTPONED
     const beganMs = host.clock.now()
     begin(run)
-    const response = machine.answer(invocation)
+    const response = answer()
     if (run.call !== '' && host.clock.now() - beganMs >= SHARED_FROM_MS)
       this.#share([replica.group, request, response])
     return response
@@ -242,8 +245,4 @@ export class Queries {
     const { host, replica } = this.#context
     return membersOf(replica.consensus().membership).filter((id) => id !== host.id)
   }
-}
-
-function shortened(text: string): string {
-  return text.length > ID_LENGTH_MAX ? keyOf(text) : text
 }
