@@ -2,7 +2,6 @@
 // once one may have arrived. Their outcome stays exact.
 import type { CallOptions, Clock, GroupId, NodeId, ProposeOptions } from '@quorate/core'
 import { ByteReader, ByteWriter, isQuorateError, QuorateError as Failure } from '@quorate/core'
-import type { LeaderCallOptions } from '../rpc/silent-leaders.ts'
 import type { AskHost } from './successor.ts'
 import { timeoutOf } from '../time/waiting.ts'
 
@@ -96,9 +95,8 @@ async function forwardTo(
   // A caller may wait for ever, which is no integer.
   writer.varint(Math.min(Math.ceil(options.timeoutMs), Number.MAX_SAFE_INTEGER))
   writer.bytes(command)
-  const toLeader: LeaderCallOptions = { leaderOf: { group }, ...options }
   try {
-    return await ask(to, FORWARD_SERVICE, writer.finish(), toLeader)
+    return await ask(to, FORWARD_SERVICE, writer.finish(), options)
   } catch (error) {
     if (!isQuorateError(error)) throw error
     if (OUTCOMES.has(error.code) || BEFORE_IT_LEFT.has(error.code)) throw error

@@ -19,7 +19,10 @@ export interface LedGroup {
   readonly members?: readonly NodeId[] | undefined
 }
 
-/** Options of `Host.call`. The call fails with `OUTCOME_UNKNOWN` once its host is silent and no longer leads the group. */
+/**
+ * Options of `Host.call`. The call fails with `OUTCOME_UNKNOWN` once its host is silent and no longer leads the group.
+ * That host may still respond, so this suits only a request that the caller then sends again.
+ */
 export interface LeaderCallOptions extends CallOptions {
   readonly leaderOf?: LedGroup | undefined
 }
