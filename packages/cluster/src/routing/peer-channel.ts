@@ -22,6 +22,12 @@ export interface AdminMessage {
   readonly leaderOf?: LedGroup | undefined
 }
 
+/** Options of a request to a shard, with one that is not public. */
+export interface SendOptions extends ShardCallOptions {
+  /** Whether a session repeats a request with `once`. Otherwise it waits for a replaced leader, which may still respond. */
+  readonly isResent?: boolean | undefined
+}
+
 /** Sends requests to leaders. */
 export interface LeaderRouter {
   /** The request must be safe to repeat. `what` names it in errors. */
@@ -107,12 +113,12 @@ export class PeerChannel implements LeaderRouter {
   admin(
     route: GroupRoute,
     payload: Uint8Array,
-    options: AdminCallOptions & Pick<ShardCallOptions, 'write' | 'once'>,
+    options: AdminCallOptions & Pick<SendOptions, 'write' | 'once' | 'isResent'>,
     what: string,
     shard?: number,
   ): Promise<Uint8Array> {
-    const { isLong, once = false, write = once } = options
-    const leaderOf = route.group === undefined ? undefined : (route as LedGroup)
+    const { isLong, once = false, write = once, isResent = !once } = options
+    const leaderOf = isResent && route.group !== undefined ? (route as LedGroup) : undefined
     const spec: RequestSpec<Uint8Array, AdminMessage> = {
       route,
       write,

@@ -8,6 +8,7 @@ import type { SubmitOptions } from '@quorate/runtime/internal'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { isSetShard, placementOf } from '../map/shards.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
+import type { SendOptions } from '../routing/peer-channel.ts'
 import { protocolOf } from './form-protocol.ts'
 import type { HostRoutes } from './reshard/host-routes.ts'
 import type { StoreSpec } from './spec.ts'
@@ -17,7 +18,7 @@ import { TAGS, tagged, taggedText } from './tags.ts'
 /** The handle of a store's kind, with the members of `RegisteredKind` that are not public. They take numbers of the map. */
 export interface StoreHandle extends KindHandle<StoreShard> {
   serving(shard: ShardId): StoreShard | undefined
-  send(shard: ShardId, payload: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
+  send(shard: ShardId, payload: Uint8Array, options: SendOptions): Promise<Uint8Array>
   replayNotice(shard: ShardId): string | undefined
 }
 
@@ -57,7 +58,8 @@ export class ShardLeaders {
     // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
     const tag = requests.length > 1 || spec.program.hasContext ? TAGS.commands : TAGS.command
     const message = taggedText([...this.#wrapper, tag], requests.join('\n'))
-    return linesOf(await handle().send(number, message, { timeoutMs, signal, once: true }))
+    const how = { timeoutMs, signal, once: true, isResent: true }
+    return linesOf(await handle().send(number, message, how))
   }
 
   query(shard: ShardId, query: string, options: CallOptions): Promise<string> {
