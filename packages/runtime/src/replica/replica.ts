@@ -111,8 +111,6 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #isGrowing = false
   #lastCallId = 0
   #pendingRefills = 0
-  /** The state has everything that was committed before this time. */
-  #confirmedMs = Number.NEGATIVE_INFINITY
   #role: Role
   #isProvisional = false
   readonly #predecessors = new Predecessors()
@@ -438,9 +436,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   async readBarrier(mode: ReadMode, options: CallOptions = {}): Promise<LogIndex> {
     this.#checkOpen()
-    const isBounded = typeof mode === 'object' && this.#confirmsItself(mode)
-    const isFresh = (isBounded && this.#isConfirmedWithin(mode)) || this.#isLastBarrierValid()
-    if (mode === 'local' || (options.signal?.aborted !== true && isFresh)) {
+    if (mode === 'local' || (options.signal?.aborted !== true && this.#isLastBarrierValid())) {
       // These reads wait for no I/O, so a loop of them would starve timers and sockets.
       const { readBudget } = this.#context
       if (!readBudget.take()) {
@@ -449,30 +445,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       }
       return this.#driver.appliedIndex
     }
-    if (isBounded) return this.#confirm(options)
     // A core would take an unknown mode, such as a store's `linearizable`, for `lease`. A read may
     // depend on clocks only if its caller has asked for that.
     const isKnown = mode === 'lease' || (typeof mode === 'object' && mode !== null)
     return this.#barriersOf().add(isKnown ? mode : 'quorum', options)
-  }
-
-  /** A leader's core would serve such a read by a lease, which switches off fast failover (ADR 110). A quorum per bound is enough. */
-  #confirmsItself(mode: Exclude<ReadMode, string> | null): boolean {
-    return this.leads && this.#membership.voters.length > 1 && Number.isFinite(mode?.maxStalenessMs)
-  }
-
-  #isConfirmedWithin(mode: Exclude<ReadMode, string>): boolean {
-    const { clock, suspensions } = this.#context
-    return (
-      clock.now() - this.#confirmedMs < mode.maxStalenessMs && suspensions.modeOf(mode) === mode
-    )
-  }
-
-  async #confirm(options: CallOptions): Promise<LogIndex> {
-    const begunMs = this.#context.clock.now()
-    const index = await this.#barriersOf().add('quorum', options)
-    this.#confirmedMs = Math.max(this.#confirmedMs, begunMs)
-    return index
   }
 
   /**

@@ -41,19 +41,6 @@ it.each([
   expect(barriers()).toBe(2)
 })
 
-it('a leader serves reads with maxStalenessMs by one quorum read per bound, and takes no lease', async () => {
-  const { read, become, clock, inputs } = await confirming({ ...ALONE, voters: ['a', 'b'] })
-  become({ role: 'leader', leader: 'a' })
-  const modes = (): unknown[] => inputs('read').map(({ mode }) => mode)
-  await read({ maxStalenessMs: 500 })
-  await clock.advance(499)
-  expect(await read({ maxStalenessMs: 500 })).toBe('done')
-  expect(modes()).toEqual(['quorum'])
-  await clock.advance(1)
-  await read({ maxStalenessMs: 500 })
-  expect(modes()).toEqual(['quorum', 'quorum'])
-})
-
 it('a barrier is not reused if it allowed staleness, or a proposal is waiting', async () => {
   const { read, barriers, replica } = await confirming()
   await read({ maxStalenessMs: 1_000 })

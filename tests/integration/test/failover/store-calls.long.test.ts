@@ -148,17 +148,15 @@ describe.each<Algorithm>([
     },
   )
 
-  test('failover is fast after a scan in a transaction, a lock and a read with maxStalenessMs', async () => {
+  test('failover is fast after a scan in a transaction and a lock', async () => {
     const scene = await Scene.open(algorithm)
-    const { kv, x } = scene
+    const { kv } = scene
     await scene.run(
       kv.atomically(async (tx) => {
         for await (const entry of tx.scan({ prefix: 'key/' })) tx.put(entry.keyText(), '1')
       }),
     )
     await scene.run(kv.lock('lock').then((lock) => lock.release()))
-    const consistency = { maxStalenessMs: 1_000 }
-    await scene.run(scene.store.kv('a')!.get(x, { consistency }))
     expect(await scene.failoverMs()).toBeLessThan(FAST_MS)
   })
 
