@@ -107,7 +107,10 @@ async function replicate(
   const needed = (): number => replicasMin ?? layout.majority
   let isFull = false
 
-  async function storeOn(targets: readonly NodeId[]): Promise<void> {
+  async function storeOn(
+    targets: readonly NodeId[],
+    alternatives?: readonly NodeId[],
+  ): Promise<void> {
     const startMs = host.clock.now()
     const late = new AbortController()
     let timer: Timer | undefined
@@ -119,7 +122,7 @@ async function replicate(
     }
     const store = async (id: NodeId): Promise<void> => {
       const failure = await tasks
-        .run([signal, late.signal], (own) => exchange.store(id, hash, block, own))
+        .run([signal, late.signal], (own) => exchange.store(id, hash, block, own, alternatives))
         .catch((error: unknown) => {
           checkSignal(signal)
           if (!late.signal.aborted) throw error
@@ -140,7 +143,8 @@ async function replicate(
       const owners = layout.without((id) => failures.has(id)).ownersAvoiding(hash, layout.cordoned)
       const targets = owners.filter((id) => !holders.includes(id))
       if (targets.length === 0) break
-      await storeOn(targets)
+      // Later attempts wait for a silent host, since the others have not sufficed.
+      await storeOn(targets, attempt === 0 ? layout.sources(hash, host.id) : undefined)
     }
     if (layout.suffices(holders, needed())) {
       for (const [id, { code }] of failures) if (code !== 'NO_SPACE') exchange.needsPass.add(id)

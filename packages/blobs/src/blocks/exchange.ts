@@ -2,6 +2,7 @@
 // a block that it already has is not transferred.
 import type { NodeId, Unsubscribe } from '@quorate/core'
 import { QuorateError, decode, encode, isQuorateError } from '@quorate/core'
+import type { LeaderCallOptions } from '@quorate/runtime/internal'
 import type { Settings } from '../options.ts'
 import type { Tasks } from '../tasks.ts'
 import { checkSignal } from '../tasks.ts'
@@ -46,18 +47,23 @@ export class Exchange {
     })
   }
 
-  /** Has a host store a block; returns the error if it has not. */
+  /**
+   * Has a host store a block; returns the error if it has not.
+   *
+   * @param alternatives - the request fails early if these hosts find that host silent too
+   */
   async store(
     to: NodeId,
     hash: string,
     block: Uint8Array,
     signal: AbortSignal,
+    alternatives?: readonly NodeId[],
   ): Promise<QuorateError | undefined> {
     const offers = this.#offers.get(hash) ?? []
     this.#offers.set(hash, offers)
     offers.push(block)
     try {
-      await this.#call(to, { kind: 'store', hash }, signal)
+      await this.#call(to, { kind: 'store', hash }, signal, alternatives)
       return undefined
     } catch (error) {
       return hostFailure(error, signal)
@@ -78,7 +84,9 @@ export class Exchange {
     for (const from of hosts.toSorted((a, b) => stalled(a) - stalled(b))) {
       try {
         const chunks: Uint8Array[] = []
-        for await (const chunk of this.#pull(from, hash, signal)) chunks.push(chunk)
+        // A host that was left once is the last resort, and gets the full time.
+        const alternatives = hasStalled(failures, from) ? undefined : hosts
+        for await (const chunk of this.#pull(from, hash, signal, alternatives)) chunks.push(chunk)
         return chunks
       } catch (error) {
         const failure = hostFailure(error, signal)
@@ -169,10 +177,16 @@ export class Exchange {
     }
   }
 
-  #pull(from: NodeId, hash: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  #pull(
+    from: NodeId,
+    hash: string,
+    signal: AbortSignal,
+    alternatives?: readonly NodeId[],
+  ): AsyncIterable<Uint8Array> {
     return verifiedChunks(
       hash,
-      (offset, length) => this.#call(from, { kind: 'read', hash, offset, length }, signal),
+      (offset, length) =>
+        this.#call(from, { kind: 'read', hash, offset, length }, signal, alternatives),
       Math.min(CHUNK_BYTES, this.#settings.host.limits.messageBytesMax),
     )
   }
@@ -183,7 +197,12 @@ export class Exchange {
     )
   }
 
-  async #call(to: NodeId, request: BlockRequest, signal: AbortSignal): Promise<Uint8Array> {
+  async #call(
+    to: NodeId,
+    request: BlockRequest,
+    signal: AbortSignal,
+    alternatives?: readonly NodeId[],
+  ): Promise<Uint8Array> {
     const { host, stepTimeoutMs } = this.#settings
     if (!host.reachable(to)) throw new QuorateError('UNAVAILABLE', 'it is unreachable')
     // A chunk times out before its block does, which leaves time for another replica.
@@ -191,7 +210,8 @@ export class Exchange {
       request.kind === 'read' || request.kind === 'maintain' || request.kind === 'full'
         ? Math.ceil(stepTimeoutMs / 4)
         : stepTimeoutMs
-    return host.call(to, this.#service, encode(requestCodec, request), { signal, timeoutMs })
+    const options: LeaderCallOptions = { signal, timeoutMs, alternatives }
+    return host.call(to, this.#service, encode(requestCodec, request), options)
   }
 }
 

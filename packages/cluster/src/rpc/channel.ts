@@ -212,14 +212,17 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
 
   movable(): ReturnType<Probed['movable']> {
     const lateMs = this.#context.clock.now() - PROBE_EVERY_MS
-    let state: 'none' | 'pending' = 'none'
+    // A browser cannot tell a large response on a slow link from silence.
+    const seesProgress = this.#connection?.receivedBytes !== undefined
+    let state: 'none' | 'pending' | 'held' = 'none'
     for (const pending of this.#pending.matching()) {
       const afterMs = this.#movableAfterMs(pending)
       if (afterMs === undefined) continue
       if (pending.sentMs + afterMs <= lateMs) return 'late'
-      state = 'pending'
+      if (seesProgress && pending.sentMs <= lateMs) state = 'held'
+      else if (state === 'none') state = 'pending'
     }
-    return state
+    return state === 'held' && this.#probe !== undefined ? 'late' : state
   }
 
   probe(): void {

@@ -6,8 +6,8 @@ export const PROBE_EVERY_MS = 250
 
 /** What probing needs of a connection. */
 export interface Probed {
-  /** Whether a request that another host could take is pending, and whether it is late. */
-  movable(): 'none' | 'pending' | 'late'
+  /** Whether a request that another host could take is pending. A `held` one may still take long, and is late once a ping is too. */
+  movable(): 'none' | 'pending' | 'held' | 'late'
   /** Pings the host, unless it has just sent data or a ping is pending. */
   probe(): void
   /** Fails the requests that another host could take, so that their callers retry. */
@@ -45,7 +45,10 @@ export class HostProbes {
     const open = this.#context.open()
     const states = open.map((one) => one.movable())
     if (states.some((state) => state !== 'none')) this.watch()
-    if (!states.includes('late')) return
+    if (!states.includes('late')) {
+      for (const [at, one] of open.entries()) if (states[at] === 'held') one.probe()
+      return
+    }
     const hasAlternative = open.some(({ verdict }) => verdict === 'responds')
     const isDoubtful = open.some((one, at) => states[at] === 'late' && one.verdict !== 'responds')
     // All hosts: if the request waits for a frozen leader, its retry must not choose that host as its gateway.

@@ -27,7 +27,7 @@ const SLOW_ATTEMPT_MIN_MS = DEFAULT_TIMEOUT_MS / 4
 /** The interval of checks whether the requested host still responds. */
 const CHECK_EVERY_MS = 200
 const CHECKS_APART_MS = 100
-/** The silence after which other hosts are asked for the leader; twice as long on a slow route. */
+/** The silence after which other hosts get new reads, and are asked for the leader (twice as late on a slow route). */
 const ASK_AFTER_MS = 500
 const REDIRECTS_MAX = 3
 /** A session that was full for this many attempts, which is about a second, is left for another one. */
@@ -335,9 +335,14 @@ export class RoutedCall<T, Request> implements Expiring {
     if (anyReplica && this.#attempt === 0) {
       const { clock, exchange, silence } = this.#context
       const now = clock.now()
-      const answering = route.members.filter((host) => !silence.isSilent(host, now))
+      const answering = route.members.filter((host) => !silence.isSilent(host, now, ASK_AFTER_MS))
       const nearest = exchange.nearest(answering.length > 0 ? answering : route.members)
-      if (nearest !== undefined) return nearest
+      const first = nearest ?? answering[this.#cursor % Math.max(1, answering.length)]
+      // A retry goes to the next member.
+      if (first !== undefined) {
+        this.#cursor = route.members.indexOf(first)
+        return first
+      }
     }
     if (!anyReplica && route.leader !== undefined) return route.leader
     return route.members[this.#cursor % Math.max(1, route.members.length)]

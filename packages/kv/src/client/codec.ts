@@ -1,9 +1,10 @@
 // The protocol of key clients, for the shared connection.
-import { PING_TIMEOUT_MS, eachReply } from '@quorate/cluster/internal'
+import { PING_TIMEOUT_MS, SHORT_ANSWER_MS, eachReply } from '@quorate/cluster/internal'
 import type { Codec } from '@quorate/cluster/internal'
 import { equalBytes } from '@quorate/core'
 import { encodeAdmin } from '../protocol/admin.ts'
 import { isIdlePoll } from '../compat/idle-poll-call.ts'
+import { isForAnyReplica } from '../protocol/wire.ts'
 import type { KvRequest } from '../protocol/wire.ts'
 import { FrameWriter, readWelcome } from './frames.ts'
 import type { Welcome } from './frames.ts'
@@ -25,9 +26,12 @@ export function kvCodec(store: string): Codec<KvRequest, Welcome> {
     isSame: (a, b) =>
       a.kind !== 'command' || b.kind !== 'command' || equalBytes(a.payload, b.payload),
     ping: { kind: 'admin', timeoutMs: PING_TIMEOUT_MS, payload: encodeAdmin({ op: 'where' }) },
-    // A request that is not forwarded follows its leader instead.
-    movableAfterMs: ({ kind }, target) =>
-      target !== '' && (kind === 'command' || kind === 'query') ? 0 : undefined,
+    movableAfterMs(request, target) {
+      const { kind } = request
+      if (target !== '') return kind === 'command' || kind === 'query' ? 0 : undefined
+      // Other requests follow their leader instead.
+      return kind === 'query' && isForAnyReplica(request.level) ? SHORT_ANSWER_MS : undefined
+    },
     isParked: isIdlePoll,
   }
 }

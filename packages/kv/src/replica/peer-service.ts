@@ -3,9 +3,17 @@ import { foreignHost } from '@quorate/cluster/internal'
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import type { LeaderCallOptions } from '@quorate/runtime/internal'
 import type { HostGuard } from '../access/host-guard.ts'
 import { sendable } from '../protocol/watch-page.ts'
-import { errorReply, readReply, readRequest, writeReply, writeRequest } from '../protocol/wire.ts'
+import {
+  errorReply,
+  isForAnyReplica,
+  readReply,
+  readRequest,
+  writeReply,
+  writeRequest,
+} from '../protocol/wire.ts'
 import type { KvReply, KvRequest, Respond } from '../protocol/wire.ts'
 import type { RouteTable } from '../routing/routes.ts'
 
@@ -17,7 +25,7 @@ export interface ServedStore {
   readonly name: string
   readonly service: string
   readonly fingerprint: number
-  readonly routes: Pick<RouteTable, 'version'>
+  readonly routes: Pick<RouteTable, 'version' | 'all'>
   readonly callers: Set<NodeId>
   handle(request: KvRequest, respond: Respond): void
 }
@@ -45,9 +53,12 @@ export class PeerService {
     scratch.reset()
     scratch.uint32(this.#store.fingerprint)
     writeRequest(scratch, request)
+    const isMovable = request.kind === 'query' && isForAnyReplica(request.level)
+    const alternatives = isMovable ? this.#store.routes.all[request.shard]?.members : undefined
+    const options: LeaderCallOptions = { timeoutMs, alternatives }
     const response = this.#rejects?.(to)
       ? Promise.reject(foreignHost(to))
-      : this.#store.host.call(to, this.#store.service, scratch.finish(), { timeoutMs })
+      : this.#store.host.call(to, this.#store.service, scratch.finish(), options)
     response.then(
       (bytes) => {
         let reply: KvReply

@@ -9,6 +9,7 @@ import { encodeQuery } from '../machine/query.ts'
 import type { FoundEntry } from '../machine/query.ts'
 import { MERGED_SHARDS_MAX, decodeMergedPage, encodeMergedQuery } from '../protocol/merged-page.ts'
 import type { MergedPage, PageQuery } from '../protocol/merged-page.ts'
+import { isForAnyReplica } from '../protocol/wire.ts'
 import type { KvRequest, ReadLevel } from '../protocol/wire.ts'
 import type { Exchange } from './call-types.ts'
 import type { Route, RouteTable } from './routes.ts'
@@ -66,7 +67,7 @@ export class HostPageReader {
     const { clock, routes } = this.#context
     const consistency = options.consistency ?? 'linearizable'
     const { mode } = this.#context.level(0, consistency)
-    const anyReplica = mode !== 'quorum' && mode !== 'lease'
+    const anyReplica = isForAnyReplica({ mode })
     const groups = this.#byHost(anyReplica)
     if (groups.length === routes.serving.length || clock.now() < this.#unmergedUntilMs)
       return undefined

@@ -250,7 +250,15 @@ class RunningHost implements StartedHost {
       return replica?.status === 'open' ? replica.consensus().leader : undefined
     }
     this.#calls = new Calls(
-      { id, clock, limits, logger, meters: this.#meters, leaderOf },
+      {
+        id,
+        clock,
+        limits,
+        logger,
+        meters: this.#meters,
+        leaderOf,
+        reachable: (peer) => this.reachable(peer),
+      },
       this.#outbox,
       start.fork('calls'),
     )

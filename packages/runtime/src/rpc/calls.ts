@@ -17,7 +17,7 @@ import { failureOf, writeCall, writeFailure, writeResult } from './frame.ts'
 import type { CallHandler } from '../api/host.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { Outbox } from './outbox.ts'
-import { LEADER_SERVICE, SilentLeaders } from './silent-leaders.ts'
+import { LEADER_SERVICE, PROBE_SERVICE, SilentLeaders } from './silent-leaders.ts'
 import type { LeaderCallOptions, LedGroup } from './silent-leaders.ts'
 import type { Waiter } from '../time/waiting.ts'
 import { answered } from '../time/waiting.ts'
@@ -31,6 +31,7 @@ const BULK_RESERVE = 1_024
 interface PendingCall extends Waiter<Uint8Array> {
   readonly to: NodeId
   readonly leaderOf: LedGroup | undefined
+  readonly alternatives: readonly NodeId[] | undefined
 }
 
 /** What calls share with the rest of their host. */
@@ -46,6 +47,8 @@ export interface CallsContext {
   readonly meters: Pick<Meters, 'calls'>
   /** The leader that this host's running replica of a group knows. */
   readonly leaderOf?: (group: GroupId) => NodeId | undefined
+  /** See `Host.reachable`. */
+  readonly reachable?: (peer: NodeId) => boolean
 }
 
 /** The calls of one host, in both directions. */
@@ -73,9 +76,11 @@ export class Calls {
       clock: host.clock,
       pending: () => this.#pending.values(),
       leaderOf: (group) => host.leaderOf?.(group),
+      reachable: (peer) => host.reachable?.(peer) === true,
       call: (...given) => this.call(...given),
     })
     this.serve(LEADER_SERVICE, (request) => this.#leaders.answer(request))
+    this.serve(PROBE_SERVICE, (request) => this.#leaders.probe(request))
   }
 
   /** See `Host.serve`; the service chooses the lane on which its results travel. */
@@ -102,6 +107,8 @@ export class Calls {
     const leaders = this.#leaders
     const { signal } = options
     const leaderOf = to === host ? undefined : options.leaderOf
+    const alternatives = to === host ? undefined : options.alternatives
+    const isWatched = leaderOf !== undefined || alternatives !== undefined
     if (!isBytes(request)) throw new TypeError('a request must be a Uint8Array')
     if (this.#closing.signal.aborted) throw new QuorateError('CLOSED', 'the host is closed')
     if (signal?.aborted) throw abortError(signal, `the call of "${service}"`)
@@ -118,13 +125,13 @@ export class Calls {
         late: (timeoutMs) => unknown(`had no answer in ${timeoutMs} ms`),
         aborted: (cause) => unknown('was aborted', cause),
         settled(error) {
-          if (pending.delete(id) && leaderOf !== undefined) leaders.end()
+          if (pending.delete(id) && isWatched) leaders.end()
           meters.calls.add(error?.code.toLowerCase() ?? 'ok')
         },
       },
       ({ resolve, reject }) => {
-        pending.set(id, { to, leaderOf, resolve, reject })
-        if (leaderOf !== undefined) leaders.begin()
+        pending.set(id, { to, leaderOf, alternatives, resolve, reject })
+        if (isWatched) leaders.begin()
         if (own !== undefined) {
           const how = { from: host, signal: this.#closing.signal }
           // As from another host, the handler may keep what it gets.

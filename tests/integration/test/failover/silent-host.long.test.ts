@@ -1,8 +1,10 @@
 // Calls that are pending at a silent host, in every store and kind of client, in simulated time.
+import { createBlobs } from '@quorate/blobs'
 import { connectStore, createCluster, defineStore, hostStore, serveStores } from '@quorate/cluster'
 import { decodeUtf8 } from '@quorate/core'
 import type { ClientDialer, ConsensusFactory } from '@quorate/core'
 import { connect, createKv, serveKv } from '@quorate/kv'
+import type { Kv } from '@quorate/kv'
 import { serveLog } from '@quorate/log'
 import type { Log } from '@quorate/log'
 import { paxos } from '@quorate/paxos'
@@ -24,6 +26,7 @@ const TIMEOUT_MS = 1_000
 
 /** Adds one to a counter, and returns the count. The text is part of the request. */
 type Add = (text: string) => Promise<number>
+const LARGE = 'x'.repeat(250_000)
 
 interface Start extends Pick<HostStart, 'listener'> {
   readonly host: Host
@@ -51,13 +54,63 @@ async function append(log: Log, value: string): Promise<number> {
   return appended!.offset + 1
 }
 
+async function sizeOf(body: AsyncIterable<Uint8Array>): Promise<number> {
+  let size = 0
+  for await (const chunk of body) size += chunk.length
+  return size
+}
+
+function openKv({ host, consensus }: Start): ReturnType<typeof createKv> {
+  const partitioner = hashRing({ members: HOSTS, shards: 1, replicas: 3 })
+  return createKv({ host, consensus, partitioner })
+}
+
+/** Writes the keys at the first call, and afterwards reads the size of a value at any replica. */
+function readOf(kv: Kv): Add {
+  return async (text) => {
+    if (text !== 'first') {
+      const key = text === 'large' ? text : 'small'
+      return (await kv.get(key, { consistency: 'local' }))?.value.length ?? 0
+    }
+    await Promise.all([kv.put('small', 'x'), kv.put('large', LARGE)])
+    return 0
+  }
+}
+
+const REPLICA_READS: Store = {
+  group: /^kv-0$/,
+  async open(start) {
+    const kv = await openKv(start)
+    await serveKv({ kv, listener: start.listener, advertise: start.host.id })
+    return readOf(kv)
+  },
+  connect: async ({ clock, random, dialer }, addresses) =>
+    readOf(await connect({ addresses, clock, random, dialer })),
+}
+
+/** Blocks have two replicas, so that some callers have none. */
+const BLOBS: Store = {
+  group: /^kv-0$/,
+  async open(start) {
+    const { host, files } = start
+    const options = { host, kv: await openKv(start), directory: '/blobs', reserveBytes: 0 }
+    const opened = createBlobs({ ...options, replicas: 2, simulation: { ...files, newId } })
+    return async (text) => {
+      const blobs = await opened
+      if (text === 'stat') return (await blobs.stat('large'))!.sizeBytes
+      if (text === 'first') return (await blobs.put('large', LARGE)).sizeBytes
+      if (text !== 'large') return (await blobs.put(newId(), newId())).sizeBytes
+      return sizeOf((await blobs.get('large'))!.body)
+    }
+  },
+}
+
 const STORES: Record<string, Store> = {
   keys: {
     group: /^kv-0$/,
-    async open({ host, consensus, listener }) {
-      const partitioner = hashRing({ members: HOSTS, shards: 1, replicas: 3 })
-      const kv = await createKv({ host, consensus, partitioner })
-      await serveKv({ kv, listener, advertise: host.id })
+    async open(start) {
+      const kv = await openKv(start)
+      await serveKv({ kv, listener: start.listener, advertise: start.host.id })
       return (text) => kv.increment(text.slice(0, 40), 1)
     },
     async connect({ clock, random, dialer }, addresses) {
@@ -152,7 +205,8 @@ async function simulated(
       const connection = await inner.dial(...given)
       const send = connection.send.bind(connection)
       connection.send = (frame) => (note(requests.remote, frame), send(frame))
-      return connection
+      // As in Node.js, where a connection reports partial frames.
+      return Object.assign(connection, { receivedBytes: 0 })
     },
   })
   async function run(): Promise<void> {
@@ -287,4 +341,110 @@ describe.each(Object.entries(STORES))(`%s, SOAK_SEED=${seed}`, (_, store) => {
       expect(above(2, sent)).toEqual([])
       expect(above(1, sent).filter(([name]) => !isGatewayPaused(name))).toEqual([])
     }))
+})
+
+/** A remote caller follows the topic, and waits for its next record. */
+const TOPIC_READS: Store = {
+  ...STORES['topics']!,
+  async connect({ dialer, ...client }, addresses) {
+    const log = await connectLogOn({ ...client, newId }, { addresses, dialer })
+    const records = log.read('t', 0, { follow: true })[Symbol.asyncIterator]()
+    return async () => ((await records.next()).value as { offset: number }).offset
+  },
+}
+
+/** How long a call takes at each caller that is not on the host `frozen`. */
+async function durations(
+  { sim, callers }: World,
+  frozen: string,
+  text: string,
+): Promise<Record<string, number>> {
+  const beganMs = sim.nowMs
+  const calls = [...callers]
+    .filter(([name]) => name.startsWith('remote') || !name.endsWith(` ${frozen}`))
+    .map(async ([name, call]) => {
+      await call(text)
+      return [name, Math.round(sim.nowMs - beganMs)] as const
+    })
+  return Object.fromEntries(await Promise.all(calls))
+}
+
+describe(`reads and blobs, SOAK_SEED=${seed}`, () => {
+  test.each(HOSTS)(
+    'a read at any replica leaves the frozen host %s, and the next avoids it',
+    (id) =>
+      simulated(REPLICA_READS, 'raft', 5 * TIMEOUT_MS, async (world) => {
+        freeze(world.sim, id, 60_000)
+        await world.pass(1)
+        expect(above(1_250, await durations(world, id, 'small'))).toEqual([])
+        expect(above(100, await durations(world, id, 'small'))).toEqual([])
+      }),
+  )
+
+  test.each(['large', 'put'].flatMap((text) => [0, 1, 2].map((at) => [text, at] as const)))(
+    'the transfer of a block leaves a frozen host: %s, host %i of those that do not lead',
+    (text, at) =>
+      simulated(BLOBS, 'raft', TIMEOUT_MS, async (world) => {
+        const frozen = HOSTS.filter((id) => id !== world.leader)[at]!
+        freeze(world.sim, frozen, 60_000)
+        await world.pass(1)
+        expect(above(1_400, await durations(world, frozen, text))).toEqual([])
+      }),
+  )
+
+  test.each(['stat', 'put'])('blob metadata leaves a frozen leader: %s', (text) =>
+    simulated(BLOBS, 'raft', TIMEOUT_MS, async (world) => {
+      const { sim, leader, leads, pass } = world
+      freeze(sim, leader, 60_000)
+      await pass(1)
+      const beganMs = sim.nowMs
+      const calls = durations(world, leader, text)
+      while (!HOSTS.some((id) => id !== leader && leads(id))) await pass(10)
+      // A put may also wait for the frozen host as the owner of its block.
+      const limitMs = sim.nowMs - beganMs + TIMEOUT_MS + (text === 'put' ? 1_100 : 0)
+      expect(above(limitMs, await calls)).toEqual([])
+    }),
+  )
+
+  test.each([
+    ['a value', REPLICA_READS],
+    ['a block', BLOBS],
+  ])('%s crosses a slow link once', (_, store) =>
+    simulated(store, 'raft', 5 * TIMEOUT_MS, async ({ sim, callers, pass }) => {
+      let slowReads = 0
+      for (const [name, read] of callers) {
+        if (name.startsWith('remote')) continue
+        const to = name.slice(-1)
+        const others = HOSTS.filter((id) => id !== to)
+        const received = (): number =>
+          others.reduce((sum, id) => sum + sim.host(to)!.receivedBytes!(id), 0)
+        const link = { atMs: 0, kind: 'narrow', to, bytesPerSecond: 125_000, forMs: 2_000 } as const
+        sim.plan(others.map((from) => ({ ...link, from })))
+        await pass(1)
+        const [beganMs, before] = [sim.nowMs, received()]
+        expect(await read('large')).toBe(LARGE.length)
+        if (sim.nowMs - beganMs > 1_900) slowReads++
+        await pass(3_000)
+        expect(received() - before).toBeLessThan(1.5 * LARGE.length)
+      }
+      expect(slowReads).toBeGreaterThan(0)
+    }),
+  )
+
+  test.each([0, 700])('a waiting topic reader leaves a frozen leader, %i ms into its poll', (ms) =>
+    simulated(TOPIC_READS, 'raft', TIMEOUT_MS / 2, async (world) => {
+      const { sim, leader, callers, pass, leads } = world
+      const remote = [...callers].filter(([name]) => name.startsWith('remote'))
+      const [, write] = [...callers].find(([name]) => name.startsWith('embedded'))!
+      // Each embedded caller has appended a record.
+      for (const [, next] of remote) for (let n = 0; n < 3; n++) await next('')
+      const calls = durations({ ...world, callers: new Map(remote) }, leader, '')
+      await pass(1 + ms)
+      freeze(sim, leader, 60_000)
+      while (!HOSTS.some((id) => id !== leader && leads(id))) await pass(10)
+      await write('next')
+      // A second to leave, and 600 ms if the next host has no replica, and so must find the new leader.
+      expect(above(ms + 1_700, await calls)).toEqual([])
+    }),
+  )
 })
