@@ -16,8 +16,8 @@ const budgets = {
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 23 * kB,
-  'runtime/src/index.ts': 92 * kB,
-  'cluster/src/index.ts': 130 * kB,
+  'runtime/src/index.ts': 94 * kB,
+  'cluster/src/index.ts': 133 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 

@@ -136,6 +136,7 @@ export const ADMINISTRATION: Readonly<
   'set-zone': 'hosts',
   'consensus-check': 'hosts',
   'reshard-check': 'hosts',
+  'store-map': 'hosts',
   'set-change': 'hosts',
   'set-report': 'hosts',
   'kind-verify': 'hosts',
