@@ -82,7 +82,8 @@ export interface KvIdentity {
    * Resolves once the host has started its replicas.
    *
    * A host with an empty disk, or one that may have missed a reshard, first needs responses from
-   * its peers, which can arrive after `createKv` has resolved.
+   * its peers, which can arrive after `createKv` has resolved. If a managed host with `rejoin`
+   * reaches no peer, this resolves once it has stored that it rejoins, and its replicas start later.
    * Rejects if the start is refused or the store is closed first.
    */
   readonly decided: Promise<KvStart>
@@ -127,12 +128,15 @@ export interface IdentityContext extends Pick<
 /** The identity of one store on one host. */
 export class HostIdentity implements KvIdentity {
   readonly #decided = deferred<KvStart>()
+  readonly #started = deferred<true>()
   readonly #refused = deferred<QuorateError>()
   /** Resolves when the decision depends on hosts that are not running. */
   readonly #stalled = deferred<void>()
   /** Resolves when the bootstrap delay has passed, or a host of an existing cluster has made it pointless. */
   readonly #delayed = deferred<void>()
   readonly decided: Promise<KvStart> = this.#decided.promise
+  /** Like {@link decided}, but always waits for the replicas, and so for the final layout. */
+  readonly started: Promise<true> = this.#started.promise
   readonly refused: Promise<QuorateError> = this.#refused.promise
   #context: IdentityContext
   #earlier: { readonly placement: EarlierPlacement | undefined } | undefined
@@ -395,7 +399,9 @@ export class HostIdentity implements KvIdentity {
   async stop(): Promise<void> {
     this.#isStopped = true
     this.#timer?.cancel()
-    this.#decided.reject(new QuorateError('CLOSED', 'the store is closed'))
+    const closed = new QuorateError('CLOSED', 'the store is closed')
+    this.#decided.reject(closed)
+    this.#started.reject(closed)
     await this.#starting
   }
 
@@ -628,6 +634,11 @@ export class HostIdentity implements KvIdentity {
       this.#writer.latest = { ...this.record, state: 'joining', replacesDisk: true }
     }
     await this.#writer.flush()
+    this.#stalled.resolve()
+    // A program may await `decided` before it starts the peers. Running peers get time to refuse its algorithm.
+    const isEarly = this.consensus.algorithms !== undefined && this.#waitedMs < BOOTSTRAP_GRACE_MS
+    if (!isEarly && this.#starting === undefined)
+      this.#decided.resolve(this.#context.rejoin ? 'rejoin' : 'resume')
   }
 
   #evaluate(): void {
@@ -652,11 +663,7 @@ export class HostIdentity implements KvIdentity {
         const mayRefuse = this.#otherShards !== undefined && this.#waitedMs < BOOTSTRAP_GRACE_MS
         if (isBusy || mayRefuse) return this.#save()
         if (decision !== WAIT_FOR_OWNERS || !this.#context.options.managed) this.#stalled.resolve()
-        else
-          this.#recordRejoin().then(
-            () => this.#stalled.resolve(),
-            (error: unknown) => this.#fail(error),
-          )
+        else this.#recordRejoin().catch((error: unknown) => this.#fail(error))
       } else if (!isEarly) {
         this.#starting = this.#begin(decision).catch((error: unknown) => this.#fail(error))
       }
@@ -748,6 +755,7 @@ export class HostIdentity implements KvIdentity {
           `${recoveryCall(this.#context)}, or with memory storage a restart of all hosts at once`,
       )
     } else host.logger.debug(fields, 'the store has started')
+    this.#started.resolve(true)
     this.#decided.resolve(start.action)
   }
 
@@ -816,6 +824,7 @@ export class HostIdentity implements KvIdentity {
     this.#obstacle = error.message
     this.#exchange.contacts.clear()
     this.#decided.reject(cause)
+    this.#started.reject(cause)
     this.#refused.resolve(error)
   }
 

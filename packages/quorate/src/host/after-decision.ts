@@ -1,21 +1,20 @@
 // A host with an empty disk opens its ports at once, but must not store or create anything until its peers have told
 // it whether it bootstraps, joins or rejoins.
+import type { HostIdentity } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
 import { closeAll } from '@quorate/core'
-import type { KvIdentity } from '@quorate/kv'
 
 /** A step of the start; it adds what it opens to `open`. */
 export type StartStep = (open: Pick<Closeable, 'close'>[]) => Promise<void>
 
-/** Runs `step` now if the host has decided how to start, and otherwise later, passing its error to `fail`. */
+/** Runs `step` now if the host has started its replicas, and otherwise later, passing its error to `fail`. */
 export async function afterDecision(
-  identity: KvIdentity,
+  identity: HostIdentity,
   open: Pick<Closeable, 'close'>[],
   step: StartStep,
   fail: (error: unknown) => void,
 ): Promise<void> {
-  const hasDecided = (await Promise.race([identity.decided, Promise.resolve()])) !== undefined
-  if (hasDecided) return step(open)
+  if (await Promise.race([identity.started, Promise.resolve(false)])) return step(open)
   const opened: Pick<Closeable, 'close'>[] = []
   let isClosed = false
   let running: Promise<void> | undefined
@@ -23,7 +22,7 @@ export async function afterDecision(
     if (!isClosed) running = step(opened).catch(fail)
   }
   // A refusal is reported through `identity.refused`.
-  identity.decided.then(run, () => {})
+  identity.started.then(run, () => {})
   open.push({
     async close(options) {
       isClosed = true

@@ -92,7 +92,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     const kv = await state.createKv({ host, ...plan.kv })
     open.push(kv)
     const whenStarted: HostParts['whenStarted'] = (step) =>
-      afterDecision(kv.identity, open, step, (error) => {
+      afterDecision(kv.identity as HostIdentity, open, step, (error) => {
         host.logger.error({ error }, 'the host could not complete its start')
         fail(error)
       })

@@ -209,8 +209,8 @@ it('a host with rejoin waits for its peers to create the store, and then gets it
 })
 
 it('a host with rejoin records that without a peer, and keeps it after a restart', async () => {
-  const { start } = manualStores(members)
-  await start('c', { rejoin: true })
+  const { run, start } = manualStores(members)
+  expect(await run((await start('c', { rejoin: true })).kv.identity!.decided)).toBe('rejoin')
   expect((await start('c')).kv.identity!.status().state).toBe('joining')
 })
 
@@ -220,8 +220,8 @@ it('a host that rejoins with the new algorithm waits for its peers, also after a
   await change('paxos')
   await run(Promise.all(members.map((id) => on(id).close())))
   disks.delete('c')
-  await start('c', options)
-  await start('c', options)
+  await run((await start('c', options)).kv.identity!.decided)
+  await run((await start('c', options)).kv.identity!.decided)
   for (const id of ['a', 'b']) await start(id)
   await run(on('c').ready())
   expect(await on('c').kv.identity!.decided).toBe('rejoin')
