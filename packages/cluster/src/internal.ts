@@ -256,4 +256,3 @@ export {
   reportDifferences,
   scheduleComparisons,
 } from './sets/comparisons.ts'
-export { END_USER_RATIO } from './sets/store-quota.ts'

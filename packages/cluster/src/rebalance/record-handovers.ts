@@ -55,7 +55,7 @@ export class RecordHandovers implements ShardHandovers {
   }
 
   checkQuota(growths: ReadonlyMap<NodeId, number>): Promise<void> {
-    return this.#sets.quota.checkReshard(growths)
+    return this.#sets.quota.checkGrowths(growths)
   }
 
   /** @throws QuorateError `CONFLICT` if the entry has not taken effect */

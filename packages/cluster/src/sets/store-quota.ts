@@ -13,6 +13,9 @@ import {
 import { PeerLimits } from '../hosts/peer-limits.ts'
 import { askJson } from '../hosts/placed-store.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
+import { allShards } from '../map/shards.ts'
+import type { NumberedShard } from '../map/shards.ts'
+import { isOutOfService } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { quotaMeters } from './quota-meters.ts'
 import type { QuotaMeters } from './quota-meters.ts'
@@ -23,7 +26,7 @@ const POLL_MS = { active: 1_000, idle: 10_000, timeout: 500 }
 /** The last commands may exceed a limit by this part of it, so that a host that refuses is also reported as full. */
 const EXCESS_RATIO = 1 / 32
 /** End users with `bytesPerShardMax` get only this part of a limit, so that other callers can still write, and clean up. */
-export const END_USER_RATIO = 0.9
+const END_USER_RATIO = 0.9
 /** The part of a limit that the failed timers and tasks of all stores may take. */
 const FAILURE_RATIO = 1 / 4
 /** Failures are dropped while they take a host above this part of a limit. */
@@ -37,8 +40,13 @@ const HEAP_REMEDY =
 export interface StoreQuotaOptions {
   /** The option, as the user has given it. */
   readonly quotaBytes?: number | undefined
-  /** The keys that share the quota: its effective size, and their bytes on each host. */
-  readonly keys?: { readonly bytes: number; bytesOn(host: NodeId): number; countRefusal(): void }
+  /** The keys that share the quota: its effective size, and their bytes on each host and in each shard. */
+  readonly keys?: {
+    readonly bytes: number
+    bytesOn(host: NodeId): number
+    bytesOf(shard: ShardId): number
+    countRefusal(): void
+  }
 }
 
 /** The quota's part of a host's report. */
@@ -80,6 +88,8 @@ export class StoreQuota {
   readonly replicas: Map<ShardId, ReplicaSizes> = new Map()
   #reservedBytes = 0
   #hosts: ShardMap['hosts'] = {}
+  /** The shards that a reshard is filling or has replaced. Their data is a temporary copy. */
+  #copies: readonly NumberedShard[] = []
   #polling: Promise<unknown> | undefined
   #polledMs = -Infinity
   /** The bytes that were changed or refused since the last poll. */
@@ -102,6 +112,9 @@ export class StoreQuota {
   install(placement: ShardMap): void {
     this.#hosts = placement.hosts
     this.#sizes.install(placement)
+    this.#copies = (placement.reshards ? allShards(placement) : []).filter(
+      ([shard, { voters }]) => voters.length > 0 && isOutOfService(placement, shard),
+    )
     this.#polledMs = -Infinity
   }
 
@@ -199,23 +212,14 @@ export class StoreQuota {
       for (const host of this.#sizes.votersOf(shard))
         growths.set(host, (growths.get(host) ?? 0) + growth)
     }
-    for (const [host, growth] of growths) {
-      const space = this.#spaceOn(host)
-      // The backup of a full host must fit on an equal host.
-      if (growth > 0 && space.used + growth > space.limit * (1 + 4 * EXCESS_RATIO))
-        throw this.#noSpace(host, space, growth)
-    }
+    // The backup of a full host must fit on an equal host.
+    this.#checkGrowths(growths, 1 + 4 * EXCESS_RATIO)
   }
 
-  /** @throws QuorateError `NO_SPACE` unless each host has room for the copy of a reshard, and end users can still write */
-  async checkReshard(growths: ReadonlyMap<NodeId, number>): Promise<void> {
+  /** @throws QuorateError `NO_SPACE` unless each host has room for so many more bytes */
+  async checkGrowths(growths: ReadonlyMap<NodeId, number>): Promise<void> {
     await this.#refresh()
-    for (const [host, growth] of growths) {
-      const { used, limit } = this.#spaceOn(host, END_USER_RATIO)
-      if (growth === 0 || used + growth < limit) continue
-      const message = `quota exceeded: a reshard may fill a host to ${100 * END_USER_RATIO}%, and a step copies ${growth} more bytes; choose a number of shards with more steps, or make room, as ${this.#describe(host, this.#spaceOn(host))}`
-      throw new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
-    }
+    this.#checkGrowths(growths, 1)
   }
 
   /** @throws QuorateError `NO_SPACE` if a shard that is moving here does not fit */
@@ -264,6 +268,14 @@ export class StoreQuota {
     logger.warn(fields, `quota nearly reached: ${this.#describe(id, space)}`)
   }
 
+  #checkGrowths(growths: ReadonlyMap<NodeId, number>, ratio: number): void {
+    for (const [host, growth] of growths) {
+      const space = this.#spaceOn(host)
+      if (growth > 0 && space.used + growth > space.limit * ratio)
+        throw this.#noSpace(host, space, growth)
+    }
+  }
+
   /** Counts only the shards that this host holds too. */
   #failureBytesOn(host: NodeId): number {
     let bytes = 0
@@ -307,10 +319,17 @@ export class StoreQuota {
     else this.#reserved.set(shard, bytes)
   }
 
+  /** The copies of a reshard count toward the full limit, but not toward a part of it. */
   #spaceOn(host: NodeId, ratio = 1): Space {
     const limits = host === this.#store.host.id ? this.limits : this.peers.get(host)
-    const quota = ratio * (limits?.quotaBytes ?? Infinity)
-    const heap = ratio * (limits?.bytesMax ?? Infinity)
+    let [storeCopies, keyCopies] = [0, 0]
+    for (const [shard, { voters }] of this.#copies) {
+      if (ratio >= 1 || !voters.includes(host)) continue
+      storeCopies += this.#sizes.shards.get(shard)?.bytes ?? 0
+      keyCopies += this.#keys?.bytesOf(shard) ?? 0
+    }
+    const quota = partOf(limits?.quotaBytes ?? Infinity, ratio, storeCopies + keyCopies)
+    const heap = partOf(limits?.bytesMax ?? Infinity, ratio, storeCopies)
     const [storeBytes, keyBytes] = [this.bytesOn(host), this.#keys?.bytesOn(host) ?? 0]
     return heap < quota - keyBytes
       ? { used: storeBytes, limit: heap, isHeap: true }
@@ -342,6 +361,10 @@ export class StoreQuota {
     })
     this.#polling = Promise.allSettled(polls).finally(() => (this.#polling = undefined))
   }
+}
+
+function partOf(limit: number, ratio: number, copyBytes: number): number {
+  return ratio < 1 ? Math.min(limit, ratio * limit + copyBytes) : ratio * limit
 }
 
 /** JSON has no `Infinity`. */

@@ -8,6 +8,7 @@ import { defineStore, hostStore, withTasks } from '../../src/index.ts'
 import type { Cluster, ClusterOptions } from '../../src/index.ts'
 import { shardNumber } from '../../src/map/shards.ts'
 import { RecordHandovers } from '../../src/rebalance/record-handovers.ts'
+import type { LocalSets } from '../../src/sets/local-sets.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
 import { connectByName } from '../../src/store/remote/connect-store.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
@@ -150,20 +151,37 @@ test('a merge keeps more than 10,000 failed tasks in one shard', () =>
     expect(await failed()).toBe(10_200)
   }))
 
-test('a reshard is refused if its copy would leave end users no quota', () =>
+test('the copy of a reshard may fill the quota, but takes no space from end users or failed tasks', () =>
   simulated(
     (cluster) => hostJournals(cluster, 1),
     async (world) => {
-      const { part } = world.on('a')
-      await part.key('large', PATIENT).append('x'.repeat(0.47 * 2 ** 20))
-      await expect(reshard(world, 2)).rejects.toMatchObject({
-        code: 'NO_SPACE',
-        message: expect.stringContaining('90%'),
-      })
-      await part.key('large', PATIENT).remove()
-      await part.key('large', PATIENT).append('x'.repeat(0.43 * 2 ** 20))
+      const { part: journals, cluster } = world.on('a')
+      const { quota } = (cluster as typeof cluster & { localSets: LocalSets }).localSets
+      await journals.key('large', PATIENT).append('x'.repeat(0.51 * 2 ** 20))
+      await expect(reshard(world, 2)).rejects.toMatchObject({ code: 'NO_SPACE' })
+      await journals.key('large', PATIENT).remove()
+      await journals.key('large', PATIENT).append('x'.repeat(0.485 * 2 ** 20))
       await world.pass(1_000)
-      await reshard(world, 2)
+      const [old, sizes] = [...quota.replicas][0]!
+      quota.replicas.set(old, { ...sizes, failures: () => ({ bytes: 900, droppableBytes: 900 }) })
+      const { seal } = RecordHandovers.prototype
+      const spy = vi.spyOn(RecordHandovers.prototype, 'seal')
+      onTestFinished(() => spy.mockRestore())
+      const copied = new Promise<() => void>((pause) =>
+        spy.mockImplementationOnce(async function (this: RecordHandovers, ...given) {
+          await new Promise<void>(pause)
+          return seal.apply(this, given)
+        }),
+      )
+      const done = reshard(world, 2)
+      const resume = await Promise.race([copied, done])
+      await world.pass(500)
+      expect(quota.bytesOn('a')).toBeGreaterThan(0.96 * 2 ** 20)
+      expect(quota.failureBytesMax(old)).toBeGreaterThan(900)
+      expect(() => quota.admit(old, 1_000, true)).not.toThrow()
+      expect(() => quota.admit(old, 0.1 * 2 ** 20, true)).toThrow('quota exceeded')
+      resume!()
+      await done
     },
     'raft',
     { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },

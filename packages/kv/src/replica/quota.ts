@@ -1,7 +1,6 @@
 // Limits the data on each host. A leader refuses a write that adds data while any host of its shard is at its
 // quota. It decides before proposing, so replicas apply whatever is committed and cannot diverge over a quota.
 import {
-  END_USER_RATIO,
   PeerLimits,
   QUOTA_BYTES_MIN,
   REPLACEMENT_RATIO,
@@ -100,20 +99,26 @@ export class Quota {
     return this.#totals.get(host) ?? 0
   }
 
+  /** The bytes of keys in a shard. */
+  bytesOf(shard: ShardId): number {
+    this.#measureChanged()
+    return this.#counted.get(shard)?.bytes ?? 0
+  }
+
   /** Whether a host has the quota for the temporary copy that a split or merge makes. */
   fitsCopy(host: NodeId, bytes: number): boolean {
     const usedBytes = this.bytesOn(host) + this.#storeBytesOn(host)
     return usedBytes + bytes <= this.#quotaOf(host) * REPLACEMENT_RATIO
   }
 
-  /** How many bytes a reshard may copy to a host, if some shards do not count. End users of custom stores must still fit. */
+  /** How many more bytes the quota of a host allows, if the data of some shards does not count. */
   freeBytesOn(host: NodeId, ignored: readonly ShardId[]): number {
     let usedBytes = this.bytesOn(host) + this.#storeBytesOn(host)
     for (const shard of ignored) {
       const { bytes, members } = this.#counted.get(shard) ?? NO_USAGE
       if (members.includes(host)) usedBytes -= bytes
     }
-    return this.#quotaOf(host) * (this.#storeBytesOn(host) > 0 ? END_USER_RATIO : 1) - usedBytes
+    return this.#quotaOf(host) - usedBytes
   }
 
   /** Counts a refusal of a custom store, so that one alert covers all data. */
