@@ -131,6 +131,7 @@ export const ADMINISTRATION: Readonly<
   fence: 'hosts',
   prepare: 'hosts',
   'prepare-map': 'hosts',
+  'store-map': 'hosts',
   progress: 'hosts',
   failed: 'hosts',
   'set-zone': 'hosts',

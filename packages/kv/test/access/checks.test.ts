@@ -248,6 +248,7 @@ describe('a request', () => {
       { op: 'fence', shard: 3, epoch: 2 },
       { op: 'prepare', shard: 3 },
       { op: 'prepare-map' },
+      { op: 'store-map' },
       { op: 'progress', shard: 0, appliedIndex: 0, isVoter: true },
       { op: 'failed' },
       { op: 'leave-objections', host: 'b' },
