@@ -82,8 +82,9 @@ export function forwardedWakeAt(r: Forwarding): number {
   return Number.POSITIVE_INFINITY
 }
 
-/** Schedules an immediate tick to send the reads that were waiting for a leader. */
+/** Schedules an immediate tick to send the reads that were waiting for a leader, or for its predecessor. */
 export function leaderFound(r: Forwarding): void {
+  for (const read of r.reads.forwarded.values()) read.sentAt = Number.NEGATIVE_INFINITY
   if (r.reads.forwarded.size > 0) r.retryReadsAt = r.now
 }
 

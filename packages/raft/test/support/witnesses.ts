@@ -331,8 +331,16 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     group.cut('a', 'w')
     const read = group.read('w')
     group.heal()
+    // Its requests are lost. The leader would answer them while w is still a learner.
+    for (let steps = 0; group.calls.get(added).state !== 'done'; steps++) {
+      expect(steps).toBeLessThan(1_000)
+      for (const id of group.ids) group.persist(id)
+      const [flight] = group.matching()
+      if (flight === undefined) group.advance(10)
+      else if (flight.message.type === 'read') group.drop(flight)
+      else group.deliver(flight)
+    }
     live(group, 2_000)
-    expect(group.calls.get(added).state).toBe('done')
     expect(group.rejection(read)).toBe('NOT_SUPPORTED')
   },
 

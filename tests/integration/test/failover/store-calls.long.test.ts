@@ -137,6 +137,14 @@ describe.each<Algorithm>([
     expect(await scene.failoverMs()).toBeGreaterThan(0.9 * ELECTION_TIMEOUT_MS)
   })
 
+  test('a follower sends a pending read to the new leader at once', async () => {
+    const scene = await Scene.open(algorithm)
+    const read = (id: string): Promise<unknown> =>
+      scene.store.kv(id)!.replica(0)!.readBarrier('quorum')
+    const reads = (): Promise<unknown> => scene.run(Promise.all(['b', 'c'].map(read)))
+    expect(await scene.failoverMs(reads)).toBeLessThan(0.25 * ELECTION_TIMEOUT_MS)
+  })
+
   test.each(['memory', 'disk'])(
     'failover is fast between transactions, with state: %s',
     async (state) => {

@@ -147,6 +147,5 @@ export function mayPass(r: PaxosState, index: LogIndex): boolean {
 export function repeatReadsOfRefill(r: PaxosState, before: LogIndex): void {
   const { refill } = r
   if (refill === undefined || before > refill.after || r.decided <= refill.after) return
-  for (const read of r.reads.forwarded.values()) read.sentAt = Number.NEGATIVE_INFINITY
   leaderFound(r)
 }
