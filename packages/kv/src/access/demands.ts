@@ -131,7 +131,6 @@ export const ADMINISTRATION: Readonly<
   fence: 'hosts',
   prepare: 'hosts',
   'prepare-map': 'hosts',
-  'store-map': 'hosts',
   progress: 'hosts',
   failed: 'hosts',
   'set-zone': 'hosts',
