@@ -5,4 +5,9 @@
  * @packageDocumentation
  */
 export { testStore } from './store/testing/test-store.ts'
-export type { TestControls, TestStore, TestStoreOptions } from './store/testing/test-store.ts'
+export type {
+  EachTestStore,
+  TestControls,
+  TestStore,
+  TestStoreOptions,
+} from './store/testing/test-store.ts'

@@ -2,7 +2,7 @@
 import type {
   ClosableClient,
   EachClientOf,
-  PerKeyClientFor,
+  EachClientFor,
   PerKeyDefinition,
   PublicCommands,
   PublicQueries,
@@ -86,7 +86,7 @@ export function connectStore<Commands, Queries, Internal>(
   addresses: string | readonly string[],
   options?: StoreClientOptions,
 ): Promise<
-  PerKeyClientFor<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>> &
+  EachClientFor<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>> &
     ClosableClient
 >
 /**

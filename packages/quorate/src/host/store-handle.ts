@@ -1,7 +1,7 @@
 // The application's handle of a started host, and its types.
 import type { HostedBlobs } from '@quorate/blobs'
 import type {
-  PerKeyClientFor,
+  EachClientFor,
   PerKeyDefinition,
   StoreClient,
   StoreDefinition,
@@ -74,7 +74,7 @@ export interface Store extends Closeable {
    */
   use<Commands, Queries>(
     definition: PerKeyDefinition<Commands, Queries>,
-  ): PerKeyClientFor<Commands, Queries>
+  ): EachClientFor<Commands, Queries>
   /** Returns the commands and queries of a store with one state per shard. */
   use<Commands, Queries>(
     definition: StoreDefinition<Commands, Queries>,

@@ -39,7 +39,7 @@ import { remoteTimers } from '../timers/remote-timers.ts'
 import type {
   ClosableClient,
   EachClientOf,
-  PerKeyClientFor,
+  EachClientFor,
   PerKeyDefinition,
   PublicCommands,
   PublicQueries,
@@ -148,7 +148,7 @@ export function connectStore<Commands, Queries, Internal>(
   addresses: string | readonly string[],
   options: RemoteStoreOptions,
 ): Promise<
-  PerKeyClientFor<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>> &
+  EachClientFor<PublicCommands<Commands, Internal>, PublicQueries<Queries, Internal>> &
     ClosableClient
 >
 /**

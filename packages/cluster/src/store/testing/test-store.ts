@@ -42,7 +42,7 @@ export interface TestStoreOptions<Definition extends StoreDefinition> {
  */
 export interface TestControls<Definition extends StoreDefinition> {
   /** Returns the client of a remote caller with this `this.user`. Internal commands and queries are refused. */
-  as(user: string): ClientOf<Definition> & EachClientOf<Definition>
+  as(user: string): ClientOf<Definition>
   /** The result of `this.now()`, in milliseconds since 1970. */
   now(): number
   /**
@@ -76,8 +76,22 @@ export interface TestControls<Definition extends StoreDefinition> {
  * @typeParam Definition - the type of a result of `defineStore`
  */
 export type TestStore<Definition extends StoreDefinition> = HostClientOf<Definition> &
-  EachClientOf<Definition, 'host'> &
   TestControls<Definition>
+
+/**
+ * The result of {@link testStore}: a {@link TestStore} whose clients also have `each`.
+ *
+ * @typeParam Definition - the type of a result of `defineStore`
+ */
+export type EachTestStore<Definition extends StoreDefinition> = {
+  /** See {@link TestControls.as}. */
+  as(user: string): ClientOf<Definition> & EachClientOf<Definition>
+  /** See {@link TestControls.use}. */
+  use<Other extends StoreDefinition>(definition: Other): EachTestStore<Other>
+  /** See {@link TestControls.upgrade}. */
+  upgrade<Next extends StoreDefinition>(definition: Next): Promise<EachTestStore<Next>>
+} & TestStore<Definition> &
+  EachClientOf<Definition, 'host'>
 
 /**
  * Runs a custom store in memory, on the engine of a host but without a cluster. It needs no `close`.
@@ -103,7 +117,7 @@ export type TestStore<Definition extends StoreDefinition> = HostClientOf<Definit
 export function testStore<Definition extends StoreDefinition>(
   definition: Definition,
   options: NoInfer<TestStoreOptions<Definition>> = {},
-): TestStore<Definition> {
+): EachTestStore<Definition> {
   rejectUnknownOptions(options, ['tasks', 'stores', 'now', 'taskWaitMs'], 'testStore')
   const { tasks = {}, stores = [], now, taskWaitMs = 100 } = options
   if (now !== undefined) checkInteger('now of testStore', now, 0)
@@ -117,7 +131,7 @@ export function testStore<Definition extends StoreDefinition>(
 function handleOf<Definition extends StoreDefinition>(
   host: TestHost,
   definition: Definition,
-): TestStore<Definition> {
+): EachTestStore<Definition> {
   const store = host.storeOf(definition)
   const controls: TestControls<Definition> = {
     as(user) {

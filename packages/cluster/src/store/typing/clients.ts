@@ -57,7 +57,7 @@ export interface PerKeyClient<Commands, Queries> {
 }
 
 /**
- * The result of an overload for {@link PerKeyDefinition}: a {@link PerKeyClient} with {@link EachClient.each}.
+ * The result of an overload for {@link PerKeyDefinition}: a {@link PerKeyClient}.
  *
  * A definition of type `any` also selects that overload, and keeps the client type of release 0.3.0.
  *
@@ -66,7 +66,16 @@ export interface PerKeyClient<Commands, Queries> {
  */
 export type PerKeyClientFor<Commands, Queries> = unknown extends Commands
   ? StoreClient<Commands, Queries>
-  : PerKeyClient<Commands, Queries> & EachClient<Queries>
+  : PerKeyClient<Commands, Queries>
+
+/**
+ * A {@link PerKeyClientFor} with {@link EachClient.each}.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ * @typeParam Queries - the queries of the store, by name
+ */
+export type EachClientFor<Commands, Queries> = PerKeyClientFor<Commands, Queries> &
+  (unknown extends Commands ? unknown : EachClient<Queries>)
 
 /**
  * The method `each` of a definition with `perKey`. To require it in a parameter, write `ClientOf<typeof orders> & EachClientOf<typeof orders>`.

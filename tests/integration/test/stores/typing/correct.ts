@@ -1,12 +1,15 @@
 // Correct programs, which every supported compiler must accept. They are compiled, and never run.
 import { hostStore, serveStores } from '@quorate/cluster'
-import type { DefineStoreOptions, ServeStoresOptions } from '@quorate/cluster'
+import type { DefineStoreOptions, PerKeyClientFor, ServeStoresOptions } from '@quorate/cluster'
+import { testStore } from '@quorate/cluster/testing'
+import type { TestControls, TestStore } from '@quorate/cluster/testing'
 import type { StateFunctions } from '@quorate/runtime'
 import { defineStore, taskTypes, withTasks } from 'quorate'
 import type {
   ClientOf,
   CommandContext,
   EachClientOf,
+  HostClientOf,
   KeyCommandContext,
   Store,
   StoreClient,
@@ -57,6 +60,12 @@ export const fake: ClientOf<typeof orders> = {
   keys: () => anyClient.keys(),
   watch: anyClient.watch,
 }
+declare const hostFake: HostClientOf<typeof orders>
+export const fakeFor: PerKeyClientFor<typeof orders.commands, typeof orders.queries> = hostFake
+const controls: TestControls<typeof orders> = { ...testStore(orders), as: () => fake }
+export const fakeTestStore: TestStore<typeof orders> = { ...hostFake, ...controls }
+export const realTestStore: TestStore<typeof orders> = testStore(orders)
+;(await testStore(orders).use(orders).upgrade(orders)).as('ada').each().status()
 withTasks(orders, {
   async charge() {
     for await (const [key] of this.use(orders).each().status()) typeOf(key).is<string>(true)
