@@ -60,6 +60,11 @@ export class Draft {
     this.root = this.#visit(root, position.parent, position.key).proxy
   }
 
+  /** The proxy of another root of a read-only draft. It takes a fraction of the memory of a new draft. */
+  viewOf(root: Container): Container {
+    return this.#visit(root, undefined, ROOT.key).proxy
+  }
+
   /**
    * Ends the writes and describes them. Assigned values are replaced by copies, so that no object is in two places.
    *

@@ -64,15 +64,19 @@ export async function listPage(
 /** A page with `next` says nothing about later keys, so the merged page must not go beyond it. */
 function merged(one: StoreKeysPage, other: StoreKeysPage, limit: number): StoreKeysPage {
   const [end] = [one.next, other.next].filter((next) => next !== undefined).sort()
+  const [a, b] = [keysUpTo(one, end), keysUpTo(other, end)]
   const keys: string[] = []
-  for (let [left, right] = [0, 0]; ;) {
-    const [a, b] = [one.keys[left], other.keys[right]]
-    const key = a !== undefined && (b === undefined || a < b) ? a : b
-    if (key === undefined && end === undefined) return { keys }
-    if (key === undefined || keys.length === limit) return { keys, next: keys.at(-1) as string }
-    keys.push(key)
-    if (key === end) return { keys, next: end }
-    if (key === a) left++
-    else right++
+  const count = Math.min(a.length + b.length, limit)
+  for (let left = 0, right = 0; left + right < count;) {
+    const isLeft =
+      right === b.length || (left < a.length && (a[left] as string) < (b[right] as string))
+    keys.push((isLeft ? a[left++] : b[right++]) as string)
   }
+  return end === undefined && a.length + b.length <= limit
+    ? { keys }
+    : { keys, next: keys.at(-1) as string }
+}
+
+function keysUpTo({ keys }: StoreKeysPage, end: string | undefined): readonly string[] {
+  return end === undefined ? keys : keys.slice(0, keys.findLastIndex((key) => key <= end) + 1)
 }

@@ -109,11 +109,12 @@ export class Queries {
     const { name, args, user, isFromHost, each, lengthMax } = parsed()
     // The query may change its arguments, and the next record must not see that.
     const hasObjects = Object.values(args).some(isContainer)
+    const draft = machine.readOnlyDraft()
     const responses: string[] = []
     let length = 0
     for (const key of JSON.parse(keys) as string[]) {
       const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
-      const response = machine.answer(own as Invocation)
+      const response = machine.answer(own as Invocation, draft)
       responses.push(response)
       length += response.length
       if (isErrorResponse(response) || length > lengthMax || host.clock.now() > untilMs) break

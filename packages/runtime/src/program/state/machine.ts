@@ -262,11 +262,11 @@ export class ProgramMachine implements StateMachine {
   }
 
   /** The response of a query on the local state. */
-  answer(query: Invocation): string {
+  answer(query: Invocation, draft?: Draft): string {
     if (this.handover !== undefined) return this.handover.stage === 'filling' ? POSTPONED : MOVED
     try {
       this.form.checkKey(this, query.key)
-      return this.form.runQuery(this, query)
+      return this.form.runQuery(this, query, draft)
     } catch (error) {
       const failure = errorResponse(error)
       this.onFailure({ kind: 'query', name: query.name, failure, thrown: error })
@@ -344,7 +344,12 @@ export class ProgramMachine implements StateMachine {
 
   /** The state for reading. Replayed commands bypass the tree, so its index holds only with a ledger. */
   view(state: Container = this.state): Container {
-    return new Draft(state, undefined, false, this.ledger && this.tree.index).root
+    return this.readOnlyDraft(state).root
+  }
+
+  /** The queries of several records can share it, while the state does not change. */
+  readOnlyDraft(state: Container = {}): Draft {
+    return new Draft(state, undefined, false, this.ledger && this.tree.index)
   }
 
   #unusedState(): Container {

@@ -2,6 +2,7 @@
 // shard share one state (`shared-form.ts`). With `perKey`, each key has a record (`record-form.ts`).
 import type { Clock, MaybePromise } from '@quorate/core'
 import type { Change } from '../../json/changes.ts'
+import type { Draft } from '../../json/draft.ts'
 import type { Position } from '../../json/effects.ts'
 import type { Field } from '../../json/new-fields.ts'
 import type { Container } from '../../json/values.ts'
@@ -36,7 +37,7 @@ export interface StateForm {
   /** Where that scope is in the tree. */
   positionOf(key: string | undefined): Position
   /** Returns the response, or throws what the query throws. */
-  runQuery(machine: ShardState, query: Invocation): string
+  runQuery(machine: ShardState, query: Invocation, draft?: Draft): string
   /** Returns the response. If it throws, the runner rolls its writes back. */
   runCommand(runner: Runner, kind: CommandKind, call: Invocation): string
   /** Changes a scope without a command. */

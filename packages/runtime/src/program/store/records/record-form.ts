@@ -38,12 +38,13 @@ export const recordForm: StateForm = {
   recordOf,
   scopeOf: recordOf,
   positionOf: (key) => ({ parent: RECORDS, key: checked(key), depth: 2 }),
-  runQuery(machine, query) {
+  runQuery(machine, query, draft) {
     const { program, shard } = machine
     const state = currentState(machine, query)
     if (state === undefined && query.each !== undefined) return valueResponse(undefined)
     const context = { user: query.user, key: query.key, shard, exists: state !== undefined }
-    return invoke(program, 'query', query, machine.view(state ?? program.initial), context)
+    const root = state ?? program.initial
+    return invoke(program, 'query', query, draft?.viewOf(root) ?? machine.view(root), context)
   },
   runCommand: (runner, kind, call) => runOnRecord(runner, kind, call, checked(call.key)),
   change: (runner, key, write) => changeRecord(runner, checked(key), write),
