@@ -203,6 +203,20 @@ test('slow queries end pages before their timeout, and commands continue', () =>
     expect(await reading).toEqual(entriesOf(keysOf(150)))
   }))
 
+test('a host runs the query for one shard and caller per turn, however many are ready', () =>
+  scene(keysOf(120), async ({ on, runs }) => {
+    const { clock } = on('a').cluster.host
+    let [inTurn, most] = [0, 0]
+    runs.push = () => {
+      if (inTurn++ === 0) clock.defer(() => (inTurn = 0))
+      return (most = Math.max(most, inTurn))
+    }
+    const loops = Array.from({ length: 32 }, () => all(on('a').part.each(SLOW).over(0)))
+    for (const seen of await Promise.all(loops)) expect(seen).toEqual(entriesOf(keysOf(120)))
+    // The three hosts share the turns of the simulation.
+    expect(most).toBeLessThanOrEqual(2 * 120)
+  }))
+
 test('a query that blocks its host still completes, and an endless one blocks only once', () =>
   scene(keysOf(12), async ({ remote, blocking }) => {
     expect(await all(remote.each(SLOW).slow(2_500, 11))).toEqual(entriesOf(keysOf(12)))
@@ -260,6 +274,29 @@ test('each needs the permission of keys(), and of the query for every key before
       expect(await all(secret())).toMatchObject([unauthorized])
     },
     { allow: async ({ name, key }) => !refused.has(`${name} ${key}`) },
+  )
+})
+
+test('a slow synchronous policy lets other work run within a page', () => {
+  let onPermit = (): void => {}
+  return scene(
+    keysOf(128),
+    async ({ on, remote }) => {
+      let [inTurn, most, spentMs] = [0, 0, 0]
+      for (const id of 'abc') {
+        const { clock } = on(id).cluster.host
+        const now = clock.now.bind(clock)
+        clock.now = () => now() + spentMs
+      }
+      onPermit = () => {
+        if (inTurn++ === 0) on('a').cluster.host.clock.defer(() => (inTurn = 0))
+        most = Math.max(most, inTurn)
+        spentMs += 0.1
+      }
+      expect(await all(remote.each().over(0))).toEqual(entriesOf(keysOf(128)))
+      expect(most).toBe(64)
+    },
+    { allow: ({ key }) => (key !== undefined && onPermit(), true) },
   )
 })
 

@@ -1,7 +1,7 @@
 // Computes one page of `each` on any host: lists the keys, checks their permissions, and runs the query at their shards (ADR 116).
 import type { CallOptions, Clock, MaybePromise, ShardId } from '@quorate/core'
 import { checkTimeout } from '@quorate/core/internal'
-import { MOVED, isErrorResponse, linesOf, movedError } from '@quorate/runtime/internal'
+import { MOVED, isErrorResponse, linesOf, movedError, ownTurn } from '@quorate/runtime/internal'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 import { valueJsonOf } from '../queries/watch-results.ts'
 import { callBudgetOf } from '../remote/call-budget.ts'
@@ -22,6 +22,8 @@ const PARALLEL_SHARDS = 8
 /** A client asks for many keys only if the previous page has shown that the query is quick. */
 const KEYS_PER_FIRST_SHARD = 256
 const PARALLEL_PERMITS = 64
+/** A synchronous policy lets other calls run after this time. */
+const PERMITS_MS_MAX = 1
 /** A custom partitioner may put all keys of a prefix into one shard. */
 const SHARD_KEYS_MIN = 128
 
@@ -58,9 +60,13 @@ export async function queryEach(
       return linesOf(await serving.send(shard, request, left()))
     }
     const call = { user: undefined, json: new Uint8Array(0), heapBytes: PAGE_HEAP_BYTES }
-    return callBudgetOf(host).run({ ...call, ...left(), disconnection }, async () =>
-      eachPageOf(listed, await responsesTo(clock, stepMs, keys, serving, ask)),
-    )
+    return callBudgetOf(host).run({ ...call, ...left(), disconnection }, async () => {
+      await ownTurn(clock)
+      const page = eachPageOf(listed, await responsesTo(clock, stepMs, keys, serving, ask))
+      // An embedded caller parses the page and runs its loop in the same turn.
+      await ownTurn(clock)
+      return page
+    })
   })
 }
 
@@ -73,7 +79,8 @@ export function eachPageOf(
   const [found, values]: [string[], string[]] = [[], []]
   let count = 0
   for (let length = 0; length <= PAGE_LENGTH_MAX; count++) {
-    const [key, response] = [keys[count] as string, responses[count]]
+    const key = keys[count] as string
+    const response = responses[count]
     if (response === undefined) break
     if (isErrorResponse(response)) {
       if (count === 0)
@@ -98,8 +105,12 @@ async function permitted(
   permit: KeyPermit,
 ): Promise<readonly string[]> {
   const untilMs = clock.now() + stepMs
-  let count = 0
+  let [count, pauseMs] = [0, -Infinity]
   do {
+    if (clock.now() >= pauseMs) {
+      await ownTurn(clock)
+      pauseMs = clock.now() + PERMITS_MS_MAX
+    }
     const group = keys.slice(count, count + PARALLEL_PERMITS)
     for (const verdict of await Promise.allSettled(group.map(async (key) => permit(key)))) {
       if (verdict.status === 'fulfilled') count++
@@ -124,16 +135,17 @@ async function responsesTo(
   const untilMs = clock.now() + stepMs
   const responses = keys.map((): string | undefined => undefined)
   const positions = new Map<ShardId, number[]>()
-  for (const [at, key] of keys.entries()) {
-    const shard = shardOf(key)
+  for (let at = 0; at < keys.length; at++) {
+    const shard = shardOf(keys[at] as string)
     if (positions.get(shard)?.push(at) === undefined) positions.set(shard, [at])
   }
   let [end, length] = [keys.length, 0]
   const advance = async ([shard, left]: [ShardId, number[]]): Promise<void> => {
     const own = left.map((at) => keys[at] as string)
     const lines = await ask(shard, own)
-    for (const [index, at] of left.splice(0, lines.length).entries()) {
-      const response = (responses[at] = lines[index] as string)
+    let index = 0
+    for (const at of left.splice(0, lines.length)) {
+      const response = (responses[at] = lines[index++] as string)
       if (response === MOVED) throw movedError()
       if (isErrorResponse(response)) end = Math.min(end, at)
       length += response.length

@@ -2,6 +2,7 @@
 import { QuorateError, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import { isContainer } from '../../json/values.ts'
+import { ownTurn } from '../../time/own-turn.ts'
 import { retry } from '../../time/retry.ts'
 import { ignore, timeoutOf } from '../../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
@@ -20,8 +21,8 @@ import { askPeer } from './peers.ts'
 
 const PAGE_QUERIES_MAX = 512
 const PAGE_MS_MAX = 10
-/** Several shards of a host may run such a page before its next command. */
-const EACH_MS_MAX = 3
+/** A command may wait for one such page in each of its turns. A lower value costs more requests. */
+const EACH_MS_MAX = 2
 /** Less than the watchdog's first notice, after which peers wait for the response. */
 const SHARED_FROM_MS = 150
 /** A longer query is identified by its checksum. */
@@ -79,7 +80,8 @@ export class Queries {
    * They count as one function, whose ID has no key. Otherwise an endless query would block a host once for each record.
    */
   async runEach(query: string, keys: string, options: CallOptions): Promise<string[] | undefined> {
-    const { replica, slow } = this.#context
+    const { host, replica, slow } = this.#context
+    await ownTurn(host.clock)
     const { call, name, args, user, each } = JSON.parse(query) as Invocation
     const invocation = { name, args, call: call && `${call}/${keyOf(keys)}` }
     const request = query + keys
@@ -109,8 +111,8 @@ export class Queries {
     const { name, args, user, isFromHost, each, lengthMax } = parsed()
     // The query may change its arguments, and the next record must not see that.
     const hasObjects = Object.values(args).some(isContainer)
-    const draft = machine.readOnlyDraft()
     const responses: string[] = []
+    const draft = machine.readOnlyDraft()
     let length = 0
     for (const key of JSON.parse(keys) as string[]) {
       const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
