@@ -330,24 +330,49 @@ test.each([
     }),
 )
 
-test('an export of records that a reshard overtakes fails instead of missing records', () =>
+test('an export that reshards overtake has every record once, whenever it began', () =>
   run(async (world) => {
     const { clock, random, dialer } = world.sim.client('export')
+    const { part, cluster } = world.on('a')
+    // Each shard needs several pages, and those of 24 shards together exceed the size of one page.
+    const keys = Array.from({ length: 150 }, (_, at) => `key-${at}`)
+    const state = { text: 'x'.repeat(30_000) }
     const connect = () => connectByName('journals', 'a', { clock, random, dialer })
-    const scan = { op: 'scan', shard: 1, prefix: '', forEdit: false } as const
-    await fill(world.on('a').part)
     const { records } = await connect()
-    await reshard(world, 2)
-    const beganMs = world.sim.nowMs
-    await expect(records(scan, 10_000)).rejects.toThrow('being resharded')
-    expect(world.sim.nowMs - beganMs).toBeLessThan(500)
-    const later = await connect()
-    const pages = await Promise.all(
-      [0, 1].map((shard) => later.records({ ...scan, shard }, 10_000)),
-    )
-    expect([later.description.shards, pages.flatMap(({ documents }) => documents).length]).toEqual([
-      2, 60,
-    ])
+    for (const key of keys) {
+      const documents = [{ key, version: 1, state }]
+      await records({ op: 'write', documents, overwrite: true }, 10_000)
+    }
+    async function* exported(): AsyncGenerator<string[]> {
+      const { records: read, description } = await connect()
+      let after: string | undefined
+      for (let shard = 0; shard < description.shards; shard += after === undefined ? 1 : 0) {
+        const page = await read({ op: 'scan', shard, after, prefix: '', forEdit: false }, 30_000)
+        after = page.next
+        yield page.documents.map(({ key }) => key)
+      }
+    }
+    const exports: { pages: AsyncGenerator<string[]>; found: string[] }[] = []
+    const begin = async (): Promise<void> => {
+      const pages = exported()
+      exports.push({ pages, found: (await pages.next()).value as string[] })
+    }
+    for (const shards of [8, 3, 1, 24]) {
+      await begin()
+      await cluster.admin.reshard(shards, { store: 'journals' })
+      for (let seen = part.shards; seen !== shards; await world.pass(20)) {
+        if (seen === part.shards) continue
+        seen = part.shards
+        await begin()
+      }
+      await world.pass(10_000)
+      for (const { pages, found } of exports) found.push(...((await pages.next()).value ?? []))
+    }
+    expect(exports.length).toBeGreaterThan(8)
+    for (const { pages, found } of exports) {
+      for await (const page of pages) found.push(...page)
+      expect(found.sort()).toEqual(keys.toSorted())
+    }
   }))
 
 test('a listing of timers pages after a reshard, and refuses a cursor from before it', () =>

@@ -2,7 +2,7 @@
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
-import { ProgramMachine, movedError, planWrites } from '@quorate/runtime/internal'
+import { ProgramMachine, planWrites } from '@quorate/runtime/internal'
 import type { RecordDocument, WriteOutcome, WriteResult } from '@quorate/runtime/internal'
 import { fromJson, toJson } from '../../backup/section-protocol.ts'
 import { protocolOf } from '../form-protocol.ts'
@@ -11,6 +11,7 @@ import { inGroups } from '../section-import.ts'
 import { servingUnder } from '../store-access.ts'
 import type { AdminAccess, ServingShards } from '../store-access.ts'
 import { TAGS, tagged } from '../tags.ts'
+import { movedPage } from './moved-page.ts'
 import { RECORD_BYTES_MAX } from './protocol.ts'
 import type { RecordAdmin, RecordPage, RecordRequest, RecordResponses } from './protocol.ts'
 
@@ -52,15 +53,20 @@ class RecordCall {
     throw new QuorateError('LIMIT_EXCEEDED', message)
   }
 
-  /** The positions of shards change with each step of a reshard, so an export that went on would miss records. */
+  /** The positions of shards change with each step of a reshard, so a request names the routes that it refers to. */
   async #scan(request: RecordRequest & { readonly op: 'scan' }): Promise<RecordPage> {
     const { routes } = this.#store
     const isBehind = (): boolean => (request.routing ?? 0) > (routes.layouts()?.version ?? 0)
     if (isBehind()) await routes.relearn()
     if (isBehind()) throw new QuorateError('UNAVAILABLE', 'this host has an outdated shard map')
-    const layouts = routes.layouts()
-    if (request.routing !== layouts?.version) throw movedError()
-    return this.#page(servingUnder(this.#store, layouts), request.shard, request)
+    const { routing = 0, shard } = request
+    return followingMoves(routes, this.#left(), (layouts) => {
+      const serving = servingUnder(this.#store, layouts)
+      const read = (at: ShardId): Promise<RecordPage> => this.#page(serving, at, request)
+      return layouts === undefined || layouts.version === routing
+        ? read(shard)
+        : movedPage(layouts, routing, shard, read)
+    })
   }
 
   async #page(serving: ServingShards, shard: ShardId, request: RecordRequest): Promise<RecordPage> {

@@ -1,0 +1,63 @@
+// Reads a page of an export from the shards that have replaced one of its shards. An export keeps the shards that served
+// when it began. Their keys never change, so its cursor stays valid through any number of reshards.
+import type { ShardId } from '@quorate/core'
+import { checkInteger } from '@quorate/core/internal'
+import { servingShards, shardsIn } from '../../protocol/reshard.ts'
+import type { Reshard, ShardLayout } from '../../protocol/reshard.ts'
+import { routingVersion, tableOf } from '../../routing/layouts.ts'
+import type { Layouts } from '../../routing/layouts.ts'
+import { RECORD_BYTES_MAX } from './protocol.ts'
+import type { RecordPage } from './protocol.ts'
+
+/** In characters, each of up to 3 bytes. Only a page of one record is longer. */
+const PAGE_LENGTH_MAX = RECORD_BYTES_MAX / 3
+
+/**
+ * @param routing - the version of the routes that `position` refers to
+ * @param read - reads the page of the shard at a current position
+ */
+export async function movedPage(
+  layouts: Layouts,
+  routing: number,
+  position: ShardId,
+  read: (position: ShardId) => Promise<RecordPage>,
+): Promise<RecordPage> {
+  const earlier = servingAt(layouts.reshards, routing)
+  checkInteger('the shard', position, 0, earlier.length - 1, 'INVALID_ARGUMENT')
+  const shard = earlier[position] as ShardId
+  const { first, shards } = layouts.layoutOf(shard) as ShardLayout
+  const table = tableOf(layouts.hash, shards)
+  const isOwn = (key: string): boolean => table.shardOf(key) === shard - first
+  let page: RecordPage = { documents: [], oversized: [] }
+  for (const source of layouts.covering(shard - first, shards))
+    page = merged(page, await read(layouts.positionOf(source) as ShardId), isOwn)
+  return page
+}
+
+function servingAt(reshards: readonly Reshard[], routing: number): ShardId[] {
+  const at = reshards.findLastIndex(
+    (_, index) => routingVersion(reshards.slice(0, index)) < routing,
+  )
+  const reshard = reshards[Math.max(0, at)] as Reshard
+  if (at < 0) return shardsIn(reshard.from, reshard, 0, reshard.steps)
+  const steps = routing - routingVersion(reshards.slice(0, at)) - 1
+  return servingShards({ ...reshard, floors: reshard.floors.slice(0, steps) })
+}
+
+/** A page with `next` says nothing about later keys, so the merged page must not go beyond it. */
+function merged(one: RecordPage, other: RecordPage, isOwn: (key: string) => boolean): RecordPage {
+  let [next] = [one.next, other.next].filter((key) => key !== undefined).sort()
+  const isWanted = (key: string): boolean => (next === undefined || key <= next) && isOwn(key)
+  const documents = [...one.documents, ...other.documents]
+    .filter(({ key }) => isWanted(key))
+    .sort((a, b) => (a.key < b.key ? -1 : 1))
+  let length = 0
+  const excess = documents.findIndex(
+    (document, at) => (length += JSON.stringify(document).length) > PAGE_LENGTH_MAX && at > 0,
+  )
+  if (excess > 0) {
+    documents.length = excess
+    next = documents.at(-1)?.key
+  }
+  return { documents, oversized: [...one.oversized, ...other.oversized].filter(isWanted), next }
+}
