@@ -10,7 +10,12 @@ import type {
   ShardId,
   Unsubscribe,
 } from '@quorate/core'
-import { activeCalls, checkSignal, rejectUnknownOptions } from '@quorate/core/internal'
+import {
+  activeCalls,
+  checkSignal,
+  checkTimeout,
+  rejectUnknownOptions,
+} from '@quorate/core/internal'
 import type { Calls } from '@quorate/runtime'
 import {
   SessionClient,
@@ -353,6 +358,7 @@ export class ShardCalls {
   async #page(range: KeyRange, invocation: string, options: CallOptions): Promise<EachPage> {
     const { clock, random, isFromHost, queryEach } = this.#channel
     if (!protocolOf(this.#spec).hasRecords || queryEach === undefined) throw noKeysError()
+    checkTimeout(options.timeoutMs)
     this.#newCall ??= queryCalls(clock, random.fork('each'))
     const query = this.#newCall(`{${invocation}${isFromHost ? ',"isFromHost":true' : ''}}`)
     return parsedPage(await this.#active.run(() => queryEach(range, query, options)))

@@ -333,6 +333,8 @@ test('testStore pages, filters and takes tuples, and invalid options are refused
   expect(await all(store.each({ prefix: 't/1000' }).secret())).toEqual([['t/1000', 1]])
   expect(() => store.each({ limit: 1 } as never)).toThrow('limit')
   expect(() => store.each({ prefix: 1 } as never)).toThrow('prefix')
+  const refused = await all(store.each({ timeoutMs: -1 }).secret())
+  expect(refused).toMatchObject([{ code: 'INVALID_OPTIONS' }])
   const plain = testStore(defineStore({ name: 'plain', initial: {}, commands: { touch() {} } }))
   expect(() => (plain as never as typeof store).each()).toThrow('only a store with perKey')
 })
