@@ -34,7 +34,7 @@ const FAILURES_YIELD_RATIO = 0.95
 /** From this part of a host's usage, idempotency keys are named as a cause. */
 const RECEIPTS_RATIO = 0.05
 const HEAP_REMEDY =
-  'delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
+  'add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
 
 /** What the quota of custom stores follows from. */
 export interface StoreQuotaOptions {
@@ -286,10 +286,11 @@ export class StoreQuota {
 
   #describe(host: NodeId, { used, limit, isHeap }: Space): string {
     const holds = `host ${host} holds ${mebibytes(used)} of its ${mebibytes(limit)}`
-    const text = isHeap
-      ? `${holds} for custom stores; ${HEAP_REMEDY}`
-      : `${holds} quota; ${HEAP_REMEDY}, and raise quotaBytes (--quota-bytes) if it is set`
-    return text + this.receiptAdvice(host, used)
+    const advice = this.receiptAdvice(host, used)
+    const remedy = `${advice}; ${advice === '' ? 'delete data' : 'for a larger quota'}, ${HEAP_REMEDY}`
+    return isHeap
+      ? `${holds} for custom stores${remedy}`
+      : `${holds} quota${remedy}, and raise quotaBytes (--quota-bytes) if it is set`
   }
 
   /** Names the store whose idempotency keys take most of a host. Counts only the shards that this host holds too. */
@@ -301,7 +302,7 @@ export class StoreQuota {
     const [store, bytes] = [...byStore].sort((a, b) => b[1] - a[1])[0] ?? ['', 0]
     if (bytes <= RECEIPTS_RATIO * used) return ''
     const percent = Math.min(100, Math.round((100 * bytes) / used))
-    return `; the idempotency keys of store "${store}" take ${percent}% of the used space, and stay until they expire even if their records are deleted: shorten its idempotencyWindowMs for later calls, or return smaller results`
+    return `; the idempotency keys of store "${store}" take ${percent}% of the used space, and stay until they expire even if you delete their records or shorten the window: raise the quota now, and shorten idempotencyWindowMs for later keys`
   }
 
   #noSpace(host: NodeId, space: Space, bytes: number): QuorateError {

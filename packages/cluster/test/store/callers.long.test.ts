@@ -190,10 +190,10 @@ test('a key keeps the window of the leader that stored it, also on hosts with an
   })
 })
 
-test('the status and NO_SPACE give the share of idempotency keys', () =>
+test('a store that idempotency keys have filled gives their share, and frees them within a minute after their window', () =>
   simulated(
-    (cluster) => hostStore(cluster, meterOf()),
-    async ({ on, status }) => {
+    (cluster) => hostStore(cluster, meterOf(60_000)),
+    async ({ on, status, pass }) => {
       const add = (id: number) =>
         on('a')
           .part.key('k', once(`${id}`.padEnd(1_000)))
@@ -203,9 +203,14 @@ test('the status and NO_SPACE give the share of idempotency keys', () =>
       const fill = async (): Promise<never> => {
         for (let id = 0; ;) await Promise.all(Array.from({ length: 20 }, () => add(id++)))
       }
-      await expect(fill()).rejects.toThrow(/store "meter" take (99|100)% .* idempotencyWindowMs/)
+      await expect(fill()).rejects.toThrow(
+        /quota; the idempotency keys of store "meter" take (99|100)% .* raise the quota now, .* idempotencyWindowMs for later keys; for a larger quota, add hosts/,
+      )
       const { bytes, store } = (await status('a'))!
       expect(store!.idempotencyBytes! / bytes).toBeCloseTo(1, 1)
+      await pass(121_000)
+      expect((await status('a'))!.store).not.toHaveProperty('idempotencyBytes')
+      await expect(add(-1)).resolves.toBeGreaterThan(1)
     },
     'raft',
     { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },

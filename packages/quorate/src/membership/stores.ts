@@ -45,7 +45,7 @@ export function idempotencyLines(status: KvStatus): readonly string[] {
   return storesOf(status).flatMap(({ name, bytes, store: { idempotencyBytes = 0 } }) => {
     const percent = Math.min(100, Math.floor((100 * idempotencyBytes) / Math.max(1, bytes)))
     if (percent === 0) return []
-    return `store "${name}": idempotency keys take ${percent}% of its size; a shorter idempotencyWindowMs in its definition keeps fewer`
+    return `store "${name}": idempotency keys take ${percent}% of its size until they expire; if space is short, raise the quota now, and shorten idempotencyWindowMs for later keys`
   })
 }
 
