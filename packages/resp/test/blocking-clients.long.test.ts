@@ -3,7 +3,7 @@ import { connect } from 'node:net'
 import { silentLogger } from '@quorate/core'
 import { expect, it, vi } from 'vitest'
 import { manualTimers } from './support/manual-timers.ts'
-import { encodeCommand } from './support/raw-client.ts'
+import { encodeCommand } from '@quorate/test-support/resp/raw-client'
 import { openServer } from './support/store.ts'
 
 const COUNT = 600

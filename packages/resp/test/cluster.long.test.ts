@@ -7,8 +7,8 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { slotsOfLeaders } from '../src/store/slot-ranges.ts'
 import { openCluster } from './support/cluster.ts'
 import type { ServedCluster, ServedHost } from './support/cluster.ts'
-import { rawClient } from './support/raw-client.ts'
-import type { Shown } from './support/raw-client.ts'
+import { rawClient } from '@quorate/test-support/resp/raw-client'
+import type { Shown } from '@quorate/test-support/resp/raw-client'
 
 const KEYS = Array.from({ length: 60 }, (_, n) => `key/${n}`)
 

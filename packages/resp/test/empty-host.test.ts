@@ -10,7 +10,7 @@ import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { serveRedis } from '../src/index.ts'
-import { rawClient } from './support/raw-client.ts'
+import { rawClient } from '@quorate/test-support/resp/raw-client'
 
 it.each([['SET k changed'], ['GET k'], ['KEYS *']])('does not get %s through', async (line) => {
   const network = memoryNetwork()

@@ -1,7 +1,7 @@
 // Transactions on one key through three hosts, of which one is nearest to the leader.
 import { expect, it } from 'vitest'
 import { openCluster } from './support/cluster.ts'
-import { rawClient, sendLines } from './support/raw-client.ts'
+import { rawClient, sendLines } from '@quorate/test-support/resp/raw-client'
 
 it('gives every host a share of the transactions on a hot key', async () => {
   await using cluster = await openCluster()

@@ -2,7 +2,7 @@
 import { systemClock } from '@quorate/core'
 import { expect, it } from 'vitest'
 import { serveRedis } from '../src/index.ts'
-import { rawClient, sendLines } from './support/raw-client.ts'
+import { rawClient, sendLines } from '@quorate/test-support/resp/raw-client'
 import { openServer } from './support/store.ts'
 
 const ahead = (ms: number) => ({ ...systemClock(), wallNow: () => Date.now() + ms })

@@ -5,7 +5,7 @@ import type { Random } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { ProtocolError, RequestParser } from '../src/protocol/requests.ts'
 import type { Request, RequestLimits } from '../src/protocol/requests.ts'
-import { encodeCommand } from './support/raw-client.ts'
+import { encodeCommand } from '@quorate/test-support/resp/raw-client'
 
 const count = Number(process.env['RESP_SEEDS'] ?? 100)
 const only = process.env['RESP_SEED']

@@ -1,6 +1,6 @@
 // No script changes the results of later scripts, however it ends.
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { rawClient } from './support/raw-client.ts'
+import { rawClient } from '@quorate/test-support/resp/raw-client'
 import { openServer } from './support/store.ts'
 import type { TestServer } from './support/store.ts'
 

@@ -7,7 +7,7 @@ import { ScriptCache } from '../src/scripts/script-cache.ts'
 import { StoreKeysPage } from '../src/store/listed-keys.ts'
 import { View } from '../src/store/view.ts'
 import { manualTimers } from './support/manual-timers.ts'
-import { pipeline, rawClient } from './support/raw-client.ts'
+import { pipeline, rawClient } from '@quorate/test-support/resp/raw-client'
 import { openServer } from './support/store.ts'
 import type { TestServer } from './support/store.ts'
 

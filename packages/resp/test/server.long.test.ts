@@ -7,8 +7,8 @@ import type { KvStore, KvView } from '@quorate/kv'
 import { redisSlot } from '@quorate/ring'
 import { describe, expect, it } from 'vitest'
 import { serveRedis } from '../src/index.ts'
-import { encodeCommand, pipeline, rawClient } from './support/raw-client.ts'
-import type { Shown } from './support/raw-client.ts'
+import { encodeCommand, pipeline, rawClient } from '@quorate/test-support/resp/raw-client'
+import type { Shown } from '@quorate/test-support/resp/raw-client'
 import { changed, openServer, openStore } from './support/store.ts'
 
 function number(reply: Shown | undefined): number {

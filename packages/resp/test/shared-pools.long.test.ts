@@ -10,8 +10,8 @@ import { serveRedis } from '../src/index.ts'
 import type { RedisOptions } from '../src/index.ts'
 import { Backlog } from '../src/protocol/backlog.ts'
 import { ScriptCache } from '../src/scripts/script-cache.ts'
-import { encodeCommand, pipeline, rawClient } from './support/raw-client.ts'
-import type { RawClient } from './support/raw-client.ts'
+import { encodeCommand, pipeline, rawClient } from '@quorate/test-support/resp/raw-client'
+import type { RawClient } from '@quorate/test-support/resp/raw-client'
 import { openStore } from './support/store.ts'
 
 const NO_MEMORY = expect.stringContaining('no memory left for responses') as string

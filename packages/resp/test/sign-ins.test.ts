@@ -7,8 +7,8 @@ import { createClient } from 'redis'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
 import { serveRedis } from '../src/index.ts'
 import type { RedisServer } from '../src/index.ts'
-import { rawClient } from './support/raw-client.ts'
-import type { RawClient } from './support/raw-client.ts'
+import { rawClient } from '@quorate/test-support/resp/raw-client'
+import type { RawClient } from '@quorate/test-support/resp/raw-client'
 import { openStore } from './support/store.ts'
 
 const TTL_MS = 100_000

@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { commands } from '../src/commands/table.ts'
 import { serveRedis } from '../src/index.ts'
 import type { RedisServer } from '../src/index.ts'
-import { encodeCommand, rawClient } from './support/raw-client.ts'
-import type { RawClient } from './support/raw-client.ts'
+import { encodeCommand, rawClient } from '@quorate/test-support/resp/raw-client'
+import type { RawClient } from '@quorate/test-support/resp/raw-client'
 import { openStore } from './support/store.ts'
 
 type Opened = Awaited<ReturnType<typeof openStore>>

@@ -299,7 +299,7 @@ test('a host that is named anew while its dead connection stands may come with a
 })
 
 test('the storage of a host that replaces its dead connection is kept, although it was named anew', async () => {
-  const a = await host('a', { secret, peers: { b: '' }, backoff: 200 })
+  const a = await host('a', { secret, peers: { b: '' }, checkIntervalMs: 200 })
   const { ws } = await byHand(a, 'b')
   onTestFinished(() => ws.terminate())
   await a.inbox.until('b reachable')

@@ -1,10 +1,9 @@
 // Asks the other replicas of a shard who leads it, while its presumed leader is silent. The question is a host's report,
 // which every release sends at once. One report serves all shards of that host.
 import type { Attempts } from '@quorate/cluster/internal'
-import type { Clock, NodeId } from '@quorate/core'
+import { decodeUtf8 } from '@quorate/core'
+import type { Clock, NodeId, ShardId } from '@quorate/core'
 import type { KvReply } from '../protocol/wire.ts'
-import { decodeReport } from '../replica/report.ts'
-import type { HostReport } from '../replica/report.ts'
 import type { Exchange } from './call-types.ts'
 import type { RouteTable } from './routes.ts'
 
@@ -14,6 +13,12 @@ const PAUSE_MS = 100
 const RETRY_MS = 400
 /** Large reports are requested less often, so that they take at most 4 Mbit/s. */
 const BYTES_PER_MS = 500
+
+/** What is needed of each replica in a host's report. */
+interface ReportedReplica {
+  readonly shard: ShardId
+  readonly leader: NodeId | undefined
+}
 
 /** The requests to one host. They share their attempts, so a connection carries only one of them at a time. */
 interface Questions extends Attempts {
@@ -60,13 +65,7 @@ export class LeaderSearch {
   }
 
   #learn(host: NodeId, body: Uint8Array, questions: Questions): void {
-    let report: HostReport
-    try {
-      report = decodeReport(body)
-    } catch {
-      return
-    }
-    for (const { shard, leader } of report.replicas) {
+    for (const { shard, leader } of replicasIn(body)) {
       const route = this.#routes.all[shard]
       // A follower may still name an earlier leader.
       if (route === undefined || leader !== host) continue
@@ -74,5 +73,15 @@ export class LeaderSearch {
     }
     questions.silent.clear()
     questions.afterMs = this.#clock.now() + Math.max(PAUSE_MS, body.length / BYTES_PER_MS)
+  }
+}
+
+/** A malformed report names no leader. */
+function replicasIn(body: Uint8Array): readonly ReportedReplica[] {
+  try {
+    const { replicas } = JSON.parse(decodeUtf8(body)) as { replicas: readonly ReportedReplica[] }
+    return replicas.map(({ shard, leader }) => ({ shard, leader }))
+  } catch {
+    return []
   }
 }

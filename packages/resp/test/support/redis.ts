@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { RawClient } from './raw-client.ts'
+import { RawClient } from '@quorate/test-support/resp/raw-client'
 
 /** Whether a program of Redis is installed; where it must be there and is not, the test fails. */
 export function hasTool(name: string): boolean {

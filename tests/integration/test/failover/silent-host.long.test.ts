@@ -66,7 +66,7 @@ function openKv({ host, consensus }: Start): ReturnType<typeof createKv> {
 }
 
 /** Writes the keys at the first call, and afterwards reads the size of a value at any replica. */
-function readOf(kv: Kv): Add {
+function readOf(kv: Pick<Kv, 'get' | 'put'>): Add {
   return async (text) => {
     if (text !== 'first') {
       const key = text === 'large' ? text : 'small'
