@@ -57,12 +57,17 @@ class Orders {
     await inParallel(4_096, records, (at) => this.#tenants.key(`tenant/${at}`, SLOW).record())
   }
 
-  /** The milliseconds for all records, with one call per key (side 0) or with `each` (side 1). */
-  async readAll(side: number): Promise<number> {
+  /** The milliseconds for all records beside commands, with one call per key (side 0) or with `each` (side 1). */
+  async readAll(side: number, perSecond: number): Promise<number> {
+    const commands: Promise<void>[] = []
+    const timer = setInterval(() => commands.push(this.#command()), 1_000 / perSecond)
     const began = performance.now()
     const seen = await (side === 0 ? this.#callPerKey() : this.#each())
+    const ms = performance.now() - began
+    clearInterval(timer)
+    await Promise.all(commands)
     if (seen !== this.#records) throw new Error(`read ${seen} of ${this.#records} records`)
-    return performance.now() - began
+    return ms
   }
 
   /** The p99 of commands in milliseconds, alone (side 0) or while `each` runs without a pause (side 1). */
@@ -73,12 +78,16 @@ class Orders {
       while (latencies.length < count) await this.#each()
     }
     const command = async (dueMs: number): Promise<void> => {
-      const key = `tenant/${(this.#calls++ * 7_919) % this.#records}`
-      await this.#tenants.key(key).record().catch(fail)
+      await this.#command()
       latencies.push(performance.now() - dueMs)
     }
     await Promise.all([atFixedRate(perSecond, count, command), ...(side === 1 ? [scan()] : [])])
     return latencies.sort((a, b) => a - b)[Math.floor(0.99 * count)]!
+  }
+
+  async #command(): Promise<void> {
+    const key = `tenant/${(this.#calls++ * 7_919) % this.#records}`
+    await this.#tenants.key(key).record().catch(fail)
   }
 
   async #each(): Promise<number> {
@@ -119,8 +128,8 @@ async function measure({ order }: Hosts<Orders>): Promise<void> {
   ]
   await order('a', 'fill', records)
   // The first listing sorts the keys, for both sides.
-  const firstMs = round((await order('a', 'readAll', 1)) as number)
-  const allRecordsMs = await compare(rounds, (side) => order('a', 'readAll', side))
+  const firstMs = round((await order('a', 'readAll', 1, rate)) as number)
+  const allRecordsMs = await compare(rounds, (side) => order('a', 'readAll', side, rate))
   const commandP99Ms = await compare(2 * rounds + 1, (side) => order('a', 'p99', side, rate))
   const results = { records, shards: tenants.shards, rate, firstMs, allRecordsMs, commandP99Ms }
   console.log(results)

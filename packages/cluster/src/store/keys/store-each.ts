@@ -19,6 +19,8 @@ const PAGE_HEAP_BYTES = 16 * PAGE_LENGTH_MAX
 /** The permissions and the queries of a page each get this part of its timeout, after which the page ends early. */
 const STEP_RATIO = 1 / 8
 const PARALLEL_SHARDS = 8
+/** About so many keys are queried at once. More would finish sooner, but take the processor time of commands. */
+const PARALLEL_KEYS = 512
 /** A client asks for many keys only if the previous page has shown that the query is quick. */
 const KEYS_PER_FIRST_SHARD = 256
 const PARALLEL_PERMITS = 64
@@ -151,10 +153,12 @@ async function responsesTo(
       length += response.length
     }
   }
+  const fitting = Math.round((PARALLEL_KEYS * positions.size) / (keys.length || 1))
+  const widthMax = Math.min(Math.max(fitting, 2), PARALLEL_SHARDS)
   for (let width = Math.ceil(keys.length / KEYS_PER_FIRST_SHARD); ; width *= 2) {
     const open = [...positions].filter(([, [first = end]]) => first < end)
     open.sort(([, [one = 0]], [, [other = 0]]) => one - other)
-    await Promise.all(open.slice(0, Math.min(width, PARALLEL_SHARDS)).map(advance))
+    await Promise.all(open.slice(0, Math.min(width, widthMax)).map(advance))
     if (open.length === 0 || length > PAGE_LENGTH_MAX || clock.now() > untilMs) return responses
   }
 }
