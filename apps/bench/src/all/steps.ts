@@ -29,7 +29,6 @@ export const STEPS: Steps = {
   'growth-memory-random': `${GROWTH} --seconds 0`,
   'live-swap': 'live-swap',
   reshard: 'reshard',
-  each: 'each --rounds 4',
   'restart-traffic': 'restart-traffic',
   'custom-store': 'custom-store --megabytes 50',
   'per-key': 'per-key --records 30000 --rounds 3',
