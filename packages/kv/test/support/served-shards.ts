@@ -56,6 +56,7 @@ export class ServedShard {
       return run()
     }
     const replica = {
+      takeSnapshot: () => Promise.resolve(),
       id: 'a',
       consensus: () => this.status,
       on: () => () => {},
