@@ -58,6 +58,7 @@ export class SlowFunctions {
   #blockedFromMs = -Infinity
   #blocker: Run | undefined
   readonly #host: Host
+  readonly #startedMs: number
   /** The last run of each host, group and kind. */
   readonly #remote = new Map<string, RemoteRun>()
   /** When functions were stopped on any host. */
@@ -66,6 +67,7 @@ export class SlowFunctions {
 
   constructor(host: Host) {
     this.#host = host
+    this.#startedMs = host.clock.now()
     noticesOf(host.clock).onNotice = (from, notice) => this.#receive(from, notice)
     this.#recall(noticesOf(host.clock).previous)
     // Starts the watchdog now, so that functions do not inherit the asynchronous context of the first caller.
@@ -148,6 +150,11 @@ export class SlowFunctions {
 
   responseTo(group: GroupId, query: string): string | undefined {
     return this.#kept.find((lines) => lines[1] === query && lines[0] === group)?.[2]
+  }
+
+  /** How long this host, which has just started, must still listen to learn of a function that blocks another one. */
+  unawareForMs(): number {
+    return Math.max(0, this.#startedMs + NOTICE_MS - this.#host.clock.now())
   }
 
   /** Whether a function of this name has just blocked this host, so that a new leader may be starting the calls that waited. */

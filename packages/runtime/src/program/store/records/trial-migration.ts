@@ -42,6 +42,9 @@ export async function* tryRecords(
   const untried: string[] = []
   const next = async (): Promise<readonly TrialResult[]> => {
     await new Promise<void>((resolve) => host.clock.defer(resolve))
+    const unawareMs = slow.unawareForMs()
+    if (unawareMs > 0 && replica.consensus().membership.voters.length > 1)
+      await sleep(host.clock, unawareMs)
     while (slow.mustWait(recordRunOf(context, ''))) await sleep(host.clock, WAIT_MS)
     if (replica.status !== 'open') throw new QuorateError('CLOSED', 'the trial was interrupted')
     const results = await trySlice(context, untried)
