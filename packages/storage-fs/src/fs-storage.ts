@@ -96,6 +96,8 @@ export interface FsPlatform {
   /** 16 random bytes. */
   readonly newStore: () => Uint8Array
   readonly notices?: StoredNotices | undefined
+  /** Lets other work run during a start. The host's clock would not do: a manual one does not advance until then. */
+  readonly nextTurn?: (() => Promise<void>) | undefined
 }
 
 /** Makes a storage over a platform. */
@@ -244,7 +246,7 @@ class DirectoryStorage implements FsStorage {
     }
   }
 
-  async #recover({ cluster, host, clock, logger }: StorageContext): Promise<RecoveredLog> {
+  async #recover({ cluster, host, logger }: StorageContext): Promise<RecoveredLog> {
     const { fs, newStore } = this.#platform
     const { segmentBytes, lowWaterBytes, onDamage, strictTail } = this.#options
     const { directory } = this
@@ -260,7 +262,7 @@ class DirectoryStorage implements FsStorage {
       this.#rolledBack = new RolledBackList(fs, directory, new Set(log.groups.byNumber.keys()))
       this.#fallbacks = await withPauses(
         checkSnapshots(fs, this.directory, log.store, log.groups.byNumber.values()),
-        () => new Promise((resolve) => clock.defer(resolve)),
+        this.#platform.nextTurn ?? (() => Promise.resolve()),
       )
       // A group that has fallen back to its older snapshot needs earlier entries, which recovery has not checked.
       if (onDamage === 'halt') refuseFaults(log.groups)

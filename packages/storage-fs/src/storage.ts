@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import type { ClusterId, NodeId } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { RepairReport } from './repair/cut.ts'
@@ -63,6 +64,7 @@ export function fsStorage(directory: string, options: FsStorageOptions = {}): Fs
     pipe: workerPipe,
     newStore: () => new Uint8Array(randomBytes(16)),
     notices: noticeFile(directory),
+    nextTurn: () => setImmediate(),
   })
 }
 

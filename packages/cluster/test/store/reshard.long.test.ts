@@ -359,7 +359,7 @@ test('an export that reshards overtake has every record once, whenever it began'
     }
     for (const shards of [8, 3, 1, 24]) {
       await begin()
-      await cluster.admin.reshard(shards, { store: 'journals' })
+      await cluster.admin.reshard!(shards, { store: 'journals' })
       for (let seen = part.shards; seen !== shards; await world.pass(20)) {
         if (seen === part.shards) continue
         seen = part.shards

@@ -1,19 +1,28 @@
 // The check of snapshots at a start lets other work run.
 import { expect, it } from 'vitest'
+import { createFsStorage } from '../../src/fs-storage.ts'
+import { pacedPipe } from '../../src/pipe/paced-pipe.ts'
 import { snapshotAt } from '../support/samples.ts'
 import { Store } from '../support/stores.ts'
+import { contextWith } from '../support/crash-run.ts'
 
 it('takes a turn after each MiB of the snapshots that it checks', async () => {
   const first = await (await new Store().open()).append(1, 1)
   await first.write({ snapshot: await snapshotAt(first.log, 1, 5 * 2 ** 20) })
   await first.storage.close()
-  const second = new Store({}, first.fs)
   let turns = 0
-  second.clock.defer = (next) => {
-    if (second.storage.status === 'opening') turns++
-    queueMicrotask(next)
-  }
-  await second.open()
+  const { fs, clock } = first
+  const second = createFsStorage(
+    first.storage.directory,
+    {},
+    {
+      fs,
+      pipe: (ringBytes) => pacedPipe(fs, ringBytes, () => Promise.resolve()),
+      newStore: () => new Uint8Array(16),
+      nextTurn: async () => void turns++,
+    },
+  )
+  await second.open(contextWith(clock))
   expect(turns).toBe(5)
-  await second.storage.close()
+  await second.close()
 })
