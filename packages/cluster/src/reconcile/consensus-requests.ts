@@ -8,6 +8,7 @@ import { hostsForResizing } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
+import { askStarting } from './ask-starting.ts'
 import type { ReconcilerContext } from './context.ts'
 import { notLeader } from './group-leader.ts'
 import type { MapReplica } from './map-replica.ts'
@@ -77,7 +78,7 @@ export async function checkJoiningHost(
   // A host may be added before it is started.
   if (consensus === undefined || Object.hasOwn(hosts, host) || !context.store.host.reachable(host))
     return
-  const objection = await objectionOf(context, host, consensus, timeoutMs / 2)
+  const objection = await objectionOf(context, host, consensus, timeoutMs / 2, askStarting)
   if (typeof objection !== 'string') return
   const message = `host ${host} cannot join a cluster that has changed its consensus algorithm: ${objection}`
   throw new QuorateError('NOT_SUPPORTED', message, { details: { host } })
@@ -89,8 +90,9 @@ function objectionOf(
   host: NodeId,
   algorithm: string,
   timeoutMs: number,
+  ask: typeof askStarting = askJson,
 ): Promise<string | null | undefined> {
-  return askJson<string | null>(store, host, { op: 'consensus-check', algorithm }, timeoutMs).catch(
+  return ask<string | null>(store, host, { op: 'consensus-check', algorithm }, timeoutMs).catch(
     (error: unknown) =>
       isQuorateError(error, 'MALFORMED')
         ? 'it runs release 0.4.0 or earlier; upgrade it first'

@@ -15,6 +15,7 @@ import type { Reshard, ShardLayout } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { fingerprint } from '../routing/fingerprint.ts'
 import { tableOf } from '../routing/layouts.ts'
+import { askStarting } from './ask-starting.ts'
 import type { ReconcilerContext } from './context.ts'
 import { notLeader } from './group-leader.ts'
 import type { MapReplica } from './map-replica.ts'
@@ -65,7 +66,7 @@ export async function checkJoiningRelease(
   timeoutMs: number,
 ): Promise<void> {
   if (reshards === undefined || Object.hasOwn(hosts, host) || !store.host.reachable(host)) return
-  if ((await checkOn(store, host, undefined, timeoutMs / 4)) !== 'old') return
+  if ((await checkOn(store, host, undefined, timeoutMs / 4, askStarting)) !== 'old') return
   const message = `host ${host} runs an earlier release, which cannot join a cluster that has been resharded: upgrade it first`
   throw new QuorateError('NOT_SUPPORTED', message, { details: { host } })
 }
@@ -149,8 +150,9 @@ function checkOn(
   host: NodeId,
   store: string | undefined,
   timeoutMs: number,
+  ask: typeof askStarting = askJson,
 ): Promise<ReshardCheck | null | 'old' | 'silent'> {
-  return askJson<ReshardCheck | null>(own, host, { op: 'reshard-check', store }, timeoutMs).catch(
+  return ask<ReshardCheck | null>(own, host, { op: 'reshard-check', store }, timeoutMs).catch(
     (error: unknown) => (isQuorateError(error, 'MALFORMED') ? 'old' : 'silent'),
   )
 }

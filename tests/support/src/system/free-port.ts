@@ -13,7 +13,11 @@ const FIRST = LOW + (Number(process.env['VITEST_POOL_ID'] ?? 0) % RANGES) * SIZE
 /** Test runs at the same time begin at different ports. */
 let nextPort = FIRST + ((process.pid * 131) % SIZE)
 
+/** The only port of the range that `fetch` and browsers refuse. */
+const BLOCKED_PORT = 10_080
+
 async function isFree(port: number): Promise<boolean> {
+  if (port === BLOCKED_PORT) return false
   const server = createServer()
   server.listen(port, '127.0.0.1')
   const free = await once(server, 'listening').then(
