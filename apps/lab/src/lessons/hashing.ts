@@ -61,7 +61,7 @@ export const hashingLesson: Lesson<HashingState, RingChange> = {
       ],
       code: {
         file: 'packages/ring/src/ring/hash-ring.ts',
-        text: `    return this.#ids[ownerAt(points, hash | 0)]`,
+        text: `    return this.#ids[this.#owners.ownerAt(hash | 0)]`,
         meaning:
           'The owner depends on the tokens near the hash. The number of hosts is not in the formula.',
       },
@@ -83,7 +83,7 @@ export const hashingLesson: Lesson<HashingState, RingChange> = {
       ],
       code: {
         file: 'packages/ring/src/ring/tokens.ts',
-        text: `    return Uint32Array.from({ length: count }, (_, i) => hash.hash(\`\${i}:\${member.id}\`))`,
+        text: `    for (let i = 0; i < count; i++) tokens[i] = hash.hash(\`\${i}:\${member.id}\`)`,
         meaning:
           'Each token is the hash of its number and the name of its host, so every client computes the same ring.',
       },

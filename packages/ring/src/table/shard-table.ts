@@ -41,7 +41,7 @@ export interface ShardTableOptions extends StrictOption {
   /**
    * Number of shards, from 1 to 65,536.
    *
-   * The number must not change after a store is created.
+   * `with()` keeps the number. An existing store changes it by resharding.
    *
    * @defaultValue `256`
    */
