@@ -1,4 +1,4 @@
-// Durable appends of storage-fs, beside two stores that people use for them and a bare loop of writev and fdatasync.
+// Durable appends of a new and a grown storage-fs, beside two other stores and a bare loop of writev and fdatasync.
 // Each waits for one batch before it writes the next. Then how fast a log is recovered.
 //
 //   bench log [--rounds 7] [--seconds 0.5] [--recovery-megabytes 256] [--dir DIRECTORY]
@@ -13,6 +13,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { noMetrics, silentLogger, systemClock } from '@quorate/core'
 import type { Entry, StorageContext } from '@quorate/core'
@@ -33,6 +34,7 @@ const BATCHES = [1, 16, 256] as const
 const ROUNDS = Number(values.rounds)
 const SECONDS = Number(values.seconds)
 const RECOVERY_BYTES = Number(values['recovery-megabytes']) * 1e6
+const SETTLE_MS = 200
 const context: StorageContext = {
   cluster: 'bench',
   host: 'a',
@@ -94,21 +96,42 @@ async function bare(size: number): Promise<number> {
   return result
 }
 
-async function quorate(size: number): Promise<number> {
-  const storage = fsStorage(temporary())
+interface Log {
+  append(size: number): Promise<void>
+  close(): Promise<void>
+}
+
+async function openLog(directory: string): Promise<Log> {
+  const storage = fsStorage(directory)
   await storage.open(context)
   const log = storage.group('g', algorithm)
   let [index, seq] = [0, 0]
-  const write = (): Promise<void> => {
-    const append: Entry[] = []
-    for (let count = 0; count < size; count++) {
-      append.push({ index: ++index, epoch: 1, kind: 'command', payload: PAYLOAD })
-    }
-    return log.write({ seq: ++seq, append })
+  return {
+    append(size) {
+      const append: Entry[] = []
+      for (let count = 0; count < size; count++) {
+        append.push({ index: ++index, epoch: 1, kind: 'command', payload: PAYLOAD })
+      }
+      return log.write({ seq: ++seq, append })
+    },
+    close: () => storage.close(),
   }
-  const result = await rate(size, write)
-  await storage.close()
+}
+
+/** A new store starts with segments of 1 MiB. While they grow, it writes several times as many zeros as entries. */
+async function fresh(size: number): Promise<number> {
+  const log = await openLog(temporary())
+  const result = await rate(size, () => log.append(size))
+  await log.close()
   return result
+}
+
+/** One store for all slices, whose segments have reached their full size. */
+async function growLog(directory: string): Promise<Log> {
+  const log = await openLog(directory)
+  for (let bytes = 0; bytes < 2 * SEGMENT_BYTES; bytes += 1024 * PAYLOAD.length)
+    await log.append(1024)
+  return log
 }
 
 async function level(size: number): Promise<number> {
@@ -182,25 +205,37 @@ function removeDirectories(): void {
   for (const directory of directories.splice(0)) rmSync(directory, { recursive: true, force: true })
 }
 
-async function compare(batch: number): Promise<object> {
-  const sides = [quorate, level, lmdb, bare]
+async function compare(batch: number, log: Log): Promise<object[]> {
+  const grown = async (size: number): Promise<number> => {
+    const result = await rate(size, () => log.append(size))
+    // The next segment may still be filled in the background, which must not slow a peer's slice.
+    await sleep(SETTLE_MS)
+    return result
+  }
+  const sides = [grown, fresh, level, lmdb, bare]
   for (const warmUp of sides) await warmUp(batch)
-  const [own = [], ...peers] = await alternate(sides, ROUNDS, async (run) => ({
+  const [ofGrown = [], ofFresh = [], ...peers] = await alternate(sides, ROUNDS, async (run) => ({
     rate: await run(batch),
   }))
   removeDirectories()
-  const [toLevel, toLmdb, toBare] = peers.map((peer) => ratio(own, peer, 'rate'))
-  const entriesPerSecond = round(median(own.map((slice) => slice.rate)))
-  return { batch, entriesPerSecond, toLevel, toLmdb, toBare }
+  return Object.entries({ grown: ofGrown, new: ofFresh }).map(([store, own]) => {
+    const [toLevel, toLmdb, toBare] = peers.map((peer) => ratio(own, peer, 'rate'))
+    const entriesPerSecond = round(median(own.map((slice) => slice.rate)))
+    return { batch, store, entriesPerSecond, toLevel, toLmdb, toBare }
+  })
 }
 
+const grownDirectory = mkdtempSync(join(values.dir, 'quorate-bench-'))
 try {
   const results: object[] = []
-  for (const batch of BATCHES) results.push(await compare(batch))
+  const log = await growLog(grownDirectory)
+  for (const batch of BATCHES) results.push(...(await compare(batch, log)))
+  await log.close()
   console.table(results)
   const recovered = await recovery()
   console.log(`recovery of ${recovered.bytes} bytes: ${recovered.seconds.toFixed(2)} s`)
   record('log', { payloadBytes: PAYLOAD.length, rounds: ROUNDS, results, recovery: recovered })
 } finally {
+  directories.push(grownDirectory)
   removeDirectories()
 }

@@ -17,7 +17,7 @@ declare module 'consistent-hash' {
 }
 declare module 'node-hashring' {
   export default class HashRing {
-    constructor(nodes: readonly string[])
+    constructor(nodes: readonly string[], virtualNodes?: number)
     findNode(key: string): string
     addNode(node: string): void
     removeNode(node: string): void

@@ -1,5 +1,10 @@
 // Look-ups, changes, balance and movement of @quorate/ring beside the packages that people use for
 // the same: one process, the same keys, every round each library once, in an order that rotates.
+//
+//   bench ring [--baseline CHECKOUT]
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { parseArgs } from 'node:util'
 import { jumpConsistentHash } from '@subspace/jump-consistent-hash'
 import ConsistentHash from 'consistent-hash'
 import * as EffectRing from 'effect/HashRing'
@@ -20,8 +25,15 @@ import {
   shardTable,
 } from '@quorate/ring'
 import { median, record, round } from './record.ts'
+import { alternate, ratio } from './slices.ts'
+
+const { values } = parseArgs({ options: { baseline: { type: 'string' } } })
+const baseline = values.baseline === undefined ? undefined : await ringIn(values.baseline)
 
 const ROUNDS = 15
+/** Points per member in every library. It is the default of `hashRing` and `hashring`. */
+const POINTS = 160
+const CHANGES_PER_SLICE = 10
 const KEYS = Array.from({ length: 200_000 }, (_, i) => `key-${i}`)
 const NODES = Array.from({ length: 101 }, (_, i) => `10.0.0.${i}:7000`)
 
@@ -36,16 +48,21 @@ interface Named extends PrimaryKey.PrimaryKey {
   readonly id: string
 }
 
+async function ringIn(checkout: string): Promise<typeof hashRing> {
+  const { href } = pathToFileURL(join(checkout, 'packages/ring/dist/index.js'))
+  return ((await import(href)) as { hashRing: typeof hashRing }).hashRing
+}
+
 function named(id: string): Named {
   return { id, [PrimaryKey.symbol]: () => id }
 }
 
 function effectRing(nodes: readonly string[]): EffectRing.HashRing<Named> {
-  return EffectRing.addMany(EffectRing.make<Named>(), nodes.map(named))
+  return EffectRing.addMany(EffectRing.make<Named>({ baseWeight: POINTS }), nodes.map(named))
 }
 
 function consistentHash(nodes: readonly string[]): ConsistentHash {
-  const ring = new ConsistentHash()
+  const ring = new ConsistentHash({ weight: POINTS })
   for (const node of nodes) ring.add(node)
   return ring
 }
@@ -61,11 +78,13 @@ function subspaceKey(key: string, bytes: Uint8Array, view: DataView): Uint8Array
 function peers(nodes: readonly string[]): readonly Contender[] {
   const hashring = new HashRingPeer(nodes)
   const consistent = consistentHash(nodes)
-  const node = new NodeHashRing(nodes)
+  const node = new NodeHashRing(nodes, POINTS)
   const effect = effectRing(nodes)
   const bytes = new Uint8Array(8)
   const view = new DataView(bytes.buffer)
+  const old = baseline?.({ members: nodes })
   return [
+    ...(old ? [{ name: 'baseline', keys: 600_000, lookup: (key: string) => old.locate(key) }] : []),
     { name: 'hashring', keys: 10_000, lookup: (key) => hashring.get(key) },
     { name: 'consistent-hash', keys: 600_000, lookup: (key) => consistent.get(key) },
     { name: 'node-hashring', keys: 600_000, lookup: (key) => node.findNode(key) },
@@ -138,7 +157,7 @@ function lookups(n: number): Record<string, unknown> {
   const ratios = peers(nodes).map(({ name }) => [name, paired('hashRing', name)] as const)
   const jumps = paired('jump', '@subspace/jump-consistent-hash')
   for (const [name, rate] of rows) console.log(`${n} nodes  ${name.padEnd(32)} ${rate} M/s`)
-  for (const [name, ratio] of ratios) console.log(`${n} nodes  hashRing / ${name}: ${ratio}`)
+  for (const [name, times] of ratios) console.log(`${n} nodes  hashRing / ${name}: ${times}`)
   console.log(`${n} nodes  jump / @subspace/jump-consistent-hash: ${jumps}`)
   return {
     millionsPerSecond: Object.fromEntries(rows),
@@ -188,23 +207,10 @@ function changes(): Record<string, number> {
     shards: 1024,
   })
   const joining = { id: 'joins', zone: 'z1' }
-  const peer = new HashRingPeer(hundred)
-  const effect = effectRing(hundred)
-  const node = new NodeHashRing(hundred)
   const result = {
     'hashRing 100 x 160, build': milliseconds(30, () => hashRing({ members: hundred })),
-    'hashRing 100 x 160, add one': milliseconds(60, (i) => ring.with({ add: [`new-${i}`] })),
-    'hashRing 100 x 160, remove one': milliseconds(60, (i) => ring.with({ remove: [hundred[i]!] })),
     'hashRing 100 x 160, diff': milliseconds(30, () => diff(ring, ring.with({ add: ['n'] }))),
     'hashRing 100 x 160, restore from bytes': milliseconds(60, () => decodeRing(bytes)),
-    'hashring 100, add one': milliseconds(10, (i) => peer.add(`new-${i}`)),
-    'effect HashRing 100, add one': milliseconds(30, (i) =>
-      EffectRing.add(effect, named(`new-${i}`)),
-    ),
-    'node-hashring 100, add one': milliseconds(30, (i) => {
-      node.addNode(`new-${i}`)
-      return node
-    }),
     'shardTable 1024 x 31 x 3, build': milliseconds(30, () =>
       shardTable({ members: thirtyOne, shards: 1024 }),
     ),
@@ -220,6 +226,59 @@ function changes(): Record<string, number> {
   }
   for (const [name, value] of Object.entries(result)) console.log(`${name.padEnd(56)} ${value} ms`)
   return result
+}
+
+interface Changer {
+  readonly name: string
+  add(id: string): unknown
+  remove(id: string): unknown
+}
+
+function changerOf(name: string, create: typeof hashRing, members: readonly string[]): Changer {
+  let ring = create({ members })
+  return {
+    name,
+    add: (id) => (ring = ring.with({ add: [id] })),
+    remove: (id) => (ring = ring.with({ remove: [id] })),
+  }
+}
+
+/** The processor time to add one member to a ring of 100, and to remove it again. */
+async function addAndRemove(): Promise<object[]> {
+  const hundred = NODES.slice(0, 100)
+  const node = new NodeHashRing(hundred, POINTS)
+  const effect = effectRing(hundred)
+  const sides: Changer[] = [
+    changerOf('hashRing', hashRing, hundred),
+    ...(baseline ? [changerOf('baseline', baseline, hundred)] : []),
+    { name: 'node-hashring', add: (id) => node.addNode(id), remove: (id) => node.removeNode(id) },
+    {
+      name: 'effect HashRing',
+      add: (id) => EffectRing.add(effect, named(id)),
+      remove: (id) => EffectRing.remove(effect, named(id)),
+    },
+  ]
+  let joined = 0
+  const slice = (side: Changer): Promise<{ addMs: number; removeMs: number }> => {
+    let [addMs, removeMs] = [0, 0]
+    for (let i = 0; i < CHANGES_PER_SLICE; i++) {
+      const id = `new-${joined++}`
+      addMs += milliseconds(1, () => side.add(id)) / CHANGES_PER_SLICE
+      removeMs += milliseconds(1, () => side.remove(id)) / CHANGES_PER_SLICE
+    }
+    return Promise.resolve({ addMs, removeMs })
+  }
+  await alternate(sides, 3, slice)
+  const slices = await alternate(sides, ROUNDS, slice)
+  const rows = slices.map((own, at) => ({
+    library: sides[at]!.name,
+    addMs: round(median(own.map(({ addMs }) => addMs))),
+    removeMs: round(median(own.map(({ removeMs }) => removeMs))),
+    addToHashRing: ratio(own, slices[0]!, 'addMs'),
+    removeToHashRing: ratio(own, slices[0]!, 'removeMs'),
+  }))
+  console.table(rows)
+  return rows
 }
 
 interface Movement {
@@ -276,8 +335,8 @@ function movements(): Record<string, Movement> {
   const grown = new HashRingPeer(nodes).add(joined)
   const consistent = consistentHash(nodes)
   const other = consistentHash(nodes)
-  const nodeRing = new NodeHashRing(nodes)
-  const nodeGrown = new NodeHashRing([...nodes, joined])
+  const nodeRing = new NodeHashRing(nodes, POINTS)
+  const nodeGrown = new NodeHashRing([...nodes, joined], POINTS)
   const effect = effectRing(nodes)
   const effectGrown = effectRing([...nodes, joined])
   const shard = (key: string): number => Number(key.slice(4)) % 300
@@ -316,10 +375,12 @@ function movements(): Record<string, Movement> {
 const results = {
   rounds: ROUNDS,
   keys: KEYS.length,
+  points: POINTS,
   lookups10: lookups(10),
   lookups100: lookups(100),
   bytesPerLookup: allocation(),
   changesMs: changes(),
+  addAndRemove: await addAndRemove(),
   addOneTo100: movements(),
 }
 record('ring', results)

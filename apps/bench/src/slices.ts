@@ -52,6 +52,17 @@ export function ratio<Figure extends string>(
   return `${round(median(ratios))} (${round(Math.min(...ratios))} to ${round(Math.max(...ratios))})`
 }
 
+/** Like {@link ratio}, but with the lower and upper quartile. The extremes of many short slices show only the longest pause. */
+export function quartiles<Figure extends string>(
+  own: readonly Record<NoInfer<Figure>, number>[],
+  peer: readonly Record<NoInfer<Figure>, number>[],
+  figure: Figure,
+): string {
+  const ratios = own.map((slice, turn) => slice[figure] / peer[turn]![figure]).sort((a, b) => a - b)
+  const at = (share: number): number => round(ratios[Math.round(share * (ratios.length - 1))]!)
+  return `${at(0.5)} (${at(0.25)} to ${at(0.75)})`
+}
+
 /** The medians of a store's slices, and its ratios to a peer, if there is one. */
 export function summarise(
   own: readonly LoopResult[],
