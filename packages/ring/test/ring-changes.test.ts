@@ -28,7 +28,11 @@ test.each([false, true])(
 )
 
 test('a changed ring equals a new ring of the same members, also when points collide', () => {
-  const hash: KeyHash = { name: 'few', hash: (key) => (murmur3.hash(key) & 0xc000_0003) >>> 0 }
+  const hash: KeyHash = {
+    name: 'few',
+    bits: 32,
+    hash: (key) => (murmur3.hash(key) & 0xc000_0003) >>> 0,
+  }
   fc.assert(
     fc.property(ids(10), fc.nat(10), fc.nat(10), (names, leaving, joining) => {
       const options = { hash, virtualNodes: 8 }

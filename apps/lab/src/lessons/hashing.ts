@@ -61,7 +61,7 @@ export const hashingLesson: Lesson<HashingState, RingChange> = {
       ],
       code: {
         file: 'packages/ring/src/ring/hash-ring.ts',
-        text: `    return this.#ids[this.#owners.ownerAt(hash | 0)]`,
+        text: `    return this.#ids[ownerAt(this.#owners, hash | 0)]`,
         meaning:
           'The owner depends on the tokens near the hash. The number of hosts is not in the formula.',
       },

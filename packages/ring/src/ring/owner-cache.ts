@@ -12,49 +12,53 @@ const CELLS_PER_POINT_BITS = 2
 const CELL_BITS_MAX = 18
 
 /**
- * Finds the owner of a position.
+ * The cells of one ring.
  *
- * Filling the cells costs more than the rest of a membership change, so it waits until the ring
- * has served as many look-ups as it has points. The results are the same before and after.
+ * Filling them costs more than the rest of a membership change, so it waits until the ring has
+ * served as many look-ups as it has points. The owners are the same before and after.
  */
-export class OwnerCache {
-  readonly #points: Points
+export interface OwnerCache {
+  readonly points: Points
   /** By cell: the member that owns all of it, or {@link MIXED}. */
-  #cells: Uint16Array = NO_CELLS
+  cells: Uint16Array
   /** How far to shift a position right for its cell. */
-  #shift = 31
-  /** Look-ups left until the cells are filled; 0 once they are. */
-  #lookupsLeft: number
+  shift: number
+  /** Look-ups left until the cells are filled. */
+  lookupsLeft: number
+}
 
-  constructor(points: Points) {
-    this.#points = points
-    this.#lookupsLeft = points.count + 1
-  }
+/** An empty cache, in which every look-up searches. */
+export function ownerCache(points: Points): OwnerCache {
+  return { points, cells: NO_CELLS, shift: 31, lookupsLeft: points.count }
+}
 
-  /** The number of the member that owns a position, which may be signed or not. */
-  ownerAt(position: number): number {
-    const owner = this.#cells[position >>> this.#shift]!
-    if (owner !== MIXED) return owner
-    if (this.#lookupsLeft > 0 && --this.#lookupsLeft === 0) this.#fill()
-    const points = this.#points
-    return points.owner[pointAt(points, position)]!
-  }
+/** The number of the member that owns a position, which may be signed or not. */
+export function ownerAt(cache: OwnerCache, position: number): number {
+  const owner = cache.cells[position >>> cache.shift]!
+  return owner === MIXED ? search(cache, position) : owner
+}
 
-  #fill(): void {
-    const { count, position, owner, shift } = this.#points
-    const bits = Math.min(CELL_BITS_MAX, 32 - shift + CELLS_PER_POINT_BITS)
-    const cells = new Uint16Array(1 << bits)
-    const width = 2 ** (32 - bits)
-    let at = 0
-    for (let i = 0; i < cells.length; i++) {
-      const last = (i + 1) * width - 1
-      const first = owner[at]!
-      let mixed = false
-      // The point at or after the end of the cell owns its last position.
-      while (at < count && position[at]! < last) mixed = owner[++at] !== first || mixed
-      cells[i] = mixed ? MIXED : first
-    }
-    this.#cells = cells
-    this.#shift = 32 - bits
+// Apart from `ownerAt`, which has to stay small enough for V8 to inline it together with the hash.
+function search(cache: OwnerCache, position: number): number {
+  if (cache.cells === NO_CELLS && cache.lookupsLeft-- === 0) fill(cache)
+  const { points } = cache
+  return points.owner[pointAt(points, position)]!
+}
+
+function fill(cache: OwnerCache): void {
+  const { count, position, owner, shift } = cache.points
+  const bits = Math.min(CELL_BITS_MAX, 32 - shift + CELLS_PER_POINT_BITS)
+  const cells = new Uint16Array(1 << bits)
+  const width = 2 ** (32 - bits)
+  let at = 0
+  for (let i = 0; i < cells.length; i++) {
+    const last = (i + 1) * width - 1
+    const first = owner[at]!
+    let mixed = false
+    // The point at or after the end of the cell owns its last position.
+    while (at < count && position[at]! < last) mixed = owner[++at] !== first || mixed
+    cells[i] = mixed ? MIXED : first
   }
+  cache.cells = cells
+  cache.shift = 32 - bits
 }
