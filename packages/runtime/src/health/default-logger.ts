@@ -9,6 +9,8 @@ const REPEATS = { max: 5, windowMs: 10_000 }
 const CAUSES_MAX = 5
 /** Characters that could forge a line, move the cursor or change the direction of text. */
 const CONTROLS = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
+/** Those of them that the console does not escape in a string. */
+const LEFT_BY_CONSOLE = /[\p{Bidi_Control}\u2028\u2029]/gu
 
 /** Prints errors, and warnings with the field `alarm` (peers, quota, disk space, credentials), to standard error. */
 export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now'>): Logger {
@@ -23,7 +25,7 @@ export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now'>): Logger {
     const count = counts.get(message) ?? 0
     if (count === REPEATS.max) return void suppressed++
     counts.set(message, count + 1)
-    const shown = Object.entries(fields).map(([name, value]) => [name, harmless(value)])
+    const shown = Object.entries(fields).map(([name, value]) => [name, shownField(value)])
     if (suppressed > 0) shown.push(['suppressed', suppressed])
     suppressed = 0
     // Unlike a write to the stream, the console survives a closed pipe.
@@ -43,7 +45,19 @@ export function escaped(text: string): string {
   return text.replace(CONTROLS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
-/** The console escapes strings, but not the message of an error, which may quote a user's data. */
+/** Escapes the strings and errors in a field, to the depth that the console prints. */
+function shownField(value: unknown, depth = 2): unknown {
+  if (typeof value === 'string') return value.replace(LEFT_BY_CONSOLE, escaped)
+  if (value instanceof Error) return harmless(value)
+  if (depth === 0 || typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) return value.map((one) => shownField(one, depth - 1))
+  if (Object.getPrototypeOf(value) !== Object.prototype) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([name, one]) => [name, shownField(one, depth - 1)]),
+  )
+}
+
+/** The console does not escape the message of an error, which may quote a user's data. */
 function harmless(value: unknown, causesLeft: number = CAUSES_MAX): unknown {
   if (!(value instanceof Error)) return value
   const cause = causesLeft > 0 ? harmless(value.cause, causesLeft - 1) : undefined

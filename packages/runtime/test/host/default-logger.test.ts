@@ -45,3 +45,10 @@ test('the default logger escapes control characters in messages, errors and caus
   expect(printed[0]).not.toMatch(/^\s*forged/m)
   expect(printed[0]).toMatch(/QuorateError.*failed[^]*default-logger\.test[^]*STATE_MACHINE_FAILED/)
 })
+
+test('the default logger escapes direction overrides in fields, also in nested ones', () => {
+  const text = 'a\u202eb'
+  defaultLogger('a', { now: () => 0 }).error({ key: text, peers: [{ id: text }] }, 'failed')
+  expect(printed[0]).not.toContain('\u202e')
+  expect(printed[0]?.match(/a\\+u202eb/g)).toHaveLength(2)
+})
