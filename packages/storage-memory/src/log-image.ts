@@ -32,7 +32,7 @@ export class LogImage {
     return this.#bytes
   }
 
-  /** The last index that it holds; one before the first where it holds none. */
+  /** The index of the last entry, or the first index minus one if the log is empty. */
   get last(): LogIndex {
     return this.#first + this.#entries.length - 1
   }

@@ -8,7 +8,7 @@ import type { Change } from '../machine/change.ts'
 import { keyspace } from '../machine/keyspace.ts'
 import type { FoundValue, OpResult } from '../machine/result.ts'
 
-/** Stands for the lifetime that a key has: log time begins after it. */
+/** The log time of the run, and the expiry time of every key that has a TTL. A key that still has it afterwards keeps its TTL. */
 const KEPT_MS = 1
 
 /** The net effect of a transaction on one key. */

@@ -69,7 +69,7 @@ export class AsyncValue<T> {
   }
 }
 
-/** Reports a mistake that no call is left to reject with. */
+/** Emits a process warning, for a mistake that is found too late to reject its transaction. */
 export function warn(code: string, message: string): void {
   const node = nodeModule('process')
   if (node !== undefined) node.emitWarning(message, { code })

@@ -36,7 +36,7 @@ export class Gates {
     if (opened > 0) this.#gates = this.#gates.slice(opened)
   }
 
-  /** Nothing that waits will leave. */
+  /** Drops all held messages without sending them. */
   clear(): void {
     this.#gates = []
   }
