@@ -52,6 +52,14 @@ export interface EtcdOptions<Prefix = string | Uint8Array> extends CallOptions {
    * @defaultValue 65,536
    */
   readonly callsMax?: number | undefined
+  /**
+   * The default of `strictHelpers` for `atomically`, on this store and its views.
+   *
+   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
+   *
+   * @defaultValue `false`
+   */
+  readonly strictHelpers?: boolean | undefined
 }
 
 /**
@@ -68,6 +76,7 @@ const OPTIONS: Readonly<Record<keyof EtcdOptions, true>> = {
   user: true,
   password: true,
   callsMax: true,
+  strictHelpers: true,
   signal: true,
   timeoutMs: true,
 }
@@ -109,7 +118,12 @@ export async function connect(options: EtcdOptions<Key | readonly KeyPart[]>): P
   const addresses = checkedAddresses(options.addresses)
   const client = new Client({ addresses, tls: givenOnly(tls), user, password })
   const engine = new EtcdEngine(client, new Keys(checkedPrefix(flatPrefix(prefix))))
-  const store = engineStore(engine, { name: 'etcd', backupBy: 'etcdctl snapshot save', callsMax })
+  const store = engineStore(engine, {
+    name: 'etcd',
+    backupBy: 'etcdctl snapshot save',
+    callsMax,
+    strictHelpers: options.strictHelpers,
+  })
   try {
     await engine.revision(new Uint8Array(0), { signal, timeoutMs, what: 'connecting to etcd' })
     return store

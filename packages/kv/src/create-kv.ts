@@ -65,6 +65,7 @@ import type { HistoryLimits } from './machine/history.ts'
 import { valueBytesMaxOf } from './limits.ts'
 import { LockingOperations } from './locks/locks.ts'
 import type { LockingContext } from './locks/locks.ts'
+import { checkStrictHelpers } from './operations/call-options.ts'
 import { shownShard } from './operations/operations.ts'
 import { offerServiceAccess } from './embedded/service-access.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
@@ -209,6 +210,14 @@ export interface KvOptions {
    * is less; no quota with a `database` or in a browser
    */
   readonly quotaBytes?: number | undefined
+  /**
+   * The default of `strictHelpers` for `atomically`, on this store and its views.
+   *
+   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
+   *
+   * @defaultValue `false`
+   */
+  readonly strictHelpers?: boolean | undefined
 }
 
 /**
@@ -312,6 +321,7 @@ const OPTIONS: OptionNames<KvOptions> = {
   databaseCacheBytes: true,
   leaveDatabase: true,
   quotaBytes: true,
+  strictHelpers: true,
 }
 const SNAPSHOTS: OptionNames<SnapshotPolicy> = {
   everyBytes: true,
@@ -437,6 +447,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv & Reconfigu
     valueBytesMax: valueBytesMaxOf(store.commandBytesMax),
     newName: operationNames(host.clock, host.random.fork(`kv/${name}/locks`)),
     hasSecretIds: () => store.access.isOn,
+    strictHelpers: options.strictHelpers,
   })
   try {
     await identity.open()
@@ -489,6 +500,7 @@ function checkNames(options: KvOptions): void {
   if (options.snapshots) checkOptionNames('createKv.snapshots', options.snapshots, SNAPSHOTS)
   if (options.history) checkHistory(options.history)
   checkDatabase(options)
+  checkStrictHelpers(options.strictHelpers)
   checkBootstrapQuorum(options.bootstrapQuorum)
   const { managed } = options
   if (!managed) return

@@ -20,7 +20,7 @@ export interface AtomicallyOptions extends CallOptions {
    * Refuses the commit if a helper that was reading when the function returned has not finished 2 s later. Such a helper may
    * still write, and its write would not be applied. Leave it off if slow read-only helpers outlive the function.
    *
-   * @defaultValue `false`
+   * @defaultValue the option `strictHelpers` of the store or client, or `false`
    */
   readonly strictHelpers?: boolean | undefined
   /**

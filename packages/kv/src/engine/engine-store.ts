@@ -9,6 +9,7 @@ import type { BackupOptions, KvBackups } from '../backup/backup.ts'
 import type { KvLifetime } from '../kv.ts'
 import type { KvView } from '../kv-view.ts'
 import { LockingOperations } from '../locks/locks.ts'
+import { checkStrictHelpers } from '../operations/call-options.ts'
 import type { KvEngine } from './engine.ts'
 import { EngineRouter } from './engine-router.ts'
 
@@ -38,6 +39,14 @@ export interface EngineStoreOptions {
    * @defaultValue 65,536
    */
   readonly callsMax?: number | undefined
+  /**
+   * The default of `strictHelpers` for `atomically`, on this store and its views.
+   *
+   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
+   *
+   * @defaultValue `false`
+   */
+  readonly strictHelpers?: boolean | undefined
 }
 
 /**
@@ -53,6 +62,7 @@ const OPTIONS: OptionNames<EngineStoreOptions> = {
   clock: true,
   random: true,
   callsMax: true,
+  strictHelpers: true,
 }
 
 /**
@@ -70,10 +80,11 @@ const OPTIONS: OptionNames<EngineStoreOptions> = {
  * await kv.put('greeting', 'hello')
  * ```
  *
- * @throws `INVALID_OPTIONS` if an option is unknown.
+ * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
  */
 export function engineStore(engine: KvEngine, options: EngineStoreOptions): EngineStore {
   checkOptionNames('engineStore', options, OPTIONS)
+  checkStrictHelpers(options.strictHelpers)
   return new StoreOnEngine(engine, options)
 }
 
@@ -95,6 +106,7 @@ class StoreOnEngine extends LockingOperations implements EngineStore {
       commandBytesMax: engine.transactionBytesMax,
       partOpsMax: engine.opsMax,
       newName: operationNames(clock, random.fork('locks')),
+      strictHelpers: options.strictHelpers,
     })
     this.#engine = engine
     this.#router = router

@@ -1,5 +1,5 @@
-// The options of single calls: a misspelt one would otherwise change what a call does in silence, and
-// a scan of everything is a bad answer to a scan of a prefix that was written in another way.
+// Rejects unknown call options. Otherwise a misspelt `prefix` would silently scan the whole store.
+import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { checkOptionNames, checkTimeout, rejectUnknownOptions } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
@@ -90,6 +90,17 @@ export function checkCallOptions<Options extends object>(
   // Nothing is allocated for a call that is right: this is done for each.
   for (const name in given) if (!Object.hasOwn(known, name)) checkOptionNames(of, given, known)
   checkTimeout((given as CallOptions).timeoutMs)
+}
+
+/**
+ * Checks the option `strictHelpers` of a store or client. A string such as `'true'` would silently leave the check off.
+ *
+ * @throws QuorateError `INVALID_OPTIONS` unless it is a boolean or absent
+ */
+export function checkStrictHelpers(value: unknown): void {
+  if (value === undefined || typeof value === 'boolean') return
+  const message = `strictHelpers must be true or false, got ${shownType(value)}`
+  throw new QuorateError('INVALID_OPTIONS', message)
 }
 
 type Fields = Readonly<Record<string, true>>

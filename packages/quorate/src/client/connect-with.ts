@@ -43,11 +43,19 @@ export interface ConnectStoreOptions extends CallOptions, ConnectionObserver {
    * @defaultValue no logging
    */
   readonly logger?: Logger | undefined
+  /**
+   * The default of `strictHelpers` for `atomically`, on a client of `connect` and its views.
+   *
+   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
+   *
+   * @defaultValue `false`
+   */
+  readonly strictHelpers?: boolean | undefined
 }
 
 /** Options of `connectStore`. */
 export interface StoreClientOptions
-  extends Omit<ConnectStoreOptions, 'token'>, Pick<RemoteStoreOptions, 'partitioner'> {
+  extends Omit<ConnectStoreOptions, 'token' | 'strictHelpers'>, Pick<RemoteStoreOptions, 'partitioner'> {
   /**
    * An end user's token or one from `quorate token create`, or a function that returns a fresh one.
    *
@@ -58,7 +66,7 @@ export interface StoreClientOptions
 
 const CLUSTER_TOKEN = /^qt\.[!-~]+$/
 
-const OPTIONS: OptionNames<ConnectStoreOptions> = {
+const OPTIONS: OptionNames<Omit<ConnectStoreOptions, 'strictHelpers'>> = {
   token: true,
   user: true,
   password: true,
@@ -83,9 +91,10 @@ export async function connectKeysWith(
   options: ConnectStoreOptions,
   dialerOf: DialerOf,
 ): Promise<KvClient & Reconfigurable> {
+  checkOptionNames('connect', options, { ...OPTIONS, strictHelpers: true })
   const parts = prepare('connect', given, options, dialerOf)
   const dialer = withProxyPath(parts.dialer, parts.addresses, '/client')
-  return connect({ ...parts, dialer }).catch(withSignInRemedy)
+  return connect({ ...parts, dialer, strictHelpers: options.strictHelpers }).catch(withSignInRemedy)
 }
 
 export async function connectWith<Commands, Queries>(
@@ -144,7 +153,6 @@ function prepare(
   ConnectOptions,
   'addresses' | 'dialer' | 'logger' | 'onConnectionChange' | 'signal' | 'timeoutMs'
 > {
-  checkOptionNames(caller, options, OPTIONS)
   const { tls, dialer, logger, onConnectionChange, signal, timeoutMs } = options
   const authorization = authorizationOf(caller, options)
   if (dialer !== undefined && (authorization ?? tls) !== undefined)

@@ -49,7 +49,7 @@ export function checkStoreOptions(options: StoreOptions): void {
     throw invalid(`shards must be a number or 'auto', got ${shown(options.shards)}`)
   exclude(options, 'transport', ['secret', 'secretFile'])
   exclude(options, 'secret', ['secretFile'])
-  const { data, storage, secret, rejoin, clients } = options
+  const { data, storage, secret, clients } = options
   if ((storage === undefined || data !== undefined) && (typeof data !== 'string' || data === ''))
     throw invalid(
       `openStore needs a data directory or a storage: data: './data', or storage: memoryStorage() of quorate/storage-memory; got ${shown(data)}`,
@@ -60,8 +60,10 @@ export function checkStoreOptions(options: StoreOptions): void {
     )
   if (secret !== undefined && typeof secret !== 'string' && !(secret instanceof Uint8Array))
     throw invalid(`secret must be a string or bytes, got ${typeof secret}`)
-  if (rejoin !== undefined && typeof rejoin !== 'boolean')
-    throw invalid(`rejoin must be true or false, got ${shown(rejoin)}`)
+  for (const name of ['rejoin', 'strictHelpers'] as const) {
+    if (options[name] !== undefined && typeof options[name] !== 'boolean')
+      throw invalid(`${name} must be true or false, got ${shown(options[name])}`)
+  }
   if (typeof clients === 'number' ? !isPort(clients) : !isListener(clients))
     throw invalid(
       `clients must be a port from 0 to 65535, or a listener such as webSocketListener({ port: 7002 }), got ${shown(clients)}`,

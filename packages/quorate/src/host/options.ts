@@ -316,6 +316,15 @@ export interface StoreOptions {
    */
   readonly quotaBytes?: number | undefined
   /**
+   * The default of `strictHelpers` for `atomically`, on `store.kv` and its views.
+   *
+   * With `true`, a transaction fails instead of committing while a helper that it did not await is still running.
+   * Remote clients pass the option to `connect`.
+   *
+   * @defaultValue `false`
+   */
+  readonly strictHelpers?: boolean | undefined
+  /**
    * Consensus algorithm of a new store, which must be the same on every host.
    *
    * `kv.admin.setConsensus` changes a running store between Raft and Paxos, and keeps the timeouts of
@@ -392,6 +401,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   leaderZone: true,
   rejoin: true,
   quotaBytes: true,
+  strictHelpers: true,
   consensus: true,
   storage: true,
   transport: true,
