@@ -9,10 +9,12 @@ import { symbolLinks, symbolResolver } from './site/symbol-links.mjs'
 
 const catalog = readCatalog()
 
-/** Pages link to package READMEs by their path in the repository. The site has them under packages/. */
+/** Pages link to package READMEs and the changelog by their path in the repository. The site has copies of them. */
 function packageLinks(markdown: MarkdownRenderer): void {
   markdown.core.ruler.before('normalize', 'package-links', (state) => {
-    state.src = state.src.replaceAll(/\.\.\/(packages\/[\w-]+)\/README\.md/g, '$1.md')
+    state.src = state.src
+      .replaceAll(/\.\.\/(packages\/[\w-]+)\/README\.md/g, '$1.md')
+      .replaceAll('../CHANGELOG.md', 'changelog.md')
   })
 }
 

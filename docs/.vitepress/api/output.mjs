@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { symbolResolver } from '../site/symbol-links.mjs'
 import { generatedPath } from './catalog.mjs'
+import { changelogPage } from './changelog-page.mjs'
 import { sentenceOf } from './comments.mjs'
 import { contractsOf } from './contracts.mjs'
 import { guidesBySymbol, readGuides } from './guides.mjs'
@@ -53,6 +54,7 @@ export function writeOutput(project) {
     const related = relatedBlocks(symbol, { symbols, contracts, guides })
     writePage(urlOf(symbol), symbolPage(symbol, exporters, related))
   }
+  write('changelog.md', changelogPage())
   write('catalog.json', JSON.stringify(catalog))
   return catalog
 }

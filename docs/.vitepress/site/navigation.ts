@@ -94,7 +94,6 @@ const manual: DefaultTheme.SidebarItem[] = [
       'backup-and-restore',
       'import-and-export',
       'upgrades',
-      'upgrade-older-releases',
       'change-consensus',
       'reshard',
       'on-disk-state',

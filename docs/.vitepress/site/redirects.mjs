@@ -36,6 +36,21 @@ export const redirects = {
   '/extend/test-a-store': { to: '/custom-stores/testing' },
   '/extend/change-a-store': { to: '/custom-stores/migrations' },
   '/internals/custom-stores': { to: '/custom-stores/define' },
+  '/internals/runtime': {
+    to: '/internals/storage',
+    sections: { '#disk-space': '/troubleshoot/full-disk' },
+  },
+  '/operate/upgrade-older-releases': {
+    to: '/operate/upgrades',
+    sections: {
+      '': '/operate/upgrades#older-releases',
+      '#upgrade-from-030': '/operate/upgrades#older-releases',
+      '#upgrade-from-020': '/operate/upgrades#older-releases',
+      '#upgrade-from-010': '/operate/upgrades#older-releases',
+      '#upgrade-from-000': '/operate/upgrades#older-releases',
+      '#limitations': '/troubleshoot/known-issues#data-of-release-010',
+    },
+  },
   '/operate/records': { to: '/custom-stores/records' },
 }
 

@@ -40,7 +40,8 @@ export function searchOptions(symbols: readonly ApiSymbol[]): DefaultTheme.Local
   return {
     detailedView: false,
     _render(source, env, markdown) {
-      if (env.relativePath.startsWith('generated/api/')) return ''
+      // The changelog describes earlier releases, so it must not outrank the guides.
+      if (/^generated\/(?:api\/|changelog)/.test(env.relativePath)) return ''
       const html = markdown.render(source, env)
       const url = `/${env.relativePath.replaceAll(/^generated\/|(?:\bindex)?\.md$/g, '')}`
       frontMatters.set(url, env.frontmatter)
