@@ -17,6 +17,7 @@ x-host: &host
 x-settings: &settings
   QUORATE_CLUSTER: compose
   QUORATE_BOOTSTRAP_QUORUM: all
+  # For a new cluster, add QUORATE_SHARDS: auto. A cluster that was created without it refuses it.
   QUORATE_PEERS: a=ws://a:7501,b=ws://b:7501,c=ws://c:7501
 services:
   a:

@@ -12,6 +12,7 @@ data:
       quorate-2: ws://quorate-2.quorate-hosts:7501
     # Creating the cluster needs all three, so two pods with empty volumes never create a second one.
     bootstrap-quorum: all
+    # For a new cluster, add "shards: auto". A cluster that was created without it refuses it.
     # For pods that are not listed above, or were removed and return with an empty volume.
     join: ws://quorate:7401
     bind: 0.0.0.0

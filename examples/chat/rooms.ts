@@ -67,6 +67,7 @@ export const lists = defineStore({
   name: 'lists',
   perKey: {} as Record<string, number>,
   version: 2,
+  migrationDefaults: 'after',
   migrationFailuresMax: 0,
   migrations: {
     2(list) {

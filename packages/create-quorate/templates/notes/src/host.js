@@ -10,6 +10,7 @@ const opening = openStore({
   id: ID,
   data: DATA,
   shards: 'auto',
+  strictHelpers: true,
   peers: peers || undefined,
   secret: SECRET,
   // The first start waits for every host, so that hosts without their disks never create a second store.
