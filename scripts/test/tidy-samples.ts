@@ -116,6 +116,12 @@ export const samples: readonly Sample[] = [
   sample('no-tarballs', 'pnpm-lock.yaml', '    resolution: {tarball: x.tgz}', 1),
   sample('no-tarballs', 'pnpm-lock.yaml', '    resolution: {integrity: sha512-x==}', 0),
 
+  sample('no-bare-npx', 'docs/a.md', 'Run `npx quorate status`.', 1),
+  sample('no-bare-npx', 'docs/a.md', '```sh\nnpm install x.tgz\n# Then:\nnpx quorate demo\n```', 0),
+  sample('no-bare-npx', 'docs/a.md', 'npm install x.tgz\n## Later\nnpx quorate status', 1),
+  sample('no-bare-npx', 'docs/a.md', '`npx --no quorate status`, not `npx quorate`', 0),
+  sample('no-bare-npx', portable, "const hint = 'npm install, then npx quorate demo'", 1),
+
   sample('no-echoes', pure, 'interface Peer {\n  /** Its id. */\n  id: string\n}', 1),
   sample('no-echoes', pure, '/** All kinds of faults. */\nconst FAULT_KINDS = []', 1),
   sample('no-echoes', pure, '/** A pending write. */\nclass PendingWrite {}', 1),

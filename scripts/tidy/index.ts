@@ -16,6 +16,7 @@ import {
 import type { FileRule, Problem, SourceFile } from './rule.ts'
 import { fileName, headerComment, namedContract, noMarkers, noSilentSkips } from './shape.ts'
 import { noHiddenFailures, noSleeps } from './tests.ts'
+import { noBareNpx } from './commands.ts'
 import { noEchoes } from './comments.ts'
 
 /** Every rule about a single file. */
@@ -37,6 +38,7 @@ export const fileRules: readonly FileRule[] = [
   noRegistryHosts,
   noTarballs,
   noEchoes,
+  noBareNpx,
 ]
 
 /** What the rules say about some files. */

@@ -14,7 +14,7 @@ export function Blobs({ demo, revision }: PageProps): JSX.Element {
       off={<ServiceOff name="blobs" demo={demo} />}
       revision={revision}
       idOf={({ name }) => name}
-      empty={<Empty title="No blobs yet" hint="Upload a file with `npx quorate blob put`." />}
+      empty={<Empty title="No blobs yet" hint="Upload a file with `quorate blob put`." />}
       columns={[
         [
           'Name',

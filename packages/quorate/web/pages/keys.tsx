@@ -27,7 +27,7 @@ export function Keys({ cluster, demo, revision, onChange }: PageProps): JSX.Elem
         empty={
           <Empty
             title="No keys yet"
-            hint={`Choose ${demo ? 'Load sample data or ' : ''}New key, or run \`npx quorate put greeting hello\`.`}
+            hint={`Choose ${demo ? 'Load sample data or ' : ''}New key, or run \`quorate put greeting hello\`.`}
           />
         }
         columns={[

@@ -31,7 +31,7 @@ export function Topics({ demo, revision }: PageProps): JSX.Element {
       revision={revision}
       idOf={({ name }) => name}
       empty={
-        <Empty title="No topics yet" hint="Create one with `npx quorate topic create orders`." />
+        <Empty title="No topics yet" hint="Create one with `quorate topic create orders`." />
       }
       columns={[
         ['Topic', ({ name }) => <span class="mono">{name}</span>],

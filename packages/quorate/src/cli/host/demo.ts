@@ -171,9 +171,9 @@ function introduction(options: DemoOptions, dashboard: string): Lines {
     `  lab         ${dashboard}/lab/`,
     `  data        ${options.data}`,
     '',
-    `  try         npx quorate put greeting hello${data}`,
-    `              npx quorate get greeting${data}`,
-    `              npx quorate status${data}`,
+    `  try         npx --no quorate put greeting hello${data}`,
+    `              npx --no quorate get greeting${data}`,
+    `              npx --no quorate status${data}`,
     '',
     `  ctrl-C stops all of it; ${stays}.`,
   ]

@@ -93,7 +93,7 @@ async function run(options: RunOptions): Promise<void> {
     firstSeed,
     seeds: options.seeds,
     replay: (seed) =>
-      `npx quorate sim replay --seed ${seed} --consensus ${consensus} --storage ${storage}`,
+      `npx --no quorate sim replay --seed ${seed} --consensus ${consensus} --storage ${storage}`,
     onSeed(one) {
       seeds++
       simulatedMs += one.simulatedMs

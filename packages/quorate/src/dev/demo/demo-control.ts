@@ -82,7 +82,7 @@ export async function askDemo(data: string, action: HostAction, id: string): Pro
     if (response.statusCode === 200) return void response.resume()
     answer = await text(response)
   } catch (cause) {
-    const message = `no demo runs in ${resolve(data)}: start it with "npx quorate demo", or name its directory with --data`
+    const message = `no demo runs in ${resolve(data)}: start it with "quorate demo", or name its directory with --data`
     throw new QuorateError('UNAVAILABLE', message, { cause })
   }
   const { error } = JSON.parse(answer) as { error: { code: ErrorCode; message: string } }
