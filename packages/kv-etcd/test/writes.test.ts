@@ -132,6 +132,7 @@ test.each([
   [{ addresses: ['http://127.0.0.1:1'], password: 'x' }],
   [{ addresses: ['http://127.0.0.1:1'], dialer: {} }],
   [{ addresses: ['http://127.0.0.1:1'], tls: { cacert: '' } }],
+  [{ addresses: ['http://127.0.0.1:1'], strictHelpers: 'yes' }],
 ])('the options %j are refused', async (options) => {
   await expect(connect(options as never)).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
 })
