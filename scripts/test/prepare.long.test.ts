@@ -21,11 +21,15 @@ it('npx asks for npm start before the first build, and works after it', () => {
     env: { PATH: process.env['PATH'], HOME: folder },
     encoding: 'utf8',
   } as const
-  const args = ['--offline', '--no-update-notifier', '--cache', join(folder, 'cache'), 'quorate']
+  const quiet = ['--offline', '--no-update-notifier', '--cache', join(folder, 'cache')]
+  const args = [...quiet, 'quorate']
   expect(spawnSync('npx', args, options).stderr).toContain('run "npm start"')
   mkdirSync(join(cwd, 'packages/quorate/dist'))
-  writeFileSync(join(cwd, 'packages/quorate/dist/cli.js'), "console.log('built')")
+  writeFileSync(join(cwd, 'packages/quorate/dist/cli.js'), "console.log('built', ...process.argv.slice(2))")
   expect(spawnSync('npx', args, options).stdout).toBe('built\n')
+  // The form that the demo prints: `--no` must accept the clone, and pass the flags on.
+  const printed = [...quiet, '--no', 'quorate', 'status', '--data', 'x']
+  expect(spawnSync('npx', printed, options).stdout).toBe('built status --data x\n')
   // An installation must still fail if it cannot build.
   expect(spawnSync(process.execPath, ['scripts/prepare.mjs'], options).status).toBe(1)
 })

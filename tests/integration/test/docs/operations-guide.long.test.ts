@@ -94,7 +94,6 @@ beforeAll(async () => {
   for (const name of ['bin', ...FOUNDERS, 'd']) await mkdir(join(directory, name))
   const quorate = `exec '${process.execPath}' '${CLI}' "$@"\n`
   await writeFile(join(directory, 'bin', 'quorate'), `#!/bin/sh\n${quorate}`, { mode: 0o755 })
-  await writeFile(join(directory, 'bin', 'npx'), `#!/bin/sh\nshift\n${quorate}`, { mode: 0o755 })
 })
 afterAll(async () => {
   await Promise.all([...running.keys()].map(stop))
