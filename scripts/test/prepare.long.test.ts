@@ -25,7 +25,10 @@ it('npx asks for npm start before the first build, and works after it', () => {
   const args = [...quiet, 'quorate']
   expect(spawnSync('npx', args, options).stderr).toContain('run "npm start"')
   mkdirSync(join(cwd, 'packages/quorate/dist'))
-  writeFileSync(join(cwd, 'packages/quorate/dist/cli.js'), "console.log('built', ...process.argv.slice(2))")
+  writeFileSync(
+    join(cwd, 'packages/quorate/dist/cli.js'),
+    "console.log('built', ...process.argv.slice(2))",
+  )
   expect(spawnSync('npx', args, options).stdout).toBe('built\n')
   // The form that the demo prints: `--no` must accept the clone, and pass the flags on.
   const printed = [...quiet, '--no', 'quorate', 'status', '--data', 'x']

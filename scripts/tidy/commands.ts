@@ -10,7 +10,8 @@ const INSTALLATION = /\b(?:npm install|(?:pnpm|yarn|bun) add)\b|\bnpm run pack -
 /** `npx quorate` follows an installation in the same section of a document, and is in no message. */
 export const noBareNpx: FileRule = {
   name: NAME,
-  applies: (path) => /\.md$|^deploy\/|^(?:packages|apps)\/[^/]+\/(?:src|web|templates)\//.test(path),
+  applies: (path) =>
+    /\.md$|^deploy\/|^(?:packages|apps)\/[^/]+\/(?:src|web|templates)\//.test(path),
   check({ path, text }) {
     let isInstalled = false
     let isCode = false

@@ -55,7 +55,9 @@ export interface ConnectStoreOptions extends CallOptions, ConnectionObserver {
 
 /** Options of `connectStore`. */
 export interface StoreClientOptions
-  extends Omit<ConnectStoreOptions, 'token' | 'strictHelpers'>, Pick<RemoteStoreOptions, 'partitioner'> {
+  extends
+    Omit<ConnectStoreOptions, 'token' | 'strictHelpers'>,
+    Pick<RemoteStoreOptions, 'partitioner'> {
   /**
    * An end user's token or one from `quorate token create`, or a function that returns a fresh one.
    *

@@ -30,9 +30,7 @@ export function Topics({ demo, revision }: PageProps): JSX.Element {
       off={<ServiceOff name="topics" demo={demo} />}
       revision={revision}
       idOf={({ name }) => name}
-      empty={
-        <Empty title="No topics yet" hint="Create one with `quorate topic create orders`." />
-      }
+      empty={<Empty title="No topics yet" hint="Create one with `quorate topic create orders`." />}
       columns={[
         ['Topic', ({ name }) => <span class="mono">{name}</span>],
         ['Consumer groups', groupsOf],

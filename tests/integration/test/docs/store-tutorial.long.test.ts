@@ -18,7 +18,9 @@ async function readSteps(): Promise<string[]> {
   const documented = [...new Set(text.match(/\b7[45]0\d\b/g))]
   const ports = await freePorts(documented.length)
   text = text.replaceAll(/\b7[45]0\d\b/g, (port) => String(ports[documented.indexOf(port)]))
-  return text.replaceAll('npx --no quorate', 'node node_modules/quorate/bin/quorate.mjs').split(/^## /m)
+  return text
+    .replaceAll('npx --no quorate', 'node node_modules/quorate/bin/quorate.mjs')
+    .split(/^## /m)
 }
 
 /** A directory in which the built package is installed, and the terminals that work in it. */
