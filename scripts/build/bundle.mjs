@@ -6,6 +6,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
+import { registryName } from '../packaging/workspace.mjs'
 import { root } from '../setup.mjs'
 import { bundleWeb } from './bundle-web.mjs'
 import { findParts, manifestOf, writeDeclarations } from './declarations.mjs'
@@ -61,6 +62,7 @@ async function writeModules(entries, parts) {
       // What several entry points import exists once: classes and module state agree between them.
       splitting: true,
       plugins: [directImports(parts)],
+      define: { QUORATE_REGISTRY_NAME: JSON.stringify(registryName('quorate')) },
       platform: 'node',
       target: 'node20.19',
       external: Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies }),

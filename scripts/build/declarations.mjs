@@ -67,9 +67,10 @@ function specifier(from, to) {
  * @param {readonly string[]} sources
  * @param {Record<string, string>} parts
  * @param {string} packages the folder that holds the packages
+ * @param {ReadonlyMap<string, string>} entryFiles by source, the file through which other packages import it
  * @returns {Map<string, string>}
  */
-export function declarationsOf(sources, parts, packages = PACKAGES) {
+export function declarationsOf(sources, parts, packages = PACKAGES, entryFiles = new Map()) {
   const files = new Set(sources)
   const found = new Map()
   for (const file of files) {
@@ -83,7 +84,8 @@ export function declarationsOf(sources, parts, packages = PACKAGES) {
         const source = name.startsWith('.') ? join(dirname(file), name) : parts[name]
         if (source === undefined) return whole
         files.add(source)
-        return `${quote}${specifier(target, declarationFile(source, packages))}${quote}`
+        const entry = name in parts ? entryFiles.get(source) : undefined
+        return `${quote}${specifier(target, entry ?? declarationFile(source, packages))}${quote}`
       },
     )
     // Only files inside refer to it, and its types are not installed with it.
@@ -94,12 +96,18 @@ export function declarationsOf(sources, parts, packages = PACKAGES) {
 
 /**
  * Writes the declarations of entry points, and of every file that these refer to, into `dist`.
+ *
+ * Packages import each other through their entry points: with `declaration: true`, TypeScript names an inferred type only by an
+ * entry point that the program has loaded. The paths are relative, because the bundle can be installed under any name.
  * @param {string} dist
  * @param {Record<string, string>} entries sources, by their path in `dist` without an extension
  * @param {Record<string, string>} parts the packages to include; others stay imports
  */
 export function writeDeclarations(dist, entries, parts) {
-  const files = declarationsOf(Object.values(entries), parts)
+  const entryFiles = new Map(
+    Object.entries(entries).map(([name, source]) => [source, `${name}.d.ts`]),
+  )
+  const files = declarationsOf(Object.values(entries), parts, PACKAGES, entryFiles)
   for (const [name, source] of Object.entries(entries))
     files.set(`${name}.d.ts`, `export * from '${specifier(name, declarationFile(source))}'\n`)
   for (const [name, text] of files) {

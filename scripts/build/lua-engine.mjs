@@ -1,10 +1,16 @@
-// Copies the Lua engine into a build. As an optional dependency, installers would skip it on Node 20: it runs there, but
-// declares Node 22.
+// Copies the Lua engine into a build. It runs on Node 20 but declares Node 22, so as a dependency it causes a warning there,
+// and as an optional dependency it is skipped. Only tarballs for a registry depend on it instead (ADR 117).
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 
 const FILES = ['index.node.cjs', 'redis_lua.mjs', 'redis_lua.wasm']
+const REDISTRIBUTION = `Quorate runs Lua scripts with the engine lua-redis-wasm. A package from git or from a packed file
+contains the engine in dist/lua. A package from a registry contains none of it, and installs it as
+a dependency. In both cases, a container image or a bundle that includes the engine redistributes
+it, and must include these notices. The notices of the console's libraries, which only the package
+quorate contains, are in dist/web/NOTICES.txt.
+`
 /** The package's own notices omit these parts of its binary. */
 const OMITTED = `The engine also contains these works, each under the MIT License above:
 
@@ -40,18 +46,18 @@ DATA, OR PROFITS; OR BUSINESS INTERRUPTION) HOWEVER CAUSED AND ON ANY THEORY OF 
 IN CONTRACT, STRICT LIABILITY, OR TORT (INCLUDING NEGLIGENCE OR OTHERWISE) ARISING IN ANY WAY OUT
 OF THE USE OF THIS SOFTWARE, EVEN IF ADVISED OF THE POSSIBILITY OF SUCH DAMAGE.
 `
-/** Remove this, and its release step in CONTRIBUTING.md, once the engine is built without Redis 8. */
+/** Remove this once the engine is built without Redis 8. */
 const OPEN_POINT = `Open point: code from Redis 8
 
 The engine contains the option cjson.decode_array_with_array_mt, which was added in Redis 8
 (https://github.com/redis/redis/pull/14296). Its source file, lua_cjson.c, has an MIT header.
 Redis 8 as a whole, however, is offered under RSALv2, SSPLv1 or AGPLv3, and it is unclear which
 terms apply to this addition. The engine is therefore not provably under permissive licences alone.
-It is used only for Lua scripts of the Redis protocol.
+Scripts cannot call the option in Quorate, but its code remains in the engine's binary.
 `
 
 /**
- * Writes the engine and its licence notices to `dist/lua`.
+ * Writes the engine to `dist/lua`, and its licence notices both there and to `dist`, where every tarball has them.
  * @param {string} dist
  */
 export function copyLuaEngine(dist) {
@@ -59,6 +65,7 @@ export function copyLuaEngine(dist) {
   for (const file of FILES) cpSync(join(source, file), join(dist, 'lua', file))
   const read = (/** @type {string} */ file) => readFileSync(join(source, '..', file), 'utf8')
   const title = `lua-redis-wasm ${JSON.parse(read('package.json')).version}\n`
-  const notices = [title, read('LICENSE'), OMITTED, OPEN_POINT, read('THIRD_PARTY_NOTICES.md')]
-  writeFileSync(join(dist, 'lua', 'NOTICES.txt'), notices.join('\n'))
+  const terms = [title, read('LICENSE'), OMITTED, OPEN_POINT, read('THIRD_PARTY_NOTICES.md')]
+  for (const folder of [dist, join(dist, 'lua')])
+    writeFileSync(join(folder, 'NOTICES.txt'), [REDISTRIBUTION, ...terms].join('\n'))
 }

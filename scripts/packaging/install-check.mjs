@@ -46,7 +46,7 @@ async function runOnEtcd(code, project) {
 async function importAll({ name, path, manifest }, project) {
   const program = [
     `globalThis[Symbol.for('@quorate/versions')] = new Map([['0.0.1', 'quorate']])`,
-    ...entryPoints(path).map((entry) => `await import('${entry}')`),
+    ...entryPoints(path, name).map((entry) => `await import('${entry}')`),
   ]
   writeFileSync(join(project, 'entries.mjs'), program.join('\n'))
   const output = await run('node entries.mjs', project)

@@ -9,7 +9,7 @@ import { formatMessage } from 'publint/utils'
 import { consumerProblems } from './pack-consumer.mjs'
 import { packForCheck, tarballOf } from './pack.mjs'
 import { main, root } from '../setup.mjs'
-import { allPackages } from './workspace.mjs'
+import { LUA_PACKAGES, allPackages } from './workspace.mjs'
 
 const bin = join(root, 'node_modules', '.bin')
 
@@ -44,8 +44,8 @@ const typesForRequire = 'types is interpreted as CJS when resolving with the "re
  */
 const filesOf = {
   // The maps of its bundle hold its sources.
-  quorate: ['dist/index.js', 'bin/quorate.mjs', 'dist/lua/NOTICES.txt'],
-  resp: ['dist/index.js', 'src/index.ts', 'dist/lua/NOTICES.txt'],
+  quorate: ['dist/index.js', 'bin/quorate.mjs', 'dist/NOTICES.txt'],
+  resp: ['dist/index.js', 'src/index.ts', 'dist/NOTICES.txt'],
   'create-quorate': [
     'bin/create-quorate.mjs',
     'templates/store/tsconfig.json',
@@ -111,6 +111,13 @@ await main(async () => {
       if (/"(?:workspace|catalog):/.test(manifest.stdout)) {
         failures.push(`${name}: the packed manifest still points at the workspace`)
       }
+      // Only tarballs that are installed as files are private.
+      const mustHaveEngine =
+        LUA_PACKAGES.includes(source.name) && JSON.parse(manifest.stdout).private
+      if (contents.includes('/redis_lua.wasm\n') !== Boolean(mustHaveEngine))
+        failures.push(
+          `${name}: the tarball must ${mustHaveEngine ? '' : 'not '}contain the Lua engine`,
+        )
       for (const tool of tools) {
         if (tool === 'attw' && !isImported) continue
         const output =

@@ -46,13 +46,14 @@ const others = {
 /**
  * Every entry point of a package that is JavaScript, as it is imported.
  * @param {string} folder of the unpacked package
+ * @param {string} name under which it is installed
  * @returns {string[]}
  */
-export function entryPoints(folder) {
+export function entryPoints(folder, name) {
   const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
   return Object.keys(manifest.exports)
     .filter((key) => !key.endsWith('.json') && !key.includes('*'))
-    .map((key) => join(manifest.name, key))
+    .map((key) => join(name, key))
 }
 
 /**
@@ -130,10 +131,11 @@ function exampleProblems(folder) {
 export function consumerProblems(folder, tarballs) {
   const entries = []
   for (const [name, tarball] of tarballs) {
-    const target = join(folder, 'node_modules', name === 'quorate' ? name : `@quorate/${name}`)
+    const installed = name === 'quorate' ? name : `@quorate/${name}`
+    const target = join(folder, 'node_modules', installed)
     mkdirSync(target, { recursive: true })
     spawnSync('tar', ['-xzf', tarball, '--strip-components=1', '-C', target])
-    entries.push(...entryPoints(target))
+    entries.push(...entryPoints(target, installed))
   }
   mkdirSync(join(folder, 'node_modules', '@types'), { recursive: true })
   for (const [name, of] of Object.entries(others)) {

@@ -1,14 +1,16 @@
 // `npm run pack -- NAME…`: builds packages and their dependencies, packs them, and prints how to
 // install them. File names such as `packed/quorate-raft.tgz` have no version, so install commands survive a release.
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, readdirSync } from 'node:fs'
+import { rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { packedManual } from './packed-manual.mjs'
 import { main, root, rootManifest, setupBuildTools } from '../setup.mjs'
-import { allPackages, localManifest, publishedManifest, withDependencies } from './workspace.mjs'
+import { allPackages, localManifest, pnpmAdd, publishedManifest } from './workspace.mjs'
+import { registryName, withDependencies } from './workspace.mjs'
 
 /** @import { Package } from './workspace.mjs' */
 
@@ -44,11 +46,9 @@ export function quoted(text, platform = process.platform) {
  */
 export function installCommands(folder, packages) {
   const files = packages.map(({ name }) => quoted(join(folder, tarballOf(name)))).join(' ')
-  // pnpm fails if a dependency has an install script that the project has not decided on.
-  const hasAddon = packages.some(({ manifest }) => manifest.optionalDependencies?.['classic-level'])
   return {
     npm: `npm install ${files}`,
-    pnpm: `pnpm add ${hasAddon ? '--allow-build=classic-level ' : ''}${files}`,
+    pnpm: `${pnpmAdd(packages)} ${files}`,
     yarn: `yarn add ${files}`,
     bun: `bun add ${files}`,
   }
@@ -77,16 +77,33 @@ function run(command, cwd) {
 }
 
 /**
+ * Makes the hints of the command and the console name the published package. It can run from npx's cache, and
+ * `npx quorate` would then fetch another project's program.
+ * @param {string} dist
+ */
+function renameInHints(dist) {
+  for (const file of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
+    if (!file.endsWith('.js')) continue
+    const code = readFileSync(join(dist, file), 'utf8')
+    const renamed = code.replaceAll('npx quorate ', `npx ${registryName('quorate')} `)
+    if (renamed !== code) writeFileSync(join(dist, file), renamed)
+  }
+}
+
+/**
  * Writes the contents of a package's tarball to `target`.
  * @param {Package} source
  * @param {string} target
  * @param {boolean} forRegistry
+ * @returns {string} the name of the file that `npm pack` makes of it
  */
 function stage({ folder, path, manifest }, target, forRegistry) {
   for (const file of manifest.files)
     cpSync(join(path, file), join(target, file), { recursive: true })
   cpSync(join(root, 'LICENSE'), join(target, 'LICENSE'))
-  const files = packedManual(folder, rootManifest().repository)
+  if (forRegistry) rmSync(join(target, 'dist', 'lua'), { recursive: true, force: true })
+  if (forRegistry && folder === 'quorate') renameInHints(join(target, 'dist'))
+  const files = packedManual(folder, rootManifest().repository, { forRegistry })
   const packed = forRegistry ? publishedManifest(manifest) : localManifest(manifest)
   if (files.size > 1) packed.files.push('manual')
   files.set('package.json', `${JSON.stringify(packed, null, 2)}\n`)
@@ -94,6 +111,7 @@ function stage({ folder, path, manifest }, target, forRegistry) {
     mkdirSync(dirname(join(target, file)), { recursive: true })
     writeFileSync(join(target, file), content)
   }
+  return tarballOf(`${packed.name}-${packed.version}`)
 }
 
 /**
@@ -105,11 +123,12 @@ function stage({ folder, path, manifest }, target, forRegistry) {
 export function pack(folder, packages = allPackages(), { forRegistry = false } = {}) {
   const work = mkdtempSync(join(tmpdir(), 'quorate-stage-'))
   try {
-    for (const one of packages) stage(one, join(work, one.folder), forRegistry)
+    const files = new Map(
+      packages.map((one) => [stage(one, join(work, one.folder), forRegistry), tarballOf(one.name)]),
+    )
     const folders = packages.map((one) => `./${one.folder}`).join(' ')
     run(`npm pack --loglevel=error --cache=.cache --no-update-notifier ${folders}`, work)
-    for (const { name, manifest } of packages)
-      cpSync(join(work, tarballOf(`${name}-${manifest.version}`)), join(folder, tarballOf(name)))
+    for (const [versioned, file] of files) cpSync(join(work, versioned), join(folder, file))
   } finally {
     rmSync(work, { recursive: true, force: true })
   }

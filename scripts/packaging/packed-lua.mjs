@@ -1,16 +1,19 @@
 // Runs a Lua script through the Redis server of an installed package.
 import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
+import { buildSync } from 'esbuild'
 import { run } from './newcomer-commands.mjs'
 
+const REQUIRE = `const require = (await import('node:module')).createRequire(import.meta.url)`
+
 /**
- * Rejects unless scripts work in a project that has `quorate`, or the packages of the README of `resp`.
- * @param {string} entry `quorate/resp` or `@quorate/resp`
+ * Rejects unless scripts work, also from an application's bundle, in a project that has `quorate`, or the packages of the README of `resp`.
+ * @param {string} entry such as `quorate/resp` or `@quorate/resp`
  * @param {string} project
  * @param {readonly string[]} tools directories that come first in PATH
  */
 export async function checkLua(entry, project, tools = []) {
-  const [scope] = entry.split('/')
+  const scope = posix.dirname(entry)
   const program = `
     import { once } from 'node:events'
     import { connect } from 'node:net'
@@ -30,6 +33,19 @@ export async function checkLua(entry, project, tools = []) {
     console.log(String(await once(socket, 'data')))
     process.exit()`
   writeFileSync(join(project, 'lua.mjs'), program)
-  const output = await run('node lua.mjs', project, tools)
-  if (!/^:42\s/m.test(output)) throw new Error(`a Lua script has failed in ${entry}\n${output}`)
+  buildSync({
+    absWorkingDir: project,
+    entryPoints: ['lua.mjs'],
+    outfile: 'lua-bundle.mjs',
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    external: ['classic-level'],
+    banner: { js: REQUIRE },
+    logLevel: 'error',
+  })
+  for (const file of ['lua.mjs', 'lua-bundle.mjs']) {
+    const output = await run(`node ${file}`, project, tools)
+    if (!/^:42\s/m.test(output)) throw new Error(`${file} has failed with ${entry}\n${output}`)
+  }
 }

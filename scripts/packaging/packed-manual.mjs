@@ -2,6 +2,7 @@
 // if it has one, and otherwise to copies of the linked pages in the package's `manual` folder.
 import { existsSync, readFileSync } from 'node:fs'
 import { join, posix } from 'node:path'
+import { registryPage } from './registry-pages.mjs'
 import { root } from '../setup.mjs'
 
 const FENCE_OR_LINK = /^```[\s\S]*?^```|(!?)\[([^\]]*)\]\(([^):#\s]+)(#[^)]*)?\)/gm
@@ -12,9 +13,10 @@ const FENCE_OR_LINK = /^```[\s\S]*?^```|(!?)\[([^\]]*)\]\(([^):#\s]+)(#[^)]*)?\)
  * that is left out becomes its path in the repository.
  * @param {string} folder of the package, below `packages`
  * @param {string | undefined} repository such as `https://HOST/OWNER/NAME`
+ * @param {{ forRegistry?: boolean }} options
  * @returns {Map<string, string | Buffer>}
  */
-export function packedManual(folder, repository) {
+export function packedManual(folder, repository, { forRegistry = false } = {}) {
   const readme = `packages/${folder}/README.md`
   // Grows while it is iterated, until no page links to a new one.
   const places = new Map([[readme, 'README.md']])
@@ -36,10 +38,10 @@ export function packedManual(folder, repository) {
       if (packed === undefined) return `${label} (\`${target}\` in the repository)`
       return `${image}[${label}](${posix.relative(posix.dirname(place), packed)}${anchor})`
     }
-    files.set(
-      place,
-      source.endsWith('.md') ? content.toString().replaceAll(FENCE_OR_LINK, relink) : content,
-    )
+    if (source.endsWith('.md')) {
+      const text = forRegistry ? registryPage(source, content.toString()) : content.toString()
+      files.set(place, text.replaceAll(FENCE_OR_LINK, relink))
+    } else files.set(place, content)
   }
   return files
 }

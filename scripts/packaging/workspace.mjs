@@ -1,4 +1,4 @@
-// The publishable packages of the workspace, their dependencies and their published manifests.
+// The publishable packages of the workspace, their dependencies, and their published names and manifests.
 // It uses only Node's modules at import, because `npm run pack` checks its arguments before installing anything.
 import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -13,6 +13,21 @@ import { root } from '../setup.mjs'
  * @property {Record<string, any>} manifest
  */
 
+/** The packages that run Lua scripts. */
+export const LUA_PACKAGES = ['quorate', '@quorate/resp']
+
+/**
+ * The name of a package in a registry. On npm, `quorate` belongs to another project, so the bundle has a scoped name.
+ * That name is set in the manifest of `create-quorate`, which also needs it once it is published.
+ * @param {string} name
+ * @returns {string}
+ */
+export function registryName(name) {
+  if (name !== 'quorate') return name
+  const file = join(root, 'packages', 'create-quorate', 'package.json')
+  return JSON.parse(readFileSync(file, 'utf8')).config.bundle
+}
+
 /** @returns {Package[]} */
 export function allPackages() {
   return readdirSync(join(root, 'packages')).flatMap((folder) => {
@@ -21,6 +36,32 @@ export function allPackages() {
     const manifest = JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'))
     return [{ folder, name: manifest.name, path, manifest }]
   })
+}
+
+/**
+ * The names of the workspace packages that a package needs.
+ * @param {Pick<Package, 'name' | 'manifest'>} one
+ */
+function needs({ name, manifest }) {
+  // The project that it creates depends on `quorate`.
+  if (name === 'create-quorate') return ['quorate']
+  const { dependencies = {} } = manifest
+  return Object.keys(dependencies).filter((key) => dependencies[key].startsWith('workspace:'))
+}
+
+/**
+ * Sorts packages so that each follows those that it needs.
+ * @template {Pick<Package, 'name' | 'manifest'>} T
+ * @param {readonly T[]} packages
+ * @returns {T[]}
+ */
+export function inDependencyOrder(packages) {
+  /** @type {(one: T) => T[]} */
+  const withNeeds = (one) => [
+    ...packages.filter(({ name }) => needs(one).includes(name)).flatMap(withNeeds),
+    one,
+  ]
+  return [...new Set(packages.flatMap(withNeeds))]
 }
 
 /**
@@ -37,13 +78,17 @@ export function withDependencies(names) {
     throw new Error(`unknown package ${JSON.stringify(name)}; choose from: ${valid}`)
   }
   const chosen = new Set(names.map(find))
-  for (const { name, manifest } of chosen) {
-    // The project that it creates depends on `quorate`.
-    if (name === 'create-quorate') chosen.add(find('quorate'))
-    for (const [dependency, range] of Object.entries(manifest.dependencies ?? {}))
-      if (range.startsWith('workspace:')) chosen.add(find(dependency))
-  }
+  for (const one of chosen) for (const name of needs(one)) chosen.add(find(name))
   return [...chosen]
+}
+
+/**
+ * The command with which pnpm adds packages. It fails if a dependency has an install script that the project has not decided on.
+ * @param {readonly Package[]} packages including their dependencies
+ */
+export function pnpmAdd(packages) {
+  const hasAddon = packages.some(({ manifest }) => manifest.optionalDependencies?.['classic-level'])
+  return hasAddon ? 'pnpm add --allow-build=classic-level' : 'pnpm add'
 }
 
 /**
@@ -59,11 +104,11 @@ export function catalogVersion(name) {
 }
 
 /**
- * The package.json of a tarball for a registry. Workspace dependencies get the exact version, so that an installation never mixes
+ * What the package.json of every tarball has. Workspace dependencies get the exact version, so that an installation never mixes
  * versions. They are also peers, so that all packages of a project share one copy.
  * @param {Package['manifest']} manifest
  */
-export function publishedManifest(manifest) {
+function pinnedManifest(manifest) {
   const published = structuredClone(manifest)
   delete published.devDependencies
   delete published.scripts
@@ -79,13 +124,25 @@ export function publishedManifest(manifest) {
 }
 
 /**
+ * The package.json of a tarball for a registry. The Lua engine has an exact version, because `lua-program.ts` relies on its memory layout.
+ * @param {Package['manifest']} manifest
+ */
+export function publishedManifest(manifest) {
+  const published = pinnedManifest(manifest)
+  published.name = registryName(manifest.name)
+  if (LUA_PACKAGES.includes(manifest.name))
+    published.dependencies['lua-redis-wasm'] = catalogVersion('lua-redis-wasm')
+  return published
+}
+
+/**
  * The package.json of a tarball that is installed as a file. Workspace dependencies are only optional peers, because
  * package managers look for every other kind in the registry, where the names may belong to someone else.
  * Such a package would be incomplete if installed by name, so it is private and npm refuses to publish it.
  * @param {Package['manifest']} manifest
  */
 export function localManifest(manifest) {
-  const local = publishedManifest(manifest)
+  const local = pinnedManifest(manifest)
   local.private = true
   for (const [name, range] of Object.entries(manifest.dependencies ?? {})) {
     if (!range.startsWith('workspace:')) continue

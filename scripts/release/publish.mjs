@@ -1,46 +1,32 @@
 // `npm run publish-packed`: publishes the tarballs in `packed`, and skips versions that the registry has, so that an interrupted
-// run can be repeated. Arguments go to `npm publish`. `changeset publish` would pack the folders again, without their packed manifests.
+// run can be repeated. Arguments go to npm. `changeset publish` would pack the folders again, without their packed manifests.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { tarballOf } from '../packaging/pack.mjs'
-import { allPackages } from '../packaging/workspace.mjs'
+import { allPackages, inDependencyOrder, registryName } from '../packaging/workspace.mjs'
+import { askRegistry, shell } from './registry.mjs'
 import { main, root } from '../setup.mjs'
 
-/** On Windows, npm is a batch file. */
-const shell = process.platform === 'win32'
-
 /**
- * Whether the registry has a version of a package.
- * @param {string} name
- * @param {string} version
- * @param {string} cwd
- * @returns {boolean}
- * @throws if the registry does not say
- */
-function isPublished(name, version, cwd) {
-  const args = ['view', name, 'versions', '--json']
-  const { status, stdout, stderr, error } = spawnSync('npm', args, { cwd, shell, encoding: 'utf8' })
-  if (status === 0) return [JSON.parse(stdout)].flat(2).includes(version)
-  if (/"code": "E404"/.test(stdout)) return false
-  throw error ?? new Error(`cannot list the published versions of ${name}:\n${stderr}`)
-}
-
-/**
- * Publishes each package whose version the registry lacks, and stops at the first failure.
+ * Publishes each package whose version the registry lacks, and stops at the first failure. Dependencies come first,
+ * so that every published package can be installed.
  * @param {string} folder of the tarballs
  * @param {readonly { name: string, manifest: Record<string, any> }[]} packages
- * @param {readonly string[]} options of `npm publish`
+ * @param {readonly string[]} options of npm
  */
 export function publish(folder, packages, options) {
-  for (const { name, manifest } of packages) {
-    if (isPublished(name, manifest.version, folder)) {
-      console.log(`Skipped ${name}@${manifest.version}, which is already published.`)
+  for (const one of inDependencyOrder(packages)) {
+    const name = registryName(one.name)
+    const release = `${name}@${one.manifest.version}`
+    if (askRegistry(['view', release, 'version', ...options], folder) !== undefined) {
+      console.log(`Skipped ${release}, which is already published.`)
       continue
     }
-    const args = ['publish', `./${tarballOf(name)}`, ...options]
+    const args = ['publish', `./${tarballOf(one.name)}`, ...options]
     const { status, error } = spawnSync('npm', args, { cwd: folder, shell, stdio: 'inherit' })
-    if (status !== 0) throw error ?? new Error(`publishing ${name} failed; run again to continue`)
+    const remedy = 'run again to continue, after a pause if the error is E429 (rate limit)'
+    if (status !== 0) throw error ?? new Error(`publishing ${name} failed; ${remedy}`)
   }
 }
 

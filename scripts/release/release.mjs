@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { tarballOf } from '../packaging/pack.mjs'
-import { allPackages } from '../packaging/workspace.mjs'
+import { allPackages, registryName } from '../packaging/workspace.mjs'
 import { addressesOf } from './repository.mjs'
 import { main, root, setup } from '../setup.mjs'
 
@@ -75,7 +75,7 @@ function prepare(address) {
     const file = tarballOf(name)
     const { size } = statSync(join(root, 'packed', file))
     console.log(
-      `  ${`${name}@${version}`.padEnd(40)} ${(size / 1000).toFixed(0).padStart(6)} kB  ${file}`,
+      `  ${`${registryName(name)}@${version}`.padEnd(40)} ${(size / 1000).toFixed(0).padStart(6)} kB  ${file}`,
     )
   }
 }

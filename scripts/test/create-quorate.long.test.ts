@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { root } from '../setup.mjs'
-import { localManifest } from '../packaging/workspace.mjs'
+import { localManifest, registryName } from '../packaging/workspace.mjs'
 
 const manifestIn = (folder: string) =>
   JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as { version: string }
@@ -35,7 +35,7 @@ it('creates a project that depends on this version, and refuses to overwrite it'
   )
   expect(manifestIn(join(cwd, 'notes'))).toMatchObject({
     name: 'notes',
-    dependencies: { quorate: `^${manifestIn(home).version}` },
+    dependencies: { quorate: `npm:${registryName('quorate')}@^${manifestIn(home).version}` },
   })
   const again = create()
   expect(again.status).toBe(1)

@@ -5,11 +5,16 @@ import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import { installCommands, quoted } from '../packaging/pack.mjs'
+import { packedManual } from '../packaging/packed-manual.mjs'
+import { registryPage } from '../packaging/registry-pages.mjs'
 import { versionCheck } from '../build/version-check.mjs'
 import {
+  allPackages,
   catalogVersion,
+  inDependencyOrder,
   localManifest,
   publishedManifest,
+  registryName,
   withDependencies,
 } from '../packaging/workspace.mjs'
 
@@ -75,6 +80,67 @@ describe('npm run pack', () => {
       dependencies: { '@quorate/core': '1.2.3', ws: catalogVersion('ws') },
       peerDependencies: { '@quorate/core': '1.2.3', keyv: '^5' },
     })
+  })
+})
+
+describe('packing for a registry', () => {
+  const readme = (folder: string): unknown =>
+    packedManual(folder, undefined, { forRegistry: true }).get('README.md')
+
+  it('only the bundle is renamed, and only registry manifests depend on the Lua engine', () => {
+    const changes = allPackages().flatMap(({ name, manifest }) => {
+      const [local, published] = [localManifest(manifest), publishedManifest(manifest)]
+      expect(local['name']).toBe(name)
+      expect(local['dependencies'] ?? {}).not.toHaveProperty('lua-redis-wasm')
+      const engine = published['dependencies']?.['lua-redis-wasm']
+      return published['name'] === name && engine === undefined ? [] : [[published['name'], engine]]
+    })
+    const exact = expect.stringMatching(/^\d+\.\d+\.\d+$/)
+    expect(changes).toEqual([
+      [registryName('quorate'), exact],
+      ['@quorate/resp', exact],
+    ])
+    expect(registryName('quorate')).toMatch(/^@[\w-]+\/[\w-]+$/)
+  })
+
+  it('every package is published after those that it needs', () => {
+    const order = inDependencyOrder(allPackages()).map(({ name }) => name)
+    const early = order.filter((name, at) =>
+      withDependencies([name]).some((needed) => order.indexOf(needed.name) > at),
+    )
+    expect(early).toEqual([])
+    expect(order).toHaveLength(allPackages().length)
+  })
+
+  it('every README begins with its installation by name, and no packed page installs from a clone', () => {
+    const starts: Record<string, string> = {
+      quorate: `npm install quorate@npm:${registryName('quorate')}`,
+      'create-quorate': 'npm create quorate',
+    }
+    const wrong = allPackages().filter(({ folder, name }) => {
+      const [, command = ''] = /^```.*\n(.*)/m.exec(String(readme(folder))) ?? []
+      return !`${command} `.startsWith(`${starts[name] ?? `npm install ${name}`} `)
+    })
+    expect(wrong.map(({ name }) => name)).toEqual([])
+  })
+
+  it('a README installs the dependencies that its example imports, and no others', () => {
+    expect(readme('ring')).toContain('\nnpm install @quorate/ring\n')
+    expect(readme('resp')).toMatch(/^npm install .* @quorate\/kv\b/m)
+    expect(readme('quorate')).toContain('`pnpm add --allow-build=classic-level`')
+  })
+
+  it("the install guide has the bundle's name", () => {
+    const files = packedManual('quorate', undefined, { forRegistry: true })
+    expect(files.get('manual/docs/get-started/install.md')).toContain(
+      `npm install quorate@npm:${registryName('quorate')} `,
+    )
+  })
+
+  it('refuses a page that would still install from a clone', () => {
+    expect(() => registryPage('docs/page.md', 'Add /path/to/quorate/packed/x.tgz.')).toThrow(
+      'docs/page.md installs from a clone',
+    )
   })
 })
 

@@ -20,12 +20,12 @@ function mockRegistry(methods: unknown[]): Server {
   return server
 }
 
-function tarball(cwd: string, publishConfig: object): string {
+function packed(cwd: string, publishConfig: object): { name: string; manifest: object }[] {
   mkdirSync(join(cwd, 'package'), { recursive: true })
   const manifest = { name: '@quorate/example', version: '1.0.0', publishConfig }
   writeFileSync(join(cwd, 'package/package.json'), JSON.stringify(manifest))
-  execFileSync('tar', ['-czf', 'example.tgz', 'package'], { cwd })
-  return join(cwd, 'example.tgz')
+  execFileSync('tar', ['-czf', 'quorate-example.tgz', 'package'], { cwd })
+  return [{ name: manifest.name, manifest }]
 }
 
 it('ignores registries in the environment and .npmrc, and refuses those in publishConfig', async () => {
@@ -44,9 +44,9 @@ it('ignores registries in the environment and .npmrc, and refuses those in publi
   writeFileSync(join(work, '.npmrc'), keys.map((key) => `${key}=${url}\n`).join(''))
 
   const registry = await loopbackRegistry(mockRegistry(requests.own), join(work, 'home'))
-  await registry.publish(tarball(work, { access: 'public', provenance: true }))
+  await registry.publish(work, packed(work, { access: 'public', provenance: true }))
   for (const key of keys)
-    await expect(registry.publish(tarball(work, { [key]: url }))).rejects.toThrow(
+    await expect(registry.publish(work, packed(work, { [key]: url }))).rejects.toThrow(
       `remove publishConfig.${key}`,
     )
   expect(requests.own).toContain('PUT')

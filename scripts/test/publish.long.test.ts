@@ -9,7 +9,7 @@ import { loopbackRegistry } from '../packaging/loopback-registry.mjs'
 import { emptyProject } from '../packaging/newcomer-commands.mjs'
 import { tarballOf } from '../packaging/pack.mjs'
 
-it('publish skips existing versions, stops at a failure, and continues in the next run', async () => {
+it('publish starts with dependencies, skips existing versions, stops at a failure, and continues in the next run', async () => {
   const work = mkdtempSync(join(tmpdir(), 'quorate-publish-'))
   const published = new Map([
     ['@quorate/a', ['0.9.0', '1.0.0']],
@@ -41,18 +41,15 @@ it('publish skips existing versions, stops at a failure, and continues in the ne
   const cwd = emptyProject(join(work, 'packed'))
   mkdirSync(join(cwd, 'package'))
   const packages = ['a', 'b', 'c'].map((letter) => {
-    const manifest = { name: `@quorate/${letter}`, version: '1.0.0' }
+    const dependencies = letter === 'c' ? { '@quorate/b': 'workspace:^' } : {}
+    const manifest = { name: `@quorate/${letter}`, version: '1.0.0', dependencies }
     writeFileSync(join(cwd, 'package/package.json'), JSON.stringify(manifest))
     execFileSync('tar', ['-czf', tarballOf(manifest.name), 'package'], { cwd })
     return { name: manifest.name, manifest }
   })
-  const script = new URL('../release/publish.mjs', import.meta.url).href
-  const publish = (list: typeof packages): Promise<string> => {
-    const program = `import('${script}').then(({ publish }) => publish('.', ${JSON.stringify(list)}, []))`
-    return registry.run(cwd, process.execPath, '--eval', program)
-  }
+  const publish = (list: typeof packages): Promise<string> => registry.publish(cwd, list)
 
-  await expect(publish(packages)).rejects.toThrow('publishing @quorate/c failed')
+  await expect(publish(packages.toReversed())).rejects.toThrow('publishing @quorate/c failed')
   refused = undefined
   expect(await publish(packages.slice(1))).toContain('Skipped @quorate/b@1.0.0')
   expect(uploads).toEqual(['@quorate/b', '@quorate/c', '@quorate/c'])

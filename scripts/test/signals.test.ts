@@ -26,7 +26,7 @@ function run(name: string, source: string): SpawnSyncReturns<string> {
 
 beforeEach(({ skip }) => skip(process.platform === 'win32', 'Windows has no POSIX shell'))
 
-it.each(['start', 'test', 'soak', 'lab', 'example', 'docs:serve'])(
+it.each(['start', 'test', 'soak', 'lab', 'example', 'docs:serve', 'publish-check'])(
   'the program of npm run %s replaces its shell and receives the arguments',
   (name) => {
     const { pid, stdout } = run(name, 'console.log(String(process.pid), process.argv.at(-1))')

@@ -35,9 +35,9 @@ function create(directory, { quorate, template = 'notes' }) {
     return `${name} cannot be the name of a package: use letters, digits, ".", "_" and "-"`
   if (existsSync(target) && readdirSync(target).length > 0) return `${target} is not empty`
   const own = fileURLToPath(new URL('..', import.meta.url))
-  const { version, private: isLocal } = JSON.parse(readFileSync(join(own, 'package.json'), 'utf8'))
+  const self = JSON.parse(readFileSync(join(own, 'package.json'), 'utf8'))
   // Otherwise the project would install whatever a registry has under that name.
-  if (isLocal && quorate === undefined)
+  if (self.private && quorate === undefined)
     return 'this create-quorate does not come from a registry, so it needs --quorate with the path of packed/quorate.tgz'
   cpSync(join(own, 'templates', template), target, { recursive: true })
   // npm publishes no file with the real name.
@@ -46,11 +46,15 @@ function create(directory, { quorate, template = 'notes' }) {
   const manifest = JSON.parse(readFileSync(path, 'utf8'))
   const found = quorate !== undefined && existsSync(quorate) ? resolve(quorate) : quorate
   manifest.name = name
-  manifest.dependencies.quorate = found ?? `^${version}`
+  // On npm, the name `quorate` belongs to another project, so it is only an alias.
+  manifest.dependencies.quorate = found ?? `npm:${self.config.bundle}@^${self.version}`
   writeFileSync(path, `${JSON.stringify(manifest, null, 2)}\n`)
-  console.log(
-    `Made ${target}.\n\n  cd ${quoted(directory)}\n  npm install\n  npm test\n  npm start`,
-  )
+  const manager = process.env.npm_config_user_agent?.startsWith('pnpm/') ? 'pnpm' : 'npm'
+  // pnpm fails if a dependency has an install script that the project has not decided on.
+  if (manager === 'pnpm')
+    writeFileSync(join(target, 'pnpm-workspace.yaml'), 'allowBuilds:\n  classic-level: true\n')
+  const steps = ['install', 'test', 'start'].map((step) => `  ${manager} ${step}`)
+  console.log(`Made ${target}.\n\n  cd ${quoted(directory)}\n${steps.join('\n')}`)
   return undefined
 }
 

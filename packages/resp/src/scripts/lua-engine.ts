@@ -1,19 +1,27 @@
-// Finds the Lua engine, which the build copies to `dist/lua`.
+// Finds the Lua engine. The build copies it to `dist/lua`; packages from a registry depend on it instead.
 // A named import would collide with the `createRequire` in the banner of many bundles.
 import nodeModule from 'node:module'
-import { join } from 'node:path'
 
-const ENGINE = './lua/index.node.cjs'
+const COPY = './lua/index.node.cjs'
+const DEPENDENCY = 'lua-redis-wasm'
 
-const resolve = (name: string): string => nodeModule.createRequire(import.meta.url).resolve(name)
+/** The name of `quorate` in a registry. Only the build of that package defines it. */
+declare const QUORATE_REGISTRY_NAME: string
+
+const resolve = (name: string, from: string = import.meta.url): string =>
+  nodeModule.createRequire(from).resolve(name)
+
+/** An application's bundle uses the engine of an installed package, whose version is pinned. */
+const PACKAGES: readonly (() => string)[] = [
+  () => resolve(QUORATE_REGISTRY_NAME),
+  () => resolve('quorate'),
+  () => resolve('@quorate/resp'),
+]
 
 const PLACES: readonly (() => string)[] = [
-  () => resolve(ENGINE),
-  // The sources use the development dependency.
-  () => resolve('lua-redis-wasm'),
-  // An application's bundle uses the copy in the installed package.
-  () => resolve(join(resolve('quorate'), '..', ENGINE)),
-  () => resolve(join(resolve('@quorate/resp'), '..', ENGINE)),
+  () => resolve(COPY),
+  ...PACKAGES.flatMap((main) => [() => resolve(COPY, main()), () => resolve(DEPENDENCY, main())]),
+  () => resolve(DEPENDENCY),
 ]
 
 /** The engine's main file. Only a bundle that is deployed without its packages has none. */

@@ -11,7 +11,7 @@ import { TimeLimit } from './time-limit.ts'
 const THREADS_MAX = 3
 const THREADS_PER_USER_MAX = 2
 const NO_ENGINE =
-  'the Lua engine is missing: copy the directory dist/lua of quorate next to your bundle, which must be an ES module, and restart the host'
+  'the Lua engine is missing: copy the directory dist/lua of quorate (from a registry: dist of lua-redis-wasm) as lua next to your bundle, which must be an ES module, and restart the host'
 
 /** A script has no result: it has exceeded a limit, or there is no engine. */
 export class ScriptAborted extends Error {}
