@@ -34,7 +34,8 @@ export function activateConfig(r: PaxosState): void {
   // `startupGrantUntil` stays, because the replica may have granted a lease in the new
   // configuration before a restart.
   r.grantedUntil = r.leaseUntil = Number.NEGATIVE_INFINITY
-  // The same ballot may have another owner in this configuration, whose rounds begin anew.
+  // Fast failover: not in plain Paxos. The same ballot may have another owner in this
+  // configuration, whose rounds begin anew.
   forgetLeader(r)
   // A replica that was removed earlier may be a member again.
   r.awaitsSuccessor = false
@@ -42,7 +43,7 @@ export function activateConfig(r: PaxosState): void {
   becomeFollower(r, Math.max(r.promised, r.log.epoch(index) ?? 0), undefined)
   expireElectionTimer(r)
   r.event('configuration', { version: membership.version, index })
-  inspectAgain(r)
+  inspectAgain(r) // Quorum reads: not in plain Paxos.
   if (!isVoter(membership, r.id)) notifySuccessors(r, before, led)
   else if (led && mayLead(r)) startPhase1(r, false)
 }

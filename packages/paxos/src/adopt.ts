@@ -46,6 +46,7 @@ function chooseLog(r: PaxosState): void {
   let from = r.id
   let best = own
   for (const [id, reported] of r.promises) {
+    // Lost state: every log is intact in plain Paxos.
     if (!isIntact(reported) || !isBetter(reported, best)) continue
     from = id
     best = reported

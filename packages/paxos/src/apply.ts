@@ -24,5 +24,5 @@ export function entriesReadToApply(r: PaxosState, entries: readonly Entry[] | un
 /** Entries up to `index` are applied. */
 export function handleApplied(r: PaxosState, index: LogIndex): void {
   noteApplied(r, index)
-  refilled(r)
+  refilled(r) // State transfer: not in plain Paxos.
 }

@@ -56,6 +56,7 @@ export function snapshotFetched(r: PaxosState, snapshot: SnapshotMeta): void {
   const { ballot } = fetch
   r.fetch = undefined
   stepDownIfSuperseded(r, snapshot.membership.version)
+  // State transfer: `refillsFrom` is false in plain Paxos.
   const overtaken = snapshot.index <= r.decided && !refillsFrom(r, snapshot)
   if (overtaken || r.role === 'leader') {
     r.mark('paxos/snapshot/overtaken')
@@ -65,8 +66,8 @@ export function snapshotFetched(r: PaxosState, snapshot: SnapshotMeta): void {
   stopPull(r)
   install(r, snapshot)
   if (r.leader !== undefined) reportLogEnd(r, r.leader)
-  // The snapshot may be from before this replica joined, and a hibernating leader would not send
-  // the rest.
+  // Hibernation: not in plain Paxos. The snapshot may be from before this replica joined, and a
+  // hibernating leader would not send the rest.
   else if (!isMember(r.membership, r.id)) seekGroup(r, fetch.donor)
   resumeAdoption(r)
 }

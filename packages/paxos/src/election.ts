@@ -30,18 +30,21 @@ import type { PaxosState } from './state/state.ts'
 import type { Answer, Ask } from './wire/messages.ts'
 
 /**
- * Handles the expiry of a follower's timer. The last branch is the ordinary case: a pre-vote. The
- * others cover damaged, removed and joining replicas, those that may not campaign, sole voters, and
- * voters that let another go first.
+ * Handles the expiry of a follower's timer. A voter in plain Paxos takes the last branch, a
+ * pre-vote, unless it is the sole voter or lets another go first. The first four branches are for
+ * damaged, removed and joining replicas, and for those that may not campaign.
  */
 export function handleElectionTimeout(r: PaxosState): void {
+  // `pullFromNextMember` fetches decided entries, from each member in turn.
   if (r.relearn !== undefined) pullFromNextMember(r)
   else if (r.awaitsSuccessor) {
     askSuccessors(r)
-    // An empty replica may have learned an old removal, and be a member again.
+    // Lost state: not in plain Paxos. An empty replica may have learned an old removal, and be a
+    // member again.
     wakeNextHost(r)
   } else if (joining(r)) pullFromNextMember(r)
   else if (!mayPrepare(r)) {
+    // Hibernation and lost state: plain Paxos skips these two lines.
     if (mustSeekLeader(r)) seekLeader(r)
     wakeNextHost(r)
     if (mayLead(r)) r.timeouts += 1
@@ -70,8 +73,10 @@ function startPreVote(r: PaxosState): void {
 /** Responds to a pre-vote request. The response promises nothing. */
 export function handleAsk(r: PaxosState, from: NodeId, m: Ask): void {
   if (m.ballot > r.seen) r.seen = m.ballot
+  // Leadership transfer and hibernation: plain Paxos skips these two lines.
   if (r.membership.voters.includes(from)) r.leaderlessAt.set(from, r.now)
   if (r.hibernating) wakeReplica(r)
+  // Lost state: `mayCount` is true in plain Paxos, which always returns the round.
   sendAnswer(r, from, hasLiveLeader(r) || mayCount(r) ? m.round : 0)
 }
 

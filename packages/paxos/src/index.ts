@@ -19,12 +19,16 @@
 //   12. leader/membership.ts, activate.ts     reconfiguration
 //   13. reads.ts, follower/snapshot.ts        reads and compaction
 //
-// The two phases do not need extensions/, so skip those calls on a first reading:
+// These files hold "plain Paxos". All other rules are extensions. They are in extensions/, and for
+// fast failover also in `@quorate/core/internal`. You need not open either: at each call, a comment
+// names the extension and says what plain Paxos does there. "Not in plain Paxos" means that you can
+// skip the statement or block. The extensions are:
 //
 //   leases.ts               reads without a round trip
 //   quorum-reads.ts         reads without a leader
 //   bounded-staleness.ts    local reads of a known maximum age
 //   leadership-transfer.ts  a change of leader without an election timeout
+//   fast-failover.ts        an early election when the leader's process has ended
 //   hibernation.ts          no heartbeats in idle groups
 //   stalled-disk.ts         a leader steps down if its disk hangs
 //   state-transfer/         a snapshot replaces a damaged state machine

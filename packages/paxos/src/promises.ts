@@ -80,6 +80,7 @@ export function ownPromiseDurable(r: PaxosState): void {
 /** Proceeds to adoption if a prepare quorum has promised. */
 function tallyPromises(r: PaxosState): void {
   const { voters } = r.membership
+  // Lost state: in plain Paxos, `countablePromises` counts every voter in `r.promises`.
   const outcome = voteOutcome(voters, countablePromises(r), prepareQuorum(voters.length, r.options))
   // The proposer cannot lead without its own durable promise, whoever else has promised.
   if (outcome === 'won' && r.promises.has(r.id)) adopt(r)

@@ -27,6 +27,7 @@ export function readBarrier(r: PaxosState, id: CallId, mode: ReadMode): void {
     r.out.read(id, r.applied)
     return
   }
+  // Bounded staleness: not in plain Paxos.
   if (
     typeof mode === 'object' &&
     mode.maxStalenessMs >= staleness(r) &&
@@ -41,9 +42,10 @@ export function readBarrier(r: PaxosState, id: CallId, mode: ReadMode): void {
     return
   }
   const lease = mode !== 'quorum'
-  if (lease) wantLease(r)
+  if (lease) wantLease(r) // Fast failover: not in plain Paxos.
   const deadline = r.now + r.options.readTimeoutMs
   if (r.role === 'leader') barriers.add(r, r.id, id, deadline, lease)
+  // Quorum reads: not in plain Paxos.
   else if (mode === 'quorum' && r.options.quorumReads && r.config > 0)
     inspect(r, id, nextToken(r), deadline)
   else forwardRead(r, { id, token: nextToken(r), lease, deadline, sentAt: r.now }, askLeader)
@@ -51,12 +53,13 @@ export function readBarrier(r: PaxosState, id: CallId, mode: ReadMode): void {
 
 /** Handles the leader's response. */
 export function handleReadReply(r: PaxosState, m: ReadReply): void {
-  if (handleConfigCheckReply(r, m)) return
+  if (handleConfigCheckReply(r, m)) return // Lost state: never in plain Paxos.
   const read = r.reads.forwarded.get(m.token)
   if (read === undefined) {
     r.mark('paxos/read/late-reply')
     return
   }
+  // State transfer: in plain Paxos every read may pass, and waits for `m.index`.
   if (!mayPass(r, m.index)) return
   r.reads.forwarded.delete(m.token)
   // Wait for the index, but do not mark it as decided: this log may hold other entries up to there.
@@ -65,7 +68,7 @@ export function handleReadReply(r: PaxosState, m: ReadReply): void {
 
 /** Repeats overdue requests, and rejects reads whose deadline has passed. */
 export function tickReads(r: PaxosState): void {
-  tickInspections(r)
+  tickInspections(r) // Quorum reads: not in plain Paxos.
   tickForwarded(r, askLeader)
   expireReads(r)
 }
@@ -73,5 +76,6 @@ export function tickReads(r: PaxosState): void {
 /** The time of the next tick for reads. */
 export function readsWakeAt(r: PaxosState): number {
   const oldest = r.reads.led[0]?.deadline ?? Number.POSITIVE_INFINITY
+  // Quorum reads: plain Paxos has no inspections to wait for.
   return Math.min(forwardedWakeAt(r), inspectionsWakeAt(r), oldest)
 }

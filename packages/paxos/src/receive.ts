@@ -38,10 +38,10 @@ export function receive(r: PaxosState, from: NodeId, m: PaxosMessage): void {
   if (m.type === 'pull') return handlePull(r, from, m)
   if (m.type === 'pulled') return handlePulled(r, from, m)
   if (m.type === 'offer') return handleOffer(r, from, m)
-  if (m.type === 'refill') return handleRefill(r, from, m)
+  if (m.type === 'refill') return handleRefill(r, from, m) // State transfer: not in plain Paxos.
   if (m.type === 'heartbeat') preferLeader(r, from, m)
-  // A replica that has lost decided entries does not know its configuration. It only fetches
-  // entries, from any sender that has a configuration.
+  // Lost state: not in plain Paxos. A replica that has lost decided entries does not know its
+  // configuration. It only fetches entries, from any sender that has a configuration.
   if (r.relearn !== undefined) return m.config === 0 ? undefined : startPull(r, from)
   if (m.config === r.config && r.config > 0) return handle(r, from, m)
   if (m.config > r.config) {
@@ -51,7 +51,8 @@ export function receive(r: PaxosState, from: NodeId, m: PaxosMessage): void {
     r.mark('paxos/receive/earlier-membership')
     sendAnswer(r, from, 0)
   } else if (m.type === 'wake' && isMember(r.membership, from)) {
-    // The sender has lost its disk, and does not know that it is a member.
+    // Hibernation: not in plain Paxos. The sender has lost its disk, and does not know that it is a
+    // member.
     wakeReplica(r)
   }
 }
@@ -80,8 +81,9 @@ function handle(
       return handleDecide(r, from, m)
     case 'heartbeat':
       handleHeartbeat(r, from, m)
-      return withdrawReport(r)
+      return withdrawReport(r) // Fast failover: not in plain Paxos.
     case 'heartbeatReply':
+      // Fast failover: not in plain Paxos.
       if (m.stamp >= GONE_STAMP) return handleGoneReport(r, from, m)
       return handleHeartbeatReply(r, from, m)
     case 'ask':
@@ -89,6 +91,7 @@ function handle(
     case 'answer':
       return handleAnswer(r, from, m)
     case 'takeOver':
+      // Leadership transfer: not in plain Paxos.
       if (r.isRemovedVoter(from)) handleTakeOver(r, true)
       else if (follow(r, from, m)) handleTakeOver(r, false)
       return
@@ -97,11 +100,11 @@ function handle(
     case 'readReply':
       return handleReadReply(r, m)
     case 'inspect':
-      return handleInspect(r, from, m)
+      return handleInspect(r, from, m) // Quorum reads: not in plain Paxos.
     case 'inspected':
-      return handleInspected(r, from, m)
+      return handleInspected(r, from, m) // Quorum reads: not in plain Paxos.
     case 'wake':
-      if (r.role === 'leader') wakeLeader(r)
+      if (r.role === 'leader') wakeLeader(r) // Hibernation: not in plain Paxos.
       return
     default:
       return assertNever(m, 'an unknown message')

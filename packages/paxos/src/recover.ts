@@ -59,12 +59,13 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
   if (isAlone) r.promised = Math.max(r.promised, log.lastEpoch)
   r.stamp = init.random.fork('stamp').uint32()
   if (faultyFrom !== undefined) {
-    // Accepted entries are lost, but the quorums that counted them must remain valid.
+    // Lost state: not in plain Paxos. Accepted entries are lost, but the quorums that counted them
+    // must remain valid.
     r.mark('paxos/recover/faulty')
     r.leftoverFrom = faultyFrom
     if (r.relearn === undefined) recordLostEntries(r, init, hard, faultyFrom)
   }
-  // Entries that were unreadable at the previous start may be readable now.
+  // Lost state: not in plain Paxos. Entries that were unreadable before may be readable now.
   finishRelearning(r, 0)
   checkMembers(r, fresh)
   start(r, fresh)

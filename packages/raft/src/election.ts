@@ -2,6 +2,9 @@
 //
 //   follower --timeout--> pre-candidate --quorum--> candidate --quorum--> leader
 //
+// The paper has neither the pre-candidate (see `becomePreCandidate`) nor campaigns at the leader's
+// request (leader/transfer.ts). For its rules alone, read `pre` and `transfer` as false.
+//
 // A term has at most one leader, because each voter votes once per term and any two election
 // quorums share a voter. A vote therefore counts only once it is durable. If B voted for A in term
 // 3, restarted without that record and voted for C, both A and C would lead term 3.
@@ -12,12 +15,7 @@ import { agreesGone, noLeaseDemand, noteElected } from '@quorate/core/internal'
 import { delayAutomaticTransfer, noteLeaderless } from './extensions/automatic-transfer.ts'
 import { coversLostEntries } from './extensions/damaged-log.ts'
 import { takeEarlyCampaign, yieldToEarlyCandidate } from './extensions/fast-failover.ts'
-import {
-  becomeFallback,
-  mayCampaign,
-  noteFailedElection,
-  waitForLeader,
-} from './extensions/priority.ts'
+import { becomeFallback, noteFailedElection, waitForLeader } from './extensions/priority.ts'
 import {
   noteRelayedVote,
   prepareRelay,
@@ -43,14 +41,19 @@ export function handleElectionTimeout(r: RaftState): void {
   // the same disk, and its higher term would depose any leader that the others elect meanwhile.
   if (r.role === 'candidate' && r.durableSeq < r.voteSeq) resetElectionDeadline(r)
   else if (mayCampaign(r)) campaign(r, false)
+  // Priorities: in plain Raft only a replica without a vote gets here, and it keeps waiting.
   else waitForLeader(r)
 }
 
-/** Campaigns before the election timeout, because a quorum has found the leader gone. */
-export function campaignEarly(r: RaftState): void {
-  if (!takeEarlyCampaign(r)) return
-  r.event('campaign-early', {})
-  campaign(r, false)
+/**
+ * Whether this replica campaigns when its timer expires. In plain Raft every voter does, as with
+ * the default `priority` of 1.
+ *
+ * A priority-0 voter campaigns only as a fallback, or as the target of a transfer. That target
+ * campaigns a second time, because only the requests of a second campaign are relayed.
+ */
+function mayCampaign(r: RaftState): boolean {
+  return promotable(r) && (r.options.priority > 0 || r.isFallback || r.transferring)
 }
 
 /**
@@ -60,7 +63,7 @@ export function campaignEarly(r: RaftState): void {
 function campaign(r: RaftState, transfer: boolean): void {
   assert(r.role !== 'leader', 'a leader does not campaign')
   if (!r.isVoter) r.mark('raft/election/leaving-campaigns')
-  prepareRelay(r, transfer)
+  prepareRelay(r, transfer) // Relayed votes: not in plain Raft.
   const alone = r.isVoter && membersOf(r.membership).length === 1
   if (r.options.preVote && !transfer && !alone) becomePreCandidate(r)
   else becomeCandidate(r, transfer)
@@ -104,6 +107,7 @@ function becomeCandidate(r: RaftState, transfer: boolean): void {
 }
 
 function requestVotes(r: RaftState, pre: boolean, term: Epoch): void {
+  // Relayed votes: `relay` is false in plain Raft.
   const message = { ...voteRequest(r, pre, term), transfer: r.transferring, relay: r.relaying }
   for (const id of votersOf(r)) {
     if (id === r.id) continue
@@ -142,18 +146,14 @@ function becomeLeader(r: RaftState): void {
   assert(r.role === 'candidate' && r.vote === r.id, 'a leader won its term')
   r.role = 'leader'
   r.leader = r.id
-  r.ledLast = true
   r.electionDeadline = Number.POSITIVE_INFINITY
   r.votes.clear()
   r.fetch = undefined
   r.leaderSince = r.now
-  r.busyAt = r.now
-  delayAutomaticTransfer(r)
   r.leaseUntil = Number.NEGATIVE_INFINITY
-  // Without check quorum, a leader that is cut off never steps down, and followers protect none.
-  r.demand = r.reportsGonePeers && r.options.checkQuorum ? noLeaseDemand() : undefined
-  noteElected(r, r.transferring)
+  startExtensions(r) // Not in plain Raft.
   abandonTransfer(r)
+  // Each peer gets a new record, with `next` just past this log and `match` at 0.
   r.peers = []
   r.progress.clear()
   trackMembers(r)
@@ -164,8 +164,9 @@ function becomeLeader(r: RaftState): void {
   // These entries announce the leader until the first round.
   broadcastAppend(r)
   startHeartbeats(r)
+  // Reads that this replica had sent to the previous leader are now its own.
   barriers.addForwarded(r)
-  transferToRelay(r)
+  transferToRelay(r) // Relayed votes: not in plain Raft.
   r.event('become-leader', { index: r.log.lastIndex })
 }
 
@@ -176,31 +177,34 @@ function becomeLeader(r: RaftState): void {
  * 2. this replica has not voted for another candidate in that term;
  * 3. the candidate's log is up to date ({@link acceptsLog}).
  *
- * A replica that has lost its state cannot check rules 2 and 3, and grants nothing.
+ * A replica that has lost its state (`amnesiac`, never in plain Raft) cannot check rules 2 and 3,
+ * and grants nothing.
  */
 export function handleVote(r: RaftState, from: NodeId, m: VoteRequest): void {
   const { candidate } = m
   if (protectsLeader(r, m)) {
     r.mark('raft/election/shielded')
-    notifyRemovedCandidate(r, m)
+    notifyRemovedCandidate(r, m) // Removed members: not in plain Raft.
     if (m.pre) {
-      noteLeaderless(r, from, candidate)
+      noteLeaderless(r, from, candidate) // Automatic transfer: not in plain Raft.
       rejectVote(r, from, m)
     }
     return
   }
+  // Removed members: not in plain Raft.
   if (!m.pre && !r.options.preVote && isRemovedCandidate(r, m)) {
     r.mark('raft/election/outsider-ignored')
     becomeFallback(r)
     return
   }
   if (!m.pre && m.term > r.term) becomeFollower(r, m.term, undefined)
+  // Rule 2. A pre-vote asks about a term that this replica may not have entered, or voted in.
   const free = r.vote === candidate || (r.vote === undefined && r.leader === undefined)
   const may = m.pre ? m.term > r.term || (m.term === r.term && free) : m.term === r.term && free
   if (may && !r.amnesiac && acceptsLog(r, m)) {
     grantVote(r, from, m)
   } else {
-    if (may && r.amnesiac) reportStateLoss(r, m)
+    if (may && r.amnesiac) reportStateLoss(r, m) // Lost state: not in plain Raft.
     rejectVote(r, from, m)
   }
 }
@@ -215,14 +219,14 @@ export function handleVote(r: RaftState, from: NodeId, m: VoteRequest): void {
  *
  * A restarted replica has forgotten its last contact, and refuses for one election timeout.
  * Otherwise the leader itself may campaign again. The target of a transfer always may, because the
- * leader has given up its lease. For an early election, see extensions/fast-failover.ts.
+ * leader has given up its lease.
  */
 function protectsLeader(r: RaftState, m: VoteRequest): boolean {
   if (m.transfer || m.term < r.term) return false
   if (r.now < r.noVotesUntil) return true
   if (!r.options.checkQuorum) return false
   if (r.role === 'leader') return true
-  if (agreesGone(r, m.candidate)) return false
+  if (agreesGone(r, m.candidate)) return false // Fast failover: never in plain Raft.
   return r.heardFrom !== m.candidate && r.now < r.heardAt + r.options.electionTimeoutMs
 }
 
@@ -240,29 +244,30 @@ function protectsLeader(r: RaftState, m: VoteRequest): boolean {
  * compared first, and length only breaks a tie: B refuses C, and C votes for B.
  */
 function acceptsLog(r: RaftState, m: VoteRequest): boolean {
-  if (staysLastLeader(r, m)) return false
+  if (staysLastLeader(r, m)) return false // Two-voter groups: never in plain Raft.
   const { log } = r
   if (!upToDate(m.lastIndex, m.lastTerm, log.lastIndex, log.lastEpoch)) {
+    // Priorities: plain Raft only refuses.
     becomeFallback(r)
     return false
   }
-  return coversLostEntries(r, m)
+  return coversLostEntries(r, m) // Damaged logs: true in plain Raft.
 }
 
 function grantVote(r: RaftState, to: NodeId, m: VoteRequest): void {
   const { candidate } = m
-  if (m.relay) relayVoteRequest(r, m)
+  if (m.relay) relayVoteRequest(r, m) // Relayed votes: not in plain Raft.
   const reply = voteReply(r, m, m.term, true)
   if (m.pre) {
-    yieldToEarlyCandidate(r, m)
+    yieldToEarlyCandidate(r, m) // Fast failover: not in plain Raft.
     r.out.send(to, reply)
     return
   }
   if (r.role !== 'follower') becomeFollower(r, r.term, undefined)
   r.vote = candidate
-  r.ledLast = false
+  r.ledLast = false // Two-voter groups: not in plain Raft.
   r.out.hardStateChanged = true
-  noteFailedElection(r)
+  noteFailedElection(r) // Priorities: not in plain Raft.
   resetElectionDeadline(r)
   r.event('grant-vote', { to: candidate })
   r.out.sendAfterPersist(to, reply)
@@ -288,16 +293,8 @@ export function handleVoteReply(r: RaftState, from: NodeId, m: VoteReply): void 
     return
   }
   if (!isVoter(r.membership, m.voter)) return
-  noteRelayedVote(r, from, m)
+  noteRelayedVote(r, from, m) // Relayed votes: not in plain Raft, where `m.voter` is `from`.
   if (!r.votes.has(m.voter)) r.votes.set(m.voter, m.granted)
-  tally(r)
-}
-
-/** Counts a report of lost state as a vote if the two-voter rule allows it: {@link needsNoVote}. */
-export function handleStateLoss(r: RaftState, from: NodeId, m: HeartbeatReply): void {
-  if (!needsNoVote(r, from, m)) return
-  r.mark('raft/election/needs-no-vote')
-  r.votes.set(from, true)
   tally(r)
 }
 
@@ -308,4 +305,31 @@ export function handleTimeoutNow(r: RaftState): void {
     return
   }
   campaign(r, true)
+}
+
+// --- Only for extensions: not in plain Raft ---
+
+/** Records a new leader's election for two-voter groups, hibernation, transfers and failover. */
+function startExtensions(r: RaftState): void {
+  r.ledLast = true
+  r.busyAt = r.now
+  delayAutomaticTransfer(r)
+  // Without check quorum, a leader that is cut off never steps down, and followers protect none.
+  r.demand = r.reportsGonePeers && r.options.checkQuorum ? noLeaseDemand() : undefined
+  noteElected(r, r.transferring)
+}
+
+/** Campaigns before the election timeout, because a quorum has found the leader gone. */
+export function campaignEarly(r: RaftState): void {
+  if (!takeEarlyCampaign(r)) return
+  r.event('campaign-early', {})
+  campaign(r, false)
+}
+
+/** Counts a report of lost state as a vote if the two-voter rule allows it: {@link needsNoVote}. */
+export function handleStateLoss(r: RaftState, from: NodeId, m: HeartbeatReply): void {
+  if (!needsNoVote(r, from, m)) return
+  r.mark('raft/election/needs-no-vote')
+  r.votes.set(from, true)
+  tally(r)
 }

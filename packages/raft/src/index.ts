@@ -4,20 +4,30 @@
 //
 //   1. state/state.ts                the state of a replica, by role
 //   2. core.ts, receive.ts           one step; persistence; the rules for terms
-//   3. election.ts                   votes, election restriction, pre-vote
-//   4. leader/replication.ts         sending entries
+//   3. follower/election-timer.ts    the election timeout
+//      election.ts                   votes, election restriction, pre-vote
+//   4. leader/propose.ts             a client's command
+//      leader/replication.ts         sending entries
 //      follower/append.ts            log matching and conflicts
 //      leader/acknowledgements.ts    the leader's view of each follower
 //   5. leader/commit.ts, apply.ts    when an entry is committed and applied
-//   6. leader/tick.ts                check quorum
+//      state/quorums.ts              majorities
+//   6. leader/tick.ts                the leader's timer; check quorum
+//      leader/rounds.ts              sending heartbeats; leases
+//      follower/heartbeats.ts        receiving heartbeats
 //   7. leader/reads.ts               ReadIndex
-//      leader/rounds.ts              heartbeats and leases
 //   8. leader/membership.ts          joint consensus
 //   9. follower/snapshot.ts          compaction and snapshots
 //  10. leader/transfer.ts            leadership transfer
 //
-// On a first reading, skip every call to a function from extensions/. Each file there begins with
-// the problem that it solves.
+// These files hold "plain Raft": the rules of the paper and the dissertation. README.md in this
+// folder follows an election and a commit through them, function by function.
+//
+// All other rules are extensions. They are in extensions/, and for fast failover also in
+// `@quorate/core/internal`. You need not open either: at each call, a comment names the extension
+// and says what plain Raft does there. "Not in plain Raft" means that you can skip the statement
+// or block. `@quorate/core/algorithm` is no extension: it has the log, the outbox and other parts
+// that Paxos uses too.
 //
 // "Raft, section N" cites the extended paper by Ongaro and Ousterhout (2014), and "Ongaro, section
 // N" the dissertation (2014). In the code, `r` is the replica, `m` a message and `p` the leader's

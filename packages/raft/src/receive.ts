@@ -48,17 +48,19 @@ const TERM_STEP_MAX = 2 ** 20
 export function receive(r: RaftState, from: NodeId, m: RaftMessage): void {
   if (from === r.id || (m.term > TERM_MAX && m.term > r.term + TERM_STEP_MAX)) return
   if (m.type === 'vote') {
-    if (r.hibernating) wakeReplica(r)
+    if (r.hibernating) wakeReplica(r) // Hibernation: not in plain Raft.
     if (m.term < r.term) rejectVote(r, from, m)
     else handleVote(r, from, m)
     return
   }
-  // The sender has no leader, so its term does not matter.
+  // Hibernation: not in plain Raft. The sender has no leader, so its term does not matter.
   if (m.type === 'wake') return handleWake(r, from)
+  // Relayed votes: in plain Raft, every response goes directly to its candidate.
   if (m.type === 'voteReply' && m.candidate !== r.id) {
     relayVoteReply(r, m)
     return
   }
+  // Zones, relayed votes and priorities: not in plain Raft.
   if (m.type === 'voteReply') {
     noteProbeReply(r, from)
     if (m.granted) noteRelay(r, from)
@@ -90,7 +92,7 @@ function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, VoteRequest 
       return
     case 'heartbeat':
       if (follow(r, from)) handleHeartbeat(r, from, m)
-      return withdrawReport(r)
+      return withdrawReport(r) // Fast failover: not in plain Raft.
     case 'commit':
       if (follow(r, from)) handleCommit(r, m)
       return
@@ -108,8 +110,9 @@ function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, VoteRequest 
     case 'voteReply':
       return handleVoteReply(r, from, m)
     case 'refill':
-      return handleRefill(r, from, m)
+      return handleRefill(r, from, m) // State transfer: not in plain Raft.
     case 'heartbeatReply':
+      // Fast failover and two-voter groups: plain Raft skips these two lines.
       if (m.stamp >= GONE_STAMP) return handleGoneReport(r, from, m)
       handleStateLoss(r, from, m)
       return handleFollowerReply(r, from, m)
@@ -128,12 +131,15 @@ function handleFollowerReply(r: RaftState, from: NodeId, m: AppendReply | Heartb
   else handleHeartbeatReply(r, p, m)
 }
 
-/** Accepts the sender as this term's leader. Returns `false` if the term has another leader. */
+/**
+ * Accepts the sender as this term's leader, and resets the election timer. Returns `false` if the
+ * term has another leader.
+ */
 function follow(r: RaftState, from: NodeId): boolean {
   // A term has one leader: a message of another is ignored.
   if (r.role === 'leader' || (r.leader !== undefined && r.leader !== from)) return false
   if (r.leader === undefined) becomeFollower(r, r.term, from)
   noteLeaderContact(r, from)
-  resumeElectionTimer(r)
+  resumeElectionTimer(r) // Hibernation: not in plain Raft.
   return true
 }

@@ -18,7 +18,10 @@ export function sendHeartbeatReply(
   else r.out.send(to, message)
 }
 
-/** The response to the heartbeat of `round`. With round 0, the response confirms no heartbeat. */
+/**
+ * The response to the heartbeat of `round`. With round 0, the response confirms no heartbeat. Plain
+ * Paxos needs only the configuration, the ballot, the round and the decided index.
+ */
 export function heartbeatReply(
   r: PaxosState,
   round: number,

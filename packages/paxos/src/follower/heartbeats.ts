@@ -1,9 +1,7 @@
-// A follower's side of heartbeats: it resets the election timer, and grants the leader a lease.
+// A follower's side of heartbeats: it resets the election timer, learns the decided index, and
+// confirms the leader.
 import type { NodeId } from '@quorate/core'
-import { noteRound } from '@quorate/core/internal'
-import { noteFreshness, stampReply } from '../extensions/bounded-staleness.ts'
-import { hibernateIfIdle } from '../extensions/hibernation.ts'
-import { grantLease } from '../extensions/leases.ts'
+import { runHeartbeatHooks } from '../extensions/heartbeat-hooks.ts'
 import { requestConfigCheck } from '../extensions/lost-state/config-check.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Heartbeat } from '../wire/messages.ts'
@@ -17,7 +15,7 @@ import { startPull, stopPull } from './pull.ts'
 export function handleHeartbeat(r: PaxosState, from: NodeId, m: Heartbeat): void {
   if (!r.membership.voters.includes(r.id) && !r.membership.learners.includes(r.id)) {
     // A joining or removed replica is no acceptor of this ballot. It only learns decided entries.
-    requestConfigCheck(r, from)
+    requestConfigCheck(r, from) // Lost state: not in plain Paxos.
     sendHeartbeatReply(r, from, m.round, true)
     // Pull after responding: buffered entries may end this configuration, and the response would
     // then confirm a round of the next.
@@ -31,12 +29,7 @@ export function handleHeartbeat(r: PaxosState, from: NodeId, m: Heartbeat): void
   if (r.config !== m.config) return
   // An unanswered request would delay the next one, which may be for a stop-sign.
   if (r.decided >= m.decided) stopPull(r)
-  requestConfigCheck(r, from)
-  noteFreshness(r, m)
-  hibernateIfIdle(r, m)
-  noteRound(r, m.ballot, m)
-  grantLease(r, from)
-  stampReply(r)
+  runHeartbeatHooks(r, from, m) // Not in plain Paxos.
   // Only after the promise is durable: a restarted replica respects a lease for as long as it may
   // have granted one, and a replica with an empty disk has granted none.
   sendHeartbeatReply(r, from, m.round, r.durableSeq < r.promiseSeq)

@@ -43,5 +43,5 @@ export function advanceDecided(r: PaxosState, index: LogIndex): void {
   const before = r.config
   r.decided = index
   if (r.configs.at(index).membership.version !== before) activateConfig(r)
-  if (r.relearn !== undefined) finishRelearning(r, before)
+  if (r.relearn !== undefined) finishRelearning(r, before) // Lost state: not in plain Paxos.
 }

@@ -25,7 +25,8 @@ import { resetElectionTimer } from './election-timer.ts'
  */
 export function handlePrepare(r: PaxosState, from: NodeId, m: Prepare): void {
   if (m.ballot < r.promised) return sendNack(r, from)
-  if (abstainsFrom(r, m.ballot)) return
+  if (abstainsFrom(r, m.ballot)) return // Stalled disks: never in plain Paxos.
+  // Leases: plain Paxos checks only that the sender owns the ballot.
   if (!mayFollow(r, from, m.ballot, isLeaseReleased(r, m))) return
   const isRepeated = m.ballot === r.promised
   if (isRepeated) r.mark('paxos/prepare/again')
@@ -37,7 +38,7 @@ export function handlePrepare(r: PaxosState, from: NodeId, m: Prepare): void {
 /** Whether the sender owns the ballot, and no lease keeps this replica out of the ballot. */
 function mayFollow(r: PaxosState, from: NodeId, ballot: Ballot, released: boolean): boolean {
   if (ownerOf(ballot, r.membership) !== from) return false
-  return leasePermits(r, from, ballot, released)
+  return leasePermits(r, from, ballot, released) // Leases: true in plain Paxos.
 }
 
 /** Promises a higher ballot, and gives its owner the time to lead. */
@@ -45,7 +46,7 @@ function promise(r: PaxosState, ballot: Ballot): void {
   if (r.role !== 'follower') r.mark('paxos/prepare/preempted')
   if (r.avoidsLeading) r.timeouts += 1
   becomeFollower(r, ballot, undefined)
-  releaseGrant(r)
+  releaseGrant(r) // Leases: not in plain Paxos.
   resetElectionTimer(r)
 }
 
@@ -108,8 +109,8 @@ export function follow(r: PaxosState, from: NodeId, m: { readonly ballot: number
     return false
   }
   if (r.leader === undefined) becomeFollower(r, r.promised, from)
-  if (r.hibernating) resumeFollowing(r)
-  noteLeaderAlive(r)
+  if (r.hibernating) resumeFollowing(r) // Hibernation: not in plain Paxos.
+  noteLeaderAlive(r) // Fast failover: not in plain Paxos.
   // Reset by a leader, not by a promise: a candidate may collect promises and fail repeatedly.
   r.timeouts = 0
   // The sender's earlier report that it has no leader is obsolete.

@@ -36,7 +36,7 @@ export function handleOffer(r: PaxosState, from: NodeId, m: Offer): void {
   // No donor has a snapshot of a higher ballot than it has promised, or of members before those at
   // an earlier entry.
   if (epoch > m.ballot || (index > r.decided && membership.version < r.config)) return
-  const asks = refillsFrom(r, m.snapshot)
+  const asks = refillsFrom(r, m.snapshot) // State transfer: false in plain Paxos.
   if (tryOtherDonors(r, from) && !asks) return
   if (m.config < r.config || (r.role === 'leader' && m.config === r.config)) return
   if (index <= r.decided) {
@@ -101,10 +101,10 @@ export function install(r: PaxosState, snapshot: SnapshotMeta): void {
     r.out.install = snapshot
     r.applying = index
     r.applyReading = 0
-    refillInstalled(r, index)
+    refillInstalled(r, index) // State transfer: not in plain Paxos.
   }
   if (r.configs.at(r.decided).membership.version !== before) activateConfig(r)
-  if (r.relearn !== undefined) finishRelearning(r, before)
+  if (r.relearn !== undefined) finishRelearning(r, before) // Lost state: not in plain Paxos.
 }
 
 /**

@@ -3,7 +3,7 @@
 import type { NodeId } from '@quorate/core'
 import { transfer } from '../extensions/leadership-transfer.ts'
 import { readmitIfReady } from '../extensions/lost-state/readmission.ts'
-import { recordContact } from '../extensions/lost-state/voting.ts'
+import { recordBlank } from '../extensions/lost-state/voting.ts'
 import { preempted, sendPrepare } from '../prepare.ts'
 import type { Progress } from '../state/progress.ts'
 import type { PaxosState } from '../state/state.ts'
@@ -18,9 +18,10 @@ import { confirmRounds, sendDecide } from './rounds.ts'
  * index.
  */
 export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
-  // The peer may have lost its disk during this ballot, and have fetched the missing entries from
-  // another member.
-  recordContact(r, p, m.blank)
+  p.heardAt = r.now
+  // Lost state: `blank` is false in plain Paxos. The peer may have lost its disk during this ballot,
+  // and have fetched the missing entries from another member.
+  if (m.blank) recordBlank(r, p)
   if (!m.blank) p.answeredAt = r.now
   if (m.index > r.log.lastIndex || p.state === 'prepare') return
   p.inflight.acknowledge(m.index)
@@ -36,7 +37,7 @@ export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
   else if (p.next <= p.match) p.next = p.match + 1
   if (moved) maybeDecide(r)
   if (r.role !== 'leader') return
-  if (r.transfer?.to === p.id) transfer.proceed(r, p)
+  if (r.transfer?.to === p.id) transfer.proceed(r, p) // Leadership transfer: not in plain Paxos.
   sendAccept(r, p)
   sendDecide(r, p)
 }
@@ -80,20 +81,23 @@ export function handleHeartbeatReply(r: PaxosState, from: NodeId, m: HeartbeatRe
     if (m.briefed) recordJoinerProgress(r, from, m.decided)
     return
   }
+  p.decided = m.decided
+  // Leadership transfer and hibernation: plain Paxos needs none of these three reports.
   p.priority = m.priority
   p.starved = m.starved
   p.hibernating = m.hibernating
-  p.decided = m.decided
   // A peer with a higher promise confirms nothing, and accepts nothing in this ballot. That
   // includes a learner, which may have promised when it was a voter.
   if (m.ballot > r.promised) return preempted(r, m.ballot)
   if (m.ballot < r.promised) return sendPrepare(r, from)
   p.heardAt = p.answeredAt = r.now
-  // Compare rounds, not stamps: a restarted peer begins at a random stamp.
+  // Bounded staleness: not in plain Paxos. Compare rounds, not stamps: a restarted peer begins at a
+  // random stamp.
   if (m.round >= p.round) p.stamp = m.stamp
-  // A delayed response from before the disk loss says nothing about the peer's configuration check.
+  // Lost state: not in plain Paxos. A delayed response from before the disk loss says nothing about
+  // the peer's configuration check.
   if (m.blank || m.round > p.lostStateRound) p.briefed = m.briefed
-  readmitIfReady(r, p, m.blank)
+  readmitIfReady(r, p, m.blank) // Lost state: not in plain Paxos.
   if (r.role !== 'leader') return
   if (m.round > p.round && m.round <= r.round) {
     p.round = m.round
@@ -125,6 +129,6 @@ function retransmit(r: PaxosState, p: Progress): void {
     p.movedAt = r.now
     sendProbe(r, p)
   }
-  if (r.transfer?.to === p.id) transfer.proceed(r, p)
+  if (r.transfer?.to === p.id) transfer.proceed(r, p) // Leadership transfer: not in plain Paxos.
   if (r.change !== undefined) sealWhenReady(r)
 }

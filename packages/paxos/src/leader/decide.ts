@@ -32,7 +32,7 @@ export function maybeDecide(r: PaxosState): void {
 export function decide(r: PaxosState, index: LogIndex): void {
   const synced = r.decided >= r.syncIndex
   r.undecided.acknowledge(index)
-  r.busyAt = r.now
+  r.busyAt = r.now // Hibernation: not in plain Paxos.
   r.decided = index
   // Notify before a stop-sign ends this leadership, so that peers can enter the next configuration
   // without a request.

@@ -27,12 +27,9 @@ export function becomeLeader(r: PaxosState, adopted: Ballot, decided: LogIndex):
   r.adopted = adopted
   r.syncIndex = r.log.lastIndex
   r.leaderSince = r.now
-  r.tookOverAt = r.transferring && r.leaderlessAt.size > 0 ? r.now : undefined
-  r.busyAt = r.now
-  r.demand = r.reportsGonePeers ? noLeaseDemand() : undefined
-  noteElected(r, r.transferring)
+  startExtensions(r) // Not in plain Paxos.
   r.undecided.reset()
-  abandonTransfer(r)
+  abandonTransfer(r) // Leadership transfer: not in plain Paxos.
   trackMembers(r)
   r.event('lead', { syncIndex: r.syncIndex })
   startHeartbeats(r)
@@ -73,4 +70,14 @@ function trackMembers(r: PaxosState): void {
     r.peers.push(p)
     r.progress.set(id, p)
   }
+}
+
+// --- Only for extensions: not in plain Paxos ---
+
+/** Records a new leader's election for transfers, hibernation and fast failover. */
+function startExtensions(r: PaxosState): void {
+  r.tookOverAt = r.transferring && r.leaderlessAt.size > 0 ? r.now : undefined
+  r.busyAt = r.now
+  r.demand = r.reportsGonePeers ? noLeaseDemand() : undefined
+  noteElected(r, r.transferring)
 }

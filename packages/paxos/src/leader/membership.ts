@@ -207,8 +207,8 @@ export function tickChange(r: PaxosState): void {
   }
   r.mark('paxos/reconfigure/gave-up')
   r.change = undefined
-  // A leader that should not lead leaves at once: a caller may repeat the change before the next
-  // heartbeat.
+  // Leadership transfer: not in plain Paxos. A leader that should not lead leaves at once: a caller
+  // may repeat the change before the next heartbeat.
   if (r.avoidsLeading && canElect(r)) transfer.improve(r, r.tookOverAt)
   if (change.id !== undefined) {
     r.out.reject(change.id, 'UNAVAILABLE', 'voters did not catch up; nothing was changed', r.id)

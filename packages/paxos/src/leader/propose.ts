@@ -10,12 +10,13 @@ import { wakeLeader } from './rounds.ts'
 /** Appends commands to a leader's log and sends them. */
 export function propose(r: PaxosState, id: CallId, commands: readonly Uint8Array[]): void {
   if (r.role !== 'leader') {
-    // The caller may have failed to reach the leader, and a hibernating follower would not notice
-    // its loss.
+    // Hibernation: not in plain Paxos. The caller may have failed to reach the leader, and a
+    // hibernating follower would not notice its loss.
     wakeFollower(r)
     r.out.reject(id, 'NOT_LEADER', 'only a leader takes commands', r.leader)
     return
   }
+  // Leadership transfer: not in plain Paxos.
   if (r.transfer !== undefined) {
     // Further entries would keep the target behind forever, or be lost with this leader.
     r.mark('paxos/propose/during-transfer')
@@ -37,6 +38,7 @@ export function propose(r: PaxosState, id: CallId, commands: readonly Uint8Array
     r.out.reject(id, 'PROPOSAL_DROPPED', 'too much is waiting to be decided', r.leader)
     return
   }
+  // Hibernation: plain Paxos skips these two lines.
   if (r.hibernating) wakeLeader(r)
   r.busyAt = r.now
   appendOwn(r, commandEntries(commands, r.log.lastIndex, r.promised), bytes)

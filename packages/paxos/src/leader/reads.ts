@@ -9,6 +9,6 @@ import { barriers, joins } from './rounds.ts'
 export function handleRead(r: PaxosState, from: NodeId, m: ReadRequest): void {
   if (r.role !== 'leader' || !(r.progress.has(from) || joins(r, from))) return
   if (r.reads.size + r.inspections.size >= r.limits.pendingCallsMax) return
-  if (m.lease) wantLease(r)
+  if (m.lease) wantLease(r) // Fast failover: not in plain Paxos.
   barriers.add(r, from, m.token, r.now + r.options.readTimeoutMs, m.lease)
 }

@@ -4,7 +4,7 @@
 // nothing about the leader's disk: the leader counts towards a quorum only for durable entries.
 import type { Entry, LogIndex } from '@quorate/core'
 import { defined } from '@quorate/core'
-import { recordContact } from '../extensions/lost-state/voting.ts'
+import { recordBlank } from '../extensions/lost-state/voting.ts'
 import { offerSnapshotTo } from '../follower/serve-pull.ts'
 import { sendPrepare } from '../prepare.ts'
 import type { AcceptorReport } from '../state/pending.ts'
@@ -29,7 +29,8 @@ const READ_MESSAGES = 4
  *   1a        9       2      only decided slots are the same in every ballot
  */
 export function beginStream(r: PaxosState, p: Progress, reported: AcceptorReport): void {
-  recordContact(r, p, reported.blank)
+  p.heardAt = r.now
+  if (reported.blank) recordBlank(r, p) // Lost state: not in plain Paxos.
   p.decided = reported.decided
   const { accepted, length, decided } = reported
   let keep = Math.min(decided, r.log.lastIndex)

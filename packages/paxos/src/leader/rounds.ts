@@ -22,7 +22,7 @@ export const barriers: ReadBarriers<PaxosState> = readBarriers({
     return -1
   },
   confirmsAlone,
-  isLeased: mayUseLease,
+  isLeased: mayUseLease, // Leases: false in plain Paxos.
   wake: wakeLeader,
   startRound,
   reply: replyToRead,
@@ -30,15 +30,19 @@ export const barriers: ReadBarriers<PaxosState> = readBarriers({
 
 /**
  * Sends a round of heartbeats. The next regular round is due at the next multiple of the interval.
+ *
+ * Plain Paxos does not need the `echo`, or the lines that compute it. It serves bounded staleness
+ * and fast failover; see the stamps in state/progress.ts.
  */
 export function startRound(r: PaxosState, hibernate = false): void {
   beginRound(r)
-  reviewDemand(r, hibernate)
+  reviewDemand(r, hibernate) // Fast failover: not in plain Paxos.
   // Before the adopted log is decided, a leader does not know the decided index: an echo would make
   // an old one look fresh.
   const mayEcho = r.decided >= r.syncIndex
-  const leased = mayUseLease(r)
+  const leased = mayUseLease(r) // Leases: false in plain Paxos.
   for (const p of r.peers) {
+    // Plain Paxos sends an echo of 0, and does not hibernate.
     sendHeartbeat(r, p.id, echoOf(r, mayEcho ? p : undefined, leased), true, hibernate)
   }
   notifyJoiners(r)
@@ -93,7 +97,7 @@ function replyToRead(r: PaxosState, read: LeaderRead): void {
   if (p !== undefined) sendDecide(r, p)
 }
 
-/** A leader resumes heartbeats because there is work. */
+/** A hibernating leader resumes heartbeats because there is work. Not in plain Paxos. */
 export function wakeLeader(r: PaxosState): void {
   if (endHibernation(r)) startRound(r)
 }

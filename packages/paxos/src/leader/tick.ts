@@ -23,12 +23,14 @@ export function tickLeader(r: PaxosState): void {
     return
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
-  considerTransfer(r)
+  considerTransfer(r) // Leadership transfer: not in plain Paxos.
+  // Stalled disks: never in plain Paxos.
   if (watchStalledDisk(r)) {
     resign(r)
     abstain(r)
     return
   }
+  // Hibernation: `idle` is false in plain Paxos, which always starts a round.
   const idle =
     r.reportsLostPeers && isIdle(r, r.applying) && r.peers.every((p) => mayHibernate(r, p))
   // A provisional leader needs its ticks to notice the end of that state.

@@ -1,5 +1,5 @@
 // Predicates on a replica's state: whether its log is complete, and whether it may campaign or
-// lead.
+// lead. In plain Paxos, logs are complete and every voter may do both.
 import { isMember } from '@quorate/core'
 import { RANKS } from '../wire/ballot.ts'
 import type { Floor } from '../wire/floor.ts'

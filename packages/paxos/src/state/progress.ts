@@ -1,5 +1,5 @@
-// The leader's record of one peer: its promise, its last accepted entry, messages in flight, and
-// the time of the last message from it.
+// The leader's record of one peer. The two phases need its promise and its last accepted slot. The
+// other fields are grouped by the part of the algorithm that owns them.
 import type { LogIndex, NodeId } from '@quorate/core'
 import { assert } from '@quorate/core'
 import type { Inflight } from '@quorate/core/algorithm'
@@ -11,55 +11,106 @@ const BACKLOG_BYTES_MIN = 32_768
 /** The stage of replication to a peer; see {@link Progress.state}. */
 export type ProgressState = 'prepare' | 'accept' | 'snapshot'
 
-/** The leader's record of one peer. Created for each ballot. */
+/**
+ * The leader's record of one peer. Created for each ballot, so the invariants below hold within a
+ * ballot. They refer to the leader's state `r`. invariants.ts checks those of `match` and `next`
+ * after every step.
+ */
 export class Progress {
   readonly id: NodeId
-  /** `prepare`: it has not promised. `accept`: entries stream. `snapshot`: it fetches one. */
+
+  // --- The two phases ---
+
+  /**
+   * `prepare`: the peer has not promised. `accept`: entries stream. `snapshot`: it fetches one.
+   *
+   * Invariant: it never returns to `prepare`.
+   */
   state: ProgressState = 'prepare'
   /**
    * The last slot that the peer has durably accepted in this ballot; 0 until it is synchronized.
+   *
+   * Invariant: `match <= r.log.lastIndex`. It decreases only if a promise reports a shorter log.
    */
   match: LogIndex = 0
-  /** The next entry to send. */
+  /**
+   * The next entry to send. It advances when entries are sent, not when they are accepted.
+   *
+   * Invariant: `match < next <= r.log.lastIndex + 1`.
+   */
   next: LogIndex = 1
   /**
    * Whether its log is known to be a prefix of the leader's, so that the decided index can be sent.
+   *
+   * Invariant: false in `prepare`. Only a complete acceptance sets it.
    */
   isSynced = false
-  /** The unacknowledged `accept` messages. */
-  readonly inflight: Inflight = inflight()
-  /** The last decided index that was sent to it. */
-  decidedSent: LogIndex = 0
+  /** The decided index that the peer reported last. A delayed report can lower it. */
   decided: LogIndex = 0
+
+  // --- Flow control: leader/replication.ts ---
+
+  /** The unacknowledged `accept` messages. Invariant: empty outside `accept`. */
+  readonly inflight: Inflight = inflight()
   /**
-   * The time of the peer's last message in this ballot, adjusted after hibernation or a pause of
-   * the leader.
+   * The ID of the pending storage read of old entries for the peer, or 0.
+   *
+   * Invariant: 0 outside `accept`. No entries are sent while the read is pending.
+   */
+  reading = 0
+  /**
+   * The highest decided index sent in an `accept` or `decide`, limited to the entries that the peer
+   * would then have.
+   *
+   * Invariant: `decidedSent <= r.decided`. It never decreases.
+   */
+  decidedSent: LogIndex = 0
+  /** In `snapshot`: the time of the last offer, which is repeated after an election timeout. */
+  offeredAt = 0
+
+  // --- Lost messages: leader/acknowledgements.ts ---
+
+  /** The index after which the peer last reported missing entries; -1: none. */
+  gapAt: LogIndex = -1
+  /**
+   * The last heartbeat round before the entries after `gapAt` were resent; -1 once some arrived.
+   *
+   * Invariant: `resentRound <= r.round`.
+   */
+  resentRound = -1
+  /**
+   * Since when the entries in flight have waited: the last time that the peer made progress, that
+   * entries were sent while none were in flight, or that an empty `accept` tested for their loss.
+   */
+  movedAt: number
+
+  // --- Heartbeats: leader/rounds.ts, leader/tick.ts ---
+
+  /**
+   * The latest heartbeat round that the peer has acknowledged.
+   *
+   * Invariant: `round <= r.round`. It never decreases.
+   */
+  round = 0
+  /**
+   * The time of the peer's last message in this ballot. It starts at the creation of this record,
+   * and is adjusted after hibernation or a pause of the leader.
+   *
+   * Invariant: `heardAt <= r.now`.
    */
   heardAt: number
   /**
    * The time of its last response to a heartbeat or, if it has its state, to entries. Not of a
    * promise: a new leader has kept those for as long as it adopted its log.
+   *
+   * Invariant: `answeredAt <= r.now`. It never decreases.
    */
   answeredAt: number = Number.NEGATIVE_INFINITY
-  /** The peer's latest acknowledged round of heartbeats. */
-  round = 0
-  /** The `stamp` of its latest response to a heartbeat. */
-  stamp = 0
-  /** A stamp that waits for a confirmed round, if the leader holds no lease. */
-  heldStamp = 0
-  /** The stamp that the leader echoes without a lease. */
-  provenStamp = 0
-  priority = 0
-  /** The index after which it last reported missing entries; -1: none. */
-  gapAt: LogIndex = -1
-  /** The last heartbeat round before the entries after `gapAt` were resent; -1 once some arrived. */
-  resentRound = -1
-  /** When entries were last acknowledged, or sent while none were in flight. */
-  movedAt: number
-  /** The current read of old entries for it; 0: none. */
-  reading = 0
-  /** In `snapshot`: when one was offered last. */
-  offeredAt = 0
+
+  // The remaining fields belong to extensions: not in plain Paxos.
+
+  // --- Extension: lost state ---
+
   /**
    * Whether the peer has lost its state; it does not count then. Earlier messages may still arrive,
    * and have no effect.
@@ -69,10 +120,38 @@ export class Progress {
   lostStateRound = -1
   /** Whether the peer has reported that it may vote in the next configuration. */
   briefed = false
-  /** Whether the peer has stopped waiting for heartbeats. */
-  hibernating = false
+
+  // --- Extension: leadership transfer ---
+
+  /** The leadership priority in the peer's last heartbeat response; 0 if it should not lead. */
+  priority = 0
   /** Voters that it reaches and that have reported to it that they lack a leader. */
   starved: readonly NodeId[] = []
+
+  // --- Extension: hibernation ---
+
+  /** Whether the peer has stopped waiting for heartbeats. */
+  hibernating = false
+
+  // --- Extension: bounded staleness ---
+  //
+  // A stamp is the sequence number of a follower's heartbeat response. The follower remembers when
+  // it sent each one. By echoing a stamp in a heartbeat, the leader states: "I still led after that
+  // response arrived, so my decided index covers all that was decided when you sent it."
+  //
+  // A leader with a lease knows that it still leads, and echoes `stamp`. Without a lease, it needs
+  // a heartbeat round as proof, and a stamp moves through all three fields (see `reviewDemand`):
+  //
+  //   1. Stamp 41 arrives.                       stamp = 41
+  //   2. Round 8 begins.                         heldStamp = 41
+  //   3. A quorum confirms it; round 9 begins.   provenStamp = 41, which round 9 echoes
+
+  /** The stamp of the peer's latest heartbeat response. */
+  stamp = 0
+  /** The value of `stamp` when the round began that is to prove it. */
+  heldStamp = 0
+  /** The latest stamp that a confirmed round has proven. */
+  provenStamp = 0
 
   /** A peer without any known state. */
   constructor(id: NodeId, now: number) {

@@ -224,6 +224,8 @@ export class PaxosState {
   /** When the first of the reads that were forwarded is sent again. */
   retryReadsAt: number = Number.POSITIVE_INFINITY
 
+  // The remaining fields belong to extensions: not in plain Paxos.
+
   // --- Extension: leases ---
 
   /** Until when the leader may serve reads without a round of heartbeats. */
@@ -446,7 +448,7 @@ function roundsOf(r: PaxosState): (id: NodeId) => number {
   }
 }
 
-/** Whether a peer's acknowledgements are excluded from quorums because it has lost its state. */
+/** Whether a peer is excluded from quorums because it has lost its state. Never in plain Paxos. */
 export function isIgnored(r: PaxosState, { hasLostState }: Progress): boolean {
   return hasLostState && !r.countsEmptyVoters
 }

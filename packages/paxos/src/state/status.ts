@@ -35,6 +35,7 @@ export function statusOf(r: PaxosState): ConsensusStatus {
     membership: r.membership,
     peers,
     ...(r.hasLostState && { isJoining: true }),
+    // Fast failover: not in plain Paxos.
     ...(isProvisional(r) && { isProvisional: true }),
   }
 }

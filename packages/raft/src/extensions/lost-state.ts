@@ -12,19 +12,11 @@
 // 5. B stores its readmission, and counts again.
 //
 // Step 3 is impossible with two voters; see two-voter.ts.
-import type { LogIndex, NodeId } from '@quorate/core'
+import type { NodeId } from '@quorate/core'
 import { resetElectionDeadline } from '../follower/election-timer.ts'
 import type { Progress } from '../state/progress.ts'
 import type { RaftState } from '../state/state.ts'
 import { mustRestore } from './witness.ts'
-
-/**
- * The limit for a leader's commit index. That index relies on acknowledgements of this replica; if
- * the replica has lost its state, an earlier leader may have sent it other entries since.
- */
-export function committableHere(r: RaftState): LogIndex {
-  return r.amnesiac ? r.verified : r.log.lastIndex
-}
 
 /** The leader readmits this replica: it votes from now on, once that is durable. */
 export function becomeReadmitted(r: RaftState, leader: NodeId): void {

@@ -20,14 +20,6 @@ export function leaderPriority(r: RaftState): number {
   return r.avoidsLeading || !promotable(r) ? 0 : r.options.priority
 }
 
-/**
- * Whether this replica campaigns when its timer expires. A priority-0 target of a transfer
- * campaigns a second time, because only the requests of a second campaign are relayed.
- */
-export function mayCampaign(r: RaftState): boolean {
-  return promotable(r) && (r.options.priority > 0 || r.isFallback || r.transferring)
-}
-
 /** Lets a priority-0 voter campaign until it next hears from a leader. */
 export function becomeFallback(r: RaftState): void {
   if (r.options.priority > 0 || r.isFallback || r.role === 'leader') return

@@ -7,10 +7,10 @@
 import type { NodeId } from '@quorate/core'
 import { mayTransfer, transfer } from '../leader/transfer.ts'
 import type { Progress } from '../state/progress.ts'
-import { committable, electionOutcome } from '../state/quorums.ts'
+import { committable, electionOutcome, storedIndex } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import { awaitsReadmission } from './lost-state.ts'
-import { staysForZone, storedIndex } from './zones.ts'
+import { staysForZone } from './zones.ts'
 
 /**
  * Counts a heartbeat interval in which the group waits for this disk, and transfers leadership once

@@ -14,11 +14,9 @@
 // state.
 import type { Entry, LogIndex, Membership, SnapshotMeta } from '@quorate/core'
 import { isMember } from '@quorate/core'
-import type { Progress } from '../state/progress.ts'
 import type { RaftState } from '../state/state.ts'
 
-/** The payload of every no-op entry. */
-export const NO_PAYLOAD: Uint8Array = new Uint8Array(0)
+const NO_PAYLOAD: Uint8Array = new Uint8Array(0)
 
 /**
  * Whether commands may be missing from this replica's log and state. Such a replica votes and
@@ -90,7 +88,7 @@ export function leavesWitnesses(r: RaftState): boolean {
 }
 
 /** The entries with an empty no-op in the place of each command after an index. */
-function withoutCommands(entries: readonly Entry[], after: LogIndex): readonly Entry[] {
+export function withoutCommands(entries: readonly Entry[], after: LogIndex): readonly Entry[] {
   return entries.map((entry) =>
     entry.kind === 'command' && entry.index > after
       ? { ...entry, kind: 'noop', payload: NO_PAYLOAD }
@@ -153,14 +151,6 @@ export function needsSnapshot(r: RaftState): boolean {
 export function hasSuccessor(r: RaftState): boolean {
   const { voters, witnesses } = r.membership
   return voters.some((id) => !witnesses.includes(id) && r.matchOf(id) >= r.log.lastIndex)
-}
-
-/**
- * Replaces commands with no-ops for a witness. Entries before the membership that names the witness
- * stay complete, because the peer serves reads until it has that membership.
- */
-export function entriesFor(p: Progress, entries: readonly Entry[]): readonly Entry[] {
-  return p.witness ? withoutCommands(entries, p.witnessFrom) : entries
 }
 
 /** Records whether a current or former witness still lacks commands after installing a snapshot. */

@@ -47,14 +47,6 @@ function isProbing({ role, commitStall, now, options }: RaftState): boolean {
   return now >= commitStall.at + options.electionTimeoutMs
 }
 
-/**
- * The last entry that counts for a voter's zone, even if the voter has lost its state. Otherwise
- * the only voter of a zone could never be readmitted.
- */
-export function storedIndex(r: RaftState, id: NodeId): LogIndex {
-  return r.progress.get(id)?.match ?? r.matchOf(id)
-}
-
 /** Whether too few zones have responded within an election timeout for the voters to commit. */
 function missesZone(r: RaftState): boolean {
   const since = r.now - r.options.electionTimeoutMs

@@ -14,7 +14,7 @@ export function becomeFollower(r: RaftState, term: Epoch, leader: NodeId | undef
     r.term = term
     r.vote = undefined
     r.out.hardStateChanged = true
-    r.verified = 0
+    r.verified = 0 // Lost state: not in plain Raft.
   }
   const wasLeader = r.role === 'leader'
   // A candidate's higher term alone does not reset the election timer: if only this replica can
@@ -26,8 +26,10 @@ export function becomeFollower(r: RaftState, term: Epoch, leader: NodeId | undef
   r.transferring = false
   if (wasLeader) stopLeading(r)
   if (leader !== undefined) {
-    r.ledLast = false
+    r.ledLast = false // Two-voter groups: not in plain Raft.
+    // Two-voter groups: in plain Raft, a losing candidate keeps its vote.
     voteForWinner(r, leader)
+    // Completes a leadership transfer, and sends waiting reads to the new leader.
     settleTransfer(r)
     leaderFound(r)
   }

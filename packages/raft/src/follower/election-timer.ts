@@ -16,17 +16,18 @@ export const FAILED_ELECTIONS_MAX = 5
 export function resetElectionDeadline(r: RaftState): void {
   const timeout = r.options.electionTimeoutMs
   r.electionTimeout = timeout * (1 + r.random.fraction())
+  // In plain Raft, the timer runs on every voter and on no other replica.
   r.electionDeadline =
     promotable(r) || mustSeekLeader(r) ? nextDeadline(r) : Number.POSITIVE_INFINITY
 }
 
 /**
- * When the timer expires if it starts now. A replica that should not lead waits two more election
- * timeouts, so that the others campaign first; see extensions/priority.ts.
+ * When the timer expires if it starts now: `r.now + r.electionTimeout` in plain Raft.
  *
- * Without pre-vote, that delay is dropped after repeated failed elections. It is also dropped for
- * the last leader: a member that does not know it as a voter would raise the term faster, and
- * depose it after each election.
+ * With priorities, a replica that should not lead waits two more election timeouts, so that the
+ * others campaign first. Without pre-vote, that delay is dropped after repeated failed elections.
+ * It is also dropped for the last leader: a member that does not know it as a voter would raise the
+ * term faster, and depose it after each election.
  */
 function nextDeadline(r: RaftState): number {
   const races = r.ledLast || r.failedElections > FAILED_ELECTIONS_MAX
@@ -34,18 +35,12 @@ function nextDeadline(r: RaftState): number {
   return r.now + r.electionTimeout + (isLast ? 2 * r.options.electionTimeoutMs : 0)
 }
 
-/** Lets the timer start `byMs` ago at the latest. Its random part remains, to avoid split votes. */
-export function backdateElectionTimer(r: RaftState, byMs: number): void {
-  if (r.electionDeadline === Number.POSITIVE_INFINITY) return
-  const deadline = nextDeadline(r) - Math.min(byMs, r.options.electionTimeoutMs)
-  r.electionDeadline = Math.min(r.electionDeadline, deadline)
-}
-
 /** A message from this term's leader has arrived: resets the election timer. */
 export function noteLeaderContact(r: RaftState, from: NodeId): void {
   r.heardAt = r.now
   r.heardFrom = from
-  noteLeaderAlive(r)
+  noteLeaderAlive(r) // Fast failover: not in plain Raft.
+  // Priorities: plain Raft has no fallbacks, and takes the `else` branch.
   r.failedElections = 0
   if (r.isFallback) {
     r.isFallback = false
@@ -54,8 +49,11 @@ export function noteLeaderContact(r: RaftState, from: NodeId): void {
 }
 
 /**
- * Whether the replica may campaign: it votes, its state is valid, and its log has all commands and
- * all entries that it acknowledged. Checked before every campaign.
+ * Whether the replica may campaign; checked before every campaign. In plain Raft it only has to be
+ * a voter, or to have been one before an uncommitted removal.
+ *
+ * The other conditions belong to extensions, and are true in plain Raft: the state is valid, and
+ * the log has all commands and all entries that the replica acknowledged.
  */
 export function promotable(r: RaftState): boolean {
   return (
@@ -88,6 +86,15 @@ export function upToDate(
   thanTerm: Epoch,
 ): boolean {
   return lastTerm > thanTerm || (lastTerm === thanTerm && lastIndex >= thanIndex)
+}
+
+// --- Only for extensions: in plain Raft, nothing is backdated and both predicates are false ---
+
+/** Lets the timer start `byMs` ago at the latest. Its random part remains, to avoid split votes. */
+export function backdateElectionTimer(r: RaftState, byMs: number): void {
+  if (r.electionDeadline === Number.POSITIVE_INFINITY) return
+  const deadline = nextDeadline(r) - Math.min(byMs, r.options.electionTimeoutMs)
+  r.electionDeadline = Math.min(r.electionDeadline, deadline)
 }
 
 /**

@@ -1,31 +1,23 @@
 // The follower's side of heartbeats. In the paper a heartbeat is an empty append request. Here it
 // is a separate message that acknowledges no entries, so the response need not wait for the disk.
 import type { NodeId } from '@quorate/core'
-import { noteRound } from '@quorate/core/internal'
-import { noteFreshness, stampReply } from '../extensions/bounded-staleness.ts'
-import { requestLostEntries } from '../extensions/damaged-log.ts'
-import { maybeHibernate } from '../extensions/hibernation.ts'
-import { becomeReadmitted, committableHere, lostIncarnation } from '../extensions/lost-state.ts'
+import { runHeartbeatHooks } from '../extensions/heartbeat-hooks.ts'
+import { becomeReadmitted, lostIncarnation } from '../extensions/lost-state.ts'
 import { leaderPriority } from '../extensions/priority.ts'
-import { beginRefill } from '../extensions/state-transfer.ts'
-import { needsSnapshot } from '../extensions/witness.ts'
-import { probeZones } from '../extensions/zones.ts'
 import type { RaftState } from '../state/state.ts'
 import type { Heartbeat, HeartbeatReply, VoteRequest } from '../wire/messages.ts'
-import { advanceCommit } from './append.ts'
+import { advanceCommit, committableHere } from './append.ts'
 
-/** Handles a heartbeat of this term's leader. */
+/**
+ * Handles a heartbeat of this term's leader: adopts its commit index, and responds. The caller has
+ * reset the election timer; see `follow` in receive.ts.
+ */
 export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void {
-  // A readmission of an earlier incarnation does not cover the latest loss of state.
+  // Lost state: not in plain Raft. A readmission of an earlier incarnation does not cover the
+  // latest loss.
   if (r.amnesiac && m.vouch === r.incarnation) becomeReadmitted(r, from)
   advanceCommit(r, Math.min(m.commit, committableHere(r)))
-  noteFreshness(r, m)
-  noteRound(r, r.term, m)
-  probeZones(r, from, m.leaderCommit)
-  if (r.refill === undefined && needsSnapshot(r)) beginRefill(r, undefined)
-  requestLostEntries(r, from, m)
-  maybeHibernate(r, m)
-  stampReply(r)
+  runHeartbeatHooks(r, from, m) // Not in plain Raft.
   const reply = heartbeatReply(r, m.round)
   // A replica with an empty disk would start after a crash as if it had never voted or
   // acknowledged.
@@ -35,7 +27,10 @@ export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void 
   else r.out.send(from, reply)
 }
 
-/** The response to the heartbeat of `round`. With round 0, the response confirms no heartbeat. */
+/**
+ * The response to the heartbeat of `round`. With round 0, the response confirms no heartbeat. Plain
+ * Raft needs only the term and the round.
+ */
 export function heartbeatReply(r: RaftState, round: number): HeartbeatReply {
   const recent = r.now - 2 * r.options.electionTimeoutMs
   const starved: NodeId[] = []
@@ -47,6 +42,7 @@ export function heartbeatReply(r: RaftState, round: number): HeartbeatReply {
     type: 'heartbeatReply',
     term: r.term,
     round,
+    // The remaining fields are reports for extensions: not in plain Raft.
     stamp: r.stamp,
     priority: leaderPriority(r),
     blank: lostIncarnation(r),
@@ -57,7 +53,7 @@ export function heartbeatReply(r: RaftState, round: number): HeartbeatReply {
 
 /**
  * Tells a candidate that this replica has lost its state and cannot vote. The last leader of two
- * voters can then win alone; see extensions/two-voter.ts.
+ * voters can then win alone; see extensions/two-voter.ts. Not in plain Raft.
  */
 export function reportStateLoss(r: RaftState, m: VoteRequest): void {
   r.mark('raft/election/amnesiac-refuses')

@@ -29,7 +29,7 @@ export function handleOffer(r: RaftState, from: NodeId, m: SnapshotOffer): void 
   const { index, epoch } = m.snapshot
   // No leader has an entry of a later term than its own, and indexes have a limit.
   if (epoch > m.term || index > INDEX_MAX) return
-  const refills = refillsFrom(r, m.snapshot)
+  const refills = refillsFrom(r, m.snapshot) // State transfer: false in plain Raft.
   if (index <= r.commitIndex) r.mark('raft/snapshot/already-there')
   else if (r.log.matches(index, epoch)) {
     // The log holds the snapshot's last entry, and so all that the snapshot contains.
@@ -69,6 +69,7 @@ export function handleOffer(r: RaftState, from: NodeId, m: SnapshotOffer): void 
 export function snapshotFetched(r: RaftState, snapshot: SnapshotMeta): void {
   const { fetch } = r
   r.fetch = undefined
+  // State transfer: `refillsFrom` is false in plain Raft.
   const overtaken = snapshot.index <= r.commitIndex && !refillsFrom(r, snapshot)
   if (overtaken || r.role === 'leader') {
     r.mark('raft/snapshot/overtaken')
@@ -90,7 +91,7 @@ function install(r: RaftState, snapshot: SnapshotMeta): void {
   const keep = r.log.matches(index, epoch)
   // A state machine that keeps its state itself may be ahead of a log that was damaged.
   const restores = index > r.applying
-  noteCommandsRestored(r, snapshot, restores)
+  noteCommandsRestored(r, snapshot, restores) // Witnesses: not in plain Raft.
   if (keep) {
     r.mark('raft/snapshot/keeps-suffix')
     r.log.compactTo(index)
@@ -101,7 +102,7 @@ function install(r: RaftState, snapshot: SnapshotMeta): void {
     if (r.commitIndex < r.log.lastIndex) r.out.truncateFrom = r.commitIndex + 1
     else r.out.truncateFrom = r.unreadableFrom
     r.unreadableFrom = undefined
-    // As in `truncateConflict`: the lost entries followed the conflicting entry.
+    // Damaged logs: not in plain Raft. As in `truncateConflict`, the lost entries are void too.
     if (r.lostIndex > 0 && index <= r.log.lastIndex) clearLostEntries(r)
     r.log.restore(index, epoch)
     r.configs.restore(index, snapshot.membership)
@@ -115,8 +116,9 @@ function install(r: RaftState, snapshot: SnapshotMeta): void {
     r.out.install = snapshot
     r.applying = index
     r.applyReading = 0
-    refillInstalled(r, index)
+    refillInstalled(r, index) // State transfer: not in plain Raft.
   }
+  // Damaged logs: not in plain Raft.
   if (upToDate(r.log.lastIndex, r.log.lastEpoch, r.lostIndex, r.lostTerm)) {
     r.lostIndex = 0
     r.lostTerm = 0
@@ -131,6 +133,7 @@ export function snapshotFetchFailed(r: RaftState, snapshot: SnapshotMeta): void 
   if (r.failedFetch.id !== snapshot.id) {
     r.failedFetch = { id: snapshot.id, index: snapshot.index, times: 0 }
   }
+  // State transfer: plain Raft ends here, and waits for the next offer.
   r.failedFetch.times += 1
   if (r.failedFetch.times % FAILURES_MAX !== 0 || r.leader === undefined) return
   // Its bytes may be lost or damaged at all replicas that had it, which no core notices: requests a
@@ -145,7 +148,7 @@ export function snapshotTaken(r: RaftState, taken: SnapshotMeta, compactTo: LogI
   const epoch = r.log.epoch(index)
   // A snapshot at the same index replaces one that the driver cannot read.
   const newest = r.snapshot?.index ?? 0
-  // A snapshot of a state that is being replaced is useless.
+  // A snapshot of a state that is being replaced (never in plain Raft) is useless.
   if (epoch === undefined || index > r.applied || index < newest || refilling(r)) {
     r.mark('raft/snapshot/useless')
     return
@@ -153,6 +156,7 @@ export function snapshotTaken(r: RaftState, taken: SnapshotMeta, compactTo: LogI
   // A durable state machine may be ahead of the commit index of a repaired log. Applied entries are
   // committed, and the next commit may depend on a peer that needs this snapshot.
   advanceCommit(r, index)
+  // Witnesses: never in plain Raft.
   if (hidesMissingCommands(r, index)) return r.mark('raft/snapshot/lacks-commands')
   // The members in force at that index follow from the log, not from the driver.
   const snapshot: SnapshotMeta = { ...taken, epoch, membership: r.configs.at(index).membership }

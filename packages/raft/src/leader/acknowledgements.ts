@@ -12,11 +12,7 @@ import { transfer } from './transfer.ts'
 /** Counts a response towards its heartbeat round, and retries replication that has stopped. */
 export function handleHeartbeatReply(r: RaftState, p: Progress, m: HeartbeatReply): void {
   p.heardAt = p.answeredAt = r.now
-  p.priority = m.priority
-  p.starved = m.starved
-  p.hibernating = m.hibernating
-  if (m.round >= p.round) p.stamp = m.stamp
-  noteIncarnation(r, p, m.blank, m.round)
+  noteReports(r, p, m) // Not in plain Raft.
   // A commit may have removed the peer or this leader.
   if (r.progress.get(p.id) !== p) return
   if (m.round > p.round && m.round <= r.round) {
@@ -44,11 +40,12 @@ export function handleHeartbeatReply(r: RaftState, p: Progress, m: HeartbeatRepl
 export function handleAppendReply(r: RaftState, p: Progress, m: AppendReply): void {
   p.heardAt = p.answeredAt = r.now
   if (m.id > r.appendId || m.index > r.log.lastIndex) return
-  noteIncarnation(r, p, m.blank, 0)
+  noteIncarnation(r, p, m.blank, 0) // Lost state: not in plain Raft.
   if (m.ok) handleAccepted(r, p, m)
   else handleRejected(r, p, m)
 }
 
+/** Advances `match` and `next`, commits what a quorum now has, and sends further entries. */
 function handleAccepted(r: RaftState, p: Progress, m: AppendReply): void {
   // The follower has lost entries since it sent this acknowledgement.
   if (m.id <= p.staleUpTo) {
@@ -107,4 +104,15 @@ function handleRejected(r: RaftState, p: Progress, m: AppendReply): void {
   }
   p.becomeProbe(Math.max(p.match + 1, meet + 1))
   sendAppend(r, p)
+}
+
+// --- Only for extensions: not in plain Raft ---
+
+/** Records what a heartbeat response says about the peer. A readmitted peer can cause a commit. */
+function noteReports(r: RaftState, p: Progress, m: HeartbeatReply): void {
+  p.priority = m.priority
+  p.starved = m.starved
+  p.hibernating = m.hibernating
+  if (m.round >= p.round) p.stamp = m.stamp
+  noteIncarnation(r, p, m.blank, m.round)
 }

@@ -2,9 +2,8 @@
 import type { LogIndex, NodeId } from '@quorate/core'
 import { isLeavingPair } from '../extensions/two-voter.ts'
 import { hasSuccessor, leavesWitnesses } from '../extensions/witness.ts'
-import { storedIndex } from '../extensions/zones.ts'
 import type { Progress } from '../state/progress.ts'
-import { committable } from '../state/quorums.ts'
+import { committable, storedIndex } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import { membershipCommitted } from './membership.ts'
 import { sendCommit } from './replication.ts'
@@ -31,6 +30,8 @@ import { barriers } from './rounds.ts'
  */
 export function maybeCommit(r: RaftState): void {
   if (r.role !== 'leader') return
+  // The highest index that a majority has stored. `r.matchOf` is a peer's `match`, and the leader's
+  // own last durable entry. `storedAt` is for zones: plain Raft ignores it.
   const storedAt = (id: NodeId): LogIndex => storedIndex(r, id)
   const index = committable(r.membership, r.options, r.matchOf, storedAt)
   if (index <= r.commitIndex) return
@@ -40,14 +41,16 @@ export function maybeCommit(r: RaftState): void {
     r.mark('raft/commit/earlier-term')
     return
   }
+  // Witnesses: never in plain Raft.
   if (leavesWitnesses(r) && !hasSuccessor(r)) return
-  // A leader that leaves a two-voter group must store its removal first.
+  // Two-voter groups: never in plain Raft. A leader that leaves one stores its removal first.
   if (isLeavingPair(r)) return
   const first = r.commitIndex < r.termStart
   r.commitIndex = index
   if (r.tracer.enabled) r.event('commit', { index })
   r.uncommitted.acknowledge(index)
-  r.busyAt = r.now
+  r.busyAt = r.now // Hibernation: not in plain Raft.
+  // Reads have waited for the first commit of this term.
   if (first && index >= r.termStart) barriers.commitKnown(r)
   membershipCommitted(r)
   // Under load the next entries carry the commit index; without any, it is sent by itself.

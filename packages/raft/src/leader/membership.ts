@@ -48,6 +48,7 @@ export function changeMembership(
     return
   }
   wakeLeader(r)
+  // Zones: never in plain Raft.
   if (needsUnreachableZone(r, desired)) {
     r.out.reject(id, 'PROPOSAL_DROPPED', UNREACHABLE_ZONE, r.leader)
     return
@@ -182,6 +183,7 @@ export function membershipCaughtUp(r: RaftState): void {
   if (change === undefined || change.stage !== 'learn') return
   if (r.configs.lastIndex > r.commitIndex || r.transfer !== undefined) return
   if (laggingVoters(r).length > 0) return
+  // Zones: never in plain Raft.
   if (needsUnreachableZone(r, change.target)) {
     r.change = undefined
     r.out.reject(change.id, 'OUTCOME_UNKNOWN', UNREACHABLE_ZONE, r.id)
@@ -279,12 +281,12 @@ export function appendMembership(r: RaftState, membership: Membership): void {
   appendOwn(r, [entry], 0)
   r.configs.append(entry)
   r.event('membership', { version: membership.version, index })
-  // Committing this entry readmits peers that have lost their state.
+  // Lost state: not in plain Raft. Committing this entry readmits such peers.
   for (const p of r.peers) if (p.amnesiac && p.readmitIndex === 0) p.readmitIndex = index
   const before = r.peers
   trackMembers(r)
   broadcastAppend(r)
-  notifyRemovedPeers(r, before)
+  notifyRemovedPeers(r, before) // Removed members: not in plain Raft.
 }
 
 /** Updates a leader's peers to the membership in force; the records of remaining ones are kept. */
@@ -293,8 +295,8 @@ export function trackMembers(r: RaftState): void {
   const peers: Progress[] = []
   for (const id of membersOf(membership)) {
     if (id === r.id) continue
-    // Until the membership is committed it may be truncated: a replica that is then no witness
-    // would lack the commands of entries that were sent meanwhile.
+    // Witnesses: none in plain Raft. Until the membership is committed it may be truncated: a
+    // replica that is then no witness would lack the commands of entries that were sent meanwhile.
     const committed = r.configs.lastIndex <= r.commitIndex
     const witness = committed && membership.witnesses.includes(id)
     let p = r.progress.get(id)
@@ -316,6 +318,7 @@ export function trackMembers(r: RaftState): void {
 export function membershipCommitted(r: RaftState): void {
   const { membership, configs, change } = r
   if (configs.lastIndex > r.commitIndex) return
+  // Two-voter groups and witnesses: plain Raft skips these two lines.
   persistPairCommit(r)
   if (r.peers.some((p) => p.witness !== membership.witnesses.includes(p.id))) trackMembers(r)
   if (membership.outgoing.length > 0) {

@@ -33,10 +33,12 @@ export function readBarrier(r: RaftState, id: CallId, mode: ReadMode): void {
     r.out.read(id, r.applied)
     return
   }
+  // Witnesses: never in plain Raft.
   if (lacksCommands(r)) {
     r.out.reject(id, 'NOT_SUPPORTED', WITHOUT_COMMANDS, r.leader)
     return
   }
+  // Bounded staleness: not in plain Raft.
   if (typeof mode === 'object' && mode.maxStalenessMs >= staleness(r) && knowsRole(r)) {
     r.mark('raft/read/fresh-enough')
     releaseRead(r, id, r.fresh.index)
@@ -47,7 +49,7 @@ export function readBarrier(r: RaftState, id: CallId, mode: ReadMode): void {
     return
   }
   const lease = mode !== 'quorum'
-  if (lease) wantLease(r)
+  if (lease) wantLease(r) // Fast failover: not in plain Raft.
   const deadline = r.now + r.options.readTimeoutMs
   if (r.role === 'leader') barriers.add(r, r.id, id, deadline, lease)
   else forwardRead(r, { id, token: nextToken(r), lease, deadline, sentAt: r.now }, askLeader)
@@ -60,7 +62,7 @@ export function handleRead(r: RaftState, from: NodeId, m: ReadRequest): void {
   // commands.
   if (r.membership.witnesses.includes(from)) return
   if (r.reads.size >= r.limits.pendingCallsMax) return
-  if (m.lease) wantLease(r)
+  if (m.lease) wantLease(r) // Fast failover: not in plain Raft.
   barriers.add(r, from, m.token, r.now + r.options.readTimeoutMs, m.lease)
 }
 
@@ -71,9 +73,10 @@ export function handleReadReply(r: RaftState, m: ReadReply): void {
     r.mark('raft/read/late-reply')
     return
   }
-  // The request is retried until this replica knows whether it is a witness.
+  // Witnesses: never in plain Raft. The request is retried until this replica knows its role.
   if (!knowsRole(r)) return
   r.reads.forwarded.delete(m.token)
+  // Witnesses: never in plain Raft.
   if (lacksCommands(r)) {
     // The read was sent before the replica knew that it is a witness.
     r.out.reject(read.id, 'NOT_SUPPORTED', WITHOUT_COMMANDS, r.leader)
@@ -85,13 +88,15 @@ export function handleReadReply(r: RaftState, m: ReadReply): void {
 
 /** Passes a confirmed read to the driver, or holds it during a state transfer. */
 function releaseRead(r: RaftState, id: CallId, index: LogIndex): void {
-  r.readIndex = Math.max(r.readIndex, index)
+  r.readIndex = Math.max(r.readIndex, index) // Witnesses: not in plain Raft.
+  // State transfer: plain Raft holds no read.
   if (r.refill === undefined) r.out.read(id, index)
   else holdRead(r, r.refill, id, index)
 }
 
 /** Repeats overdue requests, and rejects reads whose deadline has passed. */
 export function tickReads(r: RaftState): void {
+  // Witnesses: plain Raft takes the `else` branch.
   if (r.now >= forwardedWakeAt(r) && lacksCommands(r)) refuseForwarded(r)
   else tickForwarded(r, askLeader)
   expireReads(r)

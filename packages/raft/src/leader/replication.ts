@@ -10,7 +10,7 @@
 // and A probes again from 9.
 import type { Entry, LogIndex, NodeId, SnapshotMeta } from '@quorate/core'
 import { isLeavingPair } from '../extensions/two-voter.ts'
-import { entriesFor, NO_PAYLOAD } from '../extensions/witness.ts'
+import { withoutCommands } from '../extensions/witness.ts'
 import type { Progress } from '../state/progress.ts'
 import type { RaftState } from '../state/state.ts'
 import type { AppendRequest } from '../wire/messages.ts'
@@ -37,7 +37,7 @@ export function appendOwn(r: RaftState, entries: readonly Entry[], bytes: number
 /** Appends the no-op that begins a leader's term. */
 export function appendNoop(r: RaftState): void {
   const index = r.log.lastIndex + 1
-  appendOwn(r, [{ index, epoch: r.term, kind: 'noop', payload: NO_PAYLOAD }], 0)
+  appendOwn(r, [{ index, epoch: r.term, kind: 'noop', payload: new Uint8Array(0) }], 0)
 }
 
 /** Sends pending entries to every peer. */
@@ -59,6 +59,7 @@ export function sendAppend(r: RaftState, p: Progress): void {
       offerSnapshot(r, p)
       return
     }
+    // Older entries are no longer in memory. They are sent once storage has returned them.
     if (p.next < r.log.windowFirst) {
       readEntries(r, p)
       return
@@ -85,6 +86,16 @@ function sendEntries(r: RaftState, p: Progress, entries: readonly Entry[]): void
   p.next += entries.length
   p.inflight.add(p.next - 1, bytes)
   sendMessage(r, p, prevIndex, prevTerm, entriesFor(p, entries))
+}
+
+/**
+ * The entries as a peer gets them: unchanged in plain Raft.
+ *
+ * A witness gets no-ops in place of commands. Entries before the membership that names the witness
+ * stay complete, because the peer serves reads until it has that membership.
+ */
+function entriesFor(p: Progress, entries: readonly Entry[]): readonly Entry[] {
+  return p.witness ? withoutCommands(entries, p.witnessFrom) : entries
 }
 
 /**
@@ -138,11 +149,9 @@ function sendMessage(
   sendRequest(r, p.id, message)
 }
 
-/**
- * Sends an append request, normally in parallel with the leader's own write. The exceptions are
- * explained at {@link isLeavingPair} and in extensions/witness.ts.
- */
+/** Sends an append request, in parallel with the leader's own write. */
 export function sendRequest(r: RaftState, to: NodeId, message: AppendRequest): void {
+  // Two-voter groups and witnesses may wait for that write. Plain Raft always sends at once.
   if (isLeavingPair(r) || r.configs.hasWitness(to)) r.out.sendAfterPersist(to, message)
   else r.out.send(to, message)
 }

@@ -24,10 +24,16 @@ export const barriers: ReadBarriers<RaftState> = readBarriers({
   reply: replyToRead,
 })
 
-/** Sends a heartbeat round. The next is due at the next multiple of the heartbeat interval. */
+/**
+ * Sends a heartbeat to every peer. The next round is due at the next multiple of the heartbeat
+ * interval.
+ *
+ * Plain Raft needs only `beginRound`, `sendHeartbeat` and `confirmRounds`. The rest computes the
+ * `echo`, for bounded staleness and fast failover; see the stamps in state/progress.ts.
+ */
 export function startRound(r: RaftState, hibernate = false): void {
   beginRound(r)
-  reviewDemand(r, hibernate)
+  reviewDemand(r, hibernate) // Fast failover: not in plain Raft.
   // Before an entry of its own term is committed, a leader does not know the commit index: an echo
   // would make an old one look fresh.
   const knowsCommit = r.commitIndex >= r.termStart
@@ -35,6 +41,7 @@ export function startRound(r: RaftState, hibernate = false): void {
   for (const p of r.peers) {
     // A witness may not know yet that it is one, and would consider its state fresh.
     const mayEcho = knowsCommit && !r.membership.witnesses.includes(p.id)
+    // Plain Raft sends an echo of 0, and does not hibernate.
     sendHeartbeat(r, p, echoOf(r, mayEcho ? p : undefined, leased), hibernate)
   }
   confirmRounds(r)
@@ -48,6 +55,7 @@ export function sendHeartbeat(r: RaftState, p: Progress, echo: number, hibernate
     round: r.round,
     // A larger commit index than the match would commit conflicting entries of that log.
     commit: Math.min(p.match, r.commitIndex),
+    // The remaining fields are for extensions: not in plain Raft.
     leaderCommit: r.commitIndex,
     echo,
     hibernate,
@@ -75,10 +83,12 @@ export function confirmRounds(r: RaftState): void {
  * B's clock may run faster (`clockDriftMax`). So A serves lease reads until 5,900.
  */
 function isLeased(r: RaftState): boolean {
+  // Fast failover can withhold the lease. In plain Raft it holds until `leaseUntil`, except during
+  // a leadership transfer.
   return r.options.checkQuorum && mayUseLease(r)
 }
 
-/** A leader resumes heartbeats because there is work. */
+/** A hibernating leader resumes heartbeats because there is work. Not in plain Raft. */
 export function wakeLeader(r: RaftState): void {
   if (endHibernation(r)) startRound(r)
 }

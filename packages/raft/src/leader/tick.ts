@@ -23,13 +23,15 @@ export function tickLeader(r: RaftState): void {
     return
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
-  appendReadmissionEntry(r)
-  considerTransfer(r)
+  appendReadmissionEntry(r) // Lost state: not in plain Raft.
+  considerTransfer(r) // Automatic transfer: not in plain Raft.
   transfer.chooseAgain(r)
+  // Stalled disks: never in plain Raft.
   if (watchStalledDisk(r)) {
     becomeFollower(r, r.term, undefined)
     return
   }
+  // Hibernation: `idle` is false in plain Raft, which always starts a round.
   const idle = r.reportsLostPeers && isIdle(r, r.applying) && !awaitsReadmission(r)
   // A provisional leader needs its ticks to notice the end of that state.
   if (!idle || isProvisional(r) || !hibernate(r)) startRound(r, idle)
@@ -46,10 +48,10 @@ export function tickLeader(r: RaftState): void {
 function isQuorumActive(r: RaftState): boolean {
   const since = r.now - r.options.electionTimeoutMs
   if (r.leaderSince > since) return true
-  // With up to three voters, no other leader can be elected without a peer that has lost its state,
-  // and this leader can still remove that peer from the group. So the peer counts here, although it
-  // confirms no round. With more voters, the others may elect a leader that can commit when this
-  // one cannot.
+  // Lost state: in plain Raft every voter counts. With up to three voters, no other leader can be
+  // elected without a peer that has lost its state, and this leader can still remove that peer from
+  // the group. So the peer counts here, although it confirms no round. With more voters, the others
+  // may elect a leader that can commit when this one cannot.
   const { voters, outgoing } = r.membership
   const isSmall = voters.length <= 3 && outgoing.length <= 3
   const heardAt = (id: NodeId): number => {

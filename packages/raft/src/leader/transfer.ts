@@ -34,14 +34,15 @@ export const transfer: Transfers<RaftState, Progress> = transfers({
   // configured priority 0 should back off, because each attempt interrupts writes, so it reports
   // 0.5. Priorities are integers, so the same voters rank above it.
   ownPriority: (r) => (r.avoidsLeading || !promotable(r) ? 0 : r.options.priority || 0.5),
-  // A voter that has taken no part in the early election would not know that it is provisional.
+  // Fast failover: false in plain Raft. A voter that has taken no part in the early election would
+  // not know that it is provisional.
   isTooEarly: (r, p) => isProvisional(r) && !hasReported(r, p.id),
   wake: wakeLeader,
   ask: (r, to) => r.out.send(to, { type: 'timeoutNow', term: r.term }),
   // The next leader may reach too few zones as well. In a fixed order, two such voters would
   // alternate forever.
   choose: (r, count) => (r.options.commitZones > 1 && count > 1 ? r.random.below(count) : 0),
-  stays: staysForZone,
+  stays: staysForZone, // Zones: false in plain Raft.
 })
 
 /** Whether a transfer can succeed. With `commitSlack`, too few voters may be up for an election. */

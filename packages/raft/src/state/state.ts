@@ -232,6 +232,9 @@ export class RaftState {
   catchUp: CatchingUp['catchUp']
   transfer: Transfer | undefined
 
+  // The remaining fields belong to extensions. For plain Raft, read their flags as false, and their
+  // indexes and counts as 0.
+
   // --- extensions/lost-state.ts ---
 
   /** Whether this replica started empty and has not been readmitted. Persistent. */
@@ -440,7 +443,7 @@ export function roundsOf(r: RaftState): (id: NodeId) => number {
   }
 }
 
-/** Whether a peer is excluded from quorums because it has lost its state. */
+/** Whether a peer is excluded from quorums because it has lost its state. Never in plain Raft. */
 function isIgnored(r: RaftState, { amnesiac }: Progress): boolean {
   return amnesiac && !countsAmnesiacs(r)
 }

@@ -196,7 +196,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'fast-failover-split-vote',
     file: `${raft}/election.ts`,
-    find: '    yieldToEarlyCandidate(r, m)\n',
+    find: 'yieldToEarlyCandidate(r, m)',
     replace: '',
     breaks: 'Early campaigns that start together do not split the vote.',
     killedBy: cores('start together'),

@@ -165,8 +165,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-consensus-paxos-quorum-read-of-old-members',
     file: 'packages/paxos/src/activate.ts',
-    find: 'inspectAgain(r)\n  if',
-    replace: 'if',
+    find: 'inspectAgain(r)',
+    replace: '',
     breaks:
       'A read without the leader counts answers of the voters before a stop-sign for the membership after it.',
     killedBy: [

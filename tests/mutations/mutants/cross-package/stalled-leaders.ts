@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-raft-slow-disk-leaves',
     file: 'packages/raft/src/core.ts',
-    find: '  r.stalledBeats = 0\n',
+    find: 'r.stalledBeats = 0',
     replace: '',
     breaks: 'A leader whose disk still writes keeps leading.',
     killedBy,
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-paxos-slow-disk-leaves',
     file: 'packages/paxos/src/core.ts',
-    find: '  r.stalledBeats = 0\n',
+    find: 'r.stalledBeats = 0',
     replace: '',
     breaks: 'A leader whose disk still writes keeps leading.',
     killedBy,
@@ -195,7 +195,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-raft-slow-reads-leave',
     file: 'packages/raft/src/core.ts',
-    find: '  r.unreadBeats = 0\n',
+    find: 'r.unreadBeats = 0',
     replace: '',
     breaks: 'A leader whose disk still reads keeps leading.',
     killedBy,
@@ -211,7 +211,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-paxos-slow-reads-leave',
     file: 'packages/paxos/src/core.ts',
-    find: '  r.unreadBeats = 0\n',
+    find: 'r.unreadBeats = 0',
     replace: '',
     breaks: 'A leader whose disk still reads keeps leading.',
     killedBy,

@@ -121,7 +121,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-repetitions-briefing-outlives-the-disk',
     file: 'packages/paxos/src/extensions/lost-state/voting.ts',
-    find: '    if (!p.hasLostState) p.briefed = false\n',
+    find: '  if (!p.hasLostState) p.briefed = false\n',
     replace: '',
     breaks: 'A stop-sign waits for the briefing of a needed voter that has just lost its disk.',
     killedBy: [
@@ -131,8 +131,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-repetitions-briefing-renewed-by-any-answer',
     file: 'packages/paxos/src/extensions/lost-state/voting.ts',
-    find: '  p.heardAt = r.now\n',
-    replace: '  p.heardAt = p.answeredAt = r.now\n',
+    find: '  recordStateLoss(r, p)\n',
+    replace: '  p.answeredAt = r.now\n  recordStateLoss(r, p)\n',
     breaks: 'A stop-sign waits for the briefing of a needed voter that has lost its disk again.',
     killedBy: [
       { file: 'packages/paxos/test/recovery/empty-voters.test.ts', name: 'its earlier briefing' },

@@ -254,8 +254,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-blank-acceptance-counts',
     file: `${src}/leader/acknowledgements.ts`,
-    find: '  recordContact(r, p, m.blank)\n',
-    replace: '  recordContact(r, p, false)\n  if (m.blank) p.hasLostState = m.partial\n',
+    find: 'if (m.blank) recordBlank(r, p)',
+    replace: 'if (m.blank) p.hasLostState = m.partial',
     breaks:
       'A replica that lost its disk in this very ballot is not counted for what it accepts in it.',
     killedBy: [edges],

@@ -125,7 +125,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'raft-faults-witness-not-restored',
-    file: `${src}/follower/heartbeats.ts`,
+    file: `${src}/extensions/heartbeat-hooks.ts`,
     find: 'if (r.refill === undefined && needsSnapshot(r)) beginRefill(r, undefined)',
     replace: 'if (r.now < 0) beginRefill(r, undefined)',
     breaks: 'A former witness that is made a full member gets the state that it lacks.',
@@ -312,7 +312,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'raft-faults-witness-too-early',
-    file: `${src}/extensions/witness.ts`,
+    file: `${src}/leader/replication.ts`,
     find: 'withoutCommands(entries, p.witnessFrom)',
     replace: 'withoutCommands(entries, 0)',
     breaks: 'A learner that becomes a witness gets every command from before.',
@@ -385,7 +385,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-removed-and-awake',
     file: `${src}/election.ts`,
-    find: '    notifyRemovedCandidate(r, m)\n',
+    find: 'notifyRemovedCandidate(r, m)',
     replace: '',
     breaks: 'A removed replica that starts again does not campaign for ever.',
     killedBy: sleeping('a removed replica that starts again'),

@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-membership-read-served-without-commands',
     file: `${src}/leader/reads.ts`,
-    find: '  r.readIndex = Math.max(r.readIndex, index)\n',
+    find: 'r.readIndex = Math.max(r.readIndex, index)',
     replace: '',
     breaks: 'A read that passed before a replica knew that it was a witness waits for a snapshot.',
     killedBy: witnesses('serves no read'),
@@ -357,7 +357,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'raft-membership-relay-of-priority-0-campaigns-once',
-    file: `${src}/extensions/priority.ts`,
+    file: `${src}/election.ts`,
     find: ' || r.transferring',
     replace: '',
     breaks: 'A voter of priority 0 that is asked to lead can be elected by relayed votes.',

@@ -434,7 +434,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'raft-state-blank-believes-all',
-    file: `${src}/extensions/lost-state.ts`,
+    file: `${src}/follower/append.ts`,
     find: 'return r.amnesiac ? r.verified : r.log.lastIndex',
     replace: 'return r.log.lastIndex',
     breaks:
@@ -515,7 +515,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'raft-state-zones-not-probed',
-    file: `${src}/follower/heartbeats.ts`,
+    file: `${src}/extensions/heartbeat-hooks.ts`,
     find: 'probeZones(r, from, m.leaderCommit)',
     replace: '',
     breaks: 'A leader that gets no answers from another zone stays, and commits nothing.',

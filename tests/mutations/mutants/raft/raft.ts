@@ -509,7 +509,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-nothing-passed-on',
     file: `${src}/election.ts`,
-    find: '  if (m.relay) relayVoteRequest(r, m)\n',
+    find: 'if (m.relay) relayVoteRequest(r, m)',
     replace: '',
     breaks: 'Requests of candidates that reach no quorum are passed on.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'constrained\\.txt' }],

@@ -101,7 +101,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-groups-votes-in-vain-for-ever',
     file: 'packages/raft/src/election.ts',
-    find: '  noteFailedElection(r)\n',
+    find: 'noteFailedElection(r)',
     replace: '',
     breaks: 'Without pre-vote, a voter that should not lead outruns a candidate that cannot win.',
     killedBy: [{ file: 'packages/raft/test/election/hopeless-candidate.test.ts', name: 'outruns' }],

@@ -87,15 +87,12 @@ export function mayCount(r: PaxosState): boolean {
 }
 
 /**
- * Records a promise or an acceptance at the leader. The first `blank` message also clears
+ * Records a `blank` promise or acceptance at the leader. The first such message also clears
  * `briefed`: only heartbeat responses carry that flag, and the last one may predate the disk loss.
  */
-export function recordContact(r: PaxosState, p: Progress, blank: boolean): void {
-  p.heardAt = r.now
-  if (blank) {
-    if (!p.hasLostState) p.briefed = false
-    recordStateLoss(r, p)
-  }
+export function recordBlank(r: PaxosState, p: Progress): void {
+  if (!p.hasLostState) p.briefed = false
+  recordStateLoss(r, p)
 }
 
 /**
