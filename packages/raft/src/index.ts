@@ -26,8 +26,10 @@
 // All other rules are extensions. They are in extensions/, and for fast failover also in
 // `@quorate/core/internal`. You need not open either: at each call, a comment names the extension
 // and says what plain Raft does there. "Not in plain Raft" means that you can skip the statement
-// or block. `@quorate/core/algorithm` is no extension: it has the log, the outbox and other parts
-// that Paxos uses too.
+// or block. The fields of extensions come last in state/state.ts and state/progress.ts; read a flag
+// such as `amnesiac` or `hibernating` as false.
+//
+// `@quorate/core/algorithm` has the log, the outbox and other parts that Paxos uses too.
 //
 // "Raft, section N" cites the extended paper by Ongaro and Ousterhout (2014), and "Ongaro, section
 // N" the dissertation (2014). In the code, `r` is the replica, `m` a message and `p` the leader's

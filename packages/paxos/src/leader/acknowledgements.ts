@@ -19,8 +19,8 @@ import { confirmRounds, sendDecide } from './rounds.ts'
  */
 export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
   p.heardAt = r.now
-  // Lost state: `blank` is false in plain Paxos. The peer may have lost its disk during this ballot,
-  // and have fetched the missing entries from another member.
+  // Lost state: `blank` is false in plain Paxos. The peer may have lost its disk during this
+  // ballot, and have fetched the missing entries from another member.
   if (m.blank) recordBlank(r, p)
   if (!m.blank) p.answeredAt = r.now
   if (m.index > r.log.lastIndex || p.state === 'prepare') return

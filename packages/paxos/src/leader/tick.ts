@@ -33,7 +33,7 @@ export function tickLeader(r: PaxosState): void {
   // Hibernation: `idle` is false in plain Paxos, which always starts a round.
   const idle =
     r.reportsLostPeers && isIdle(r, r.applying) && r.peers.every((p) => mayHibernate(r, p))
-  // A provisional leader needs its ticks to notice the end of that state.
+  // After a fast failover, a provisional leader needs its ticks to notice the end of that state.
   if (!idle || isProvisional(r) || !hibernate(r)) startRound(r, idle)
 }
 

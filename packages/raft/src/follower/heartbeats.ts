@@ -13,8 +13,7 @@ import { advanceCommit, committableHere } from './append.ts'
  * reset the election timer; see `follow` in receive.ts.
  */
 export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void {
-  // Lost state: not in plain Raft. A readmission of an earlier incarnation does not cover the
-  // latest loss.
+  // Lost state: not in plain Raft. A readmission is valid for one incarnation only.
   if (r.amnesiac && m.vouch === r.incarnation) becomeReadmitted(r, from)
   advanceCommit(r, Math.min(m.commit, committableHere(r)))
   runHeartbeatHooks(r, from, m) // Not in plain Raft.

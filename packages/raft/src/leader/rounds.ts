@@ -53,7 +53,8 @@ export function sendHeartbeat(r: RaftState, p: Progress, echo: number, hibernate
     type: 'heartbeat',
     term: r.term,
     round: r.round,
-    // A larger commit index than the match would commit conflicting entries of that log.
+    // The paper's `leaderCommit`. A heartbeat checks no log, so a larger index than the match would
+    // commit conflicting entries at the follower.
     commit: Math.min(p.match, r.commitIndex),
     // The remaining fields are for extensions: not in plain Raft.
     leaderCommit: r.commitIndex,

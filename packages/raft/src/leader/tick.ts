@@ -25,6 +25,7 @@ export function tickLeader(r: RaftState): void {
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   appendReadmissionEntry(r) // Lost state: not in plain Raft.
   considerTransfer(r) // Automatic transfer: not in plain Raft.
+  // A leadership transfer may need another target.
   transfer.chooseAgain(r)
   // Stalled disks: never in plain Raft.
   if (watchStalledDisk(r)) {
@@ -33,7 +34,7 @@ export function tickLeader(r: RaftState): void {
   }
   // Hibernation: `idle` is false in plain Raft, which always starts a round.
   const idle = r.reportsLostPeers && isIdle(r, r.applying) && !awaitsReadmission(r)
-  // A provisional leader needs its ticks to notice the end of that state.
+  // After a fast failover, a provisional leader needs its ticks to notice the end of that state.
   if (!idle || isProvisional(r) || !hibernate(r)) startRound(r, idle)
 }
 
