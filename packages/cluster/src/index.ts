@@ -98,6 +98,7 @@ export type {
   StoreTimersPage,
 } from './store/typing/admin.ts'
 // Public signatures and emitted declarations refer to these types, which are marked `@internal`.
+export type { IfCalled } from './api/admin.ts'
 export type { Defined, IfPerKey, InferNames, OneForm, SchemaLists } from './store/typing/options.ts'
 export type {
   Accepting,

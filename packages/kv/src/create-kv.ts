@@ -42,7 +42,7 @@ import {
   rejectStringForList,
 } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
-import type { Cluster, KvIdentity } from '@quorate/cluster'
+import type { Cluster, IfCalled, KvIdentity } from '@quorate/cluster'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import { earlierPlacement, initialShards, layoutOf } from './embedded/layout.ts'
 import { startManagedPlacement } from './embedded/managed-placement.ts'
@@ -376,6 +376,17 @@ export function storeOf(kv: object): Store {
  * @throws `CONFLICT` if the host already has a store of this name.
  * @throws The errors of `Host.createReplica`.
  */
+export function createKv<Called = true>(
+  options: KvOptions,
+): Promise<HostedKv & IfCalled<Called, ReconfigurableKv>>
+/**
+ * The signature for mocks and `ReturnType`; see `IfCalled`.
+ *
+ * @hidden
+ */
+export function createKv<Called = true>(
+  options: KvOptions,
+): Promise<HostedKv & IfCalled<Called, ReconfigurableKv>>
 export async function createKv(options: KvOptions): Promise<HostedKv & ReconfigurableKv> {
   checkNames(options)
   const { host, partitioner, name = 'kv' } = options

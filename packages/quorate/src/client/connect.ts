@@ -3,6 +3,7 @@ import type {
   ClosableClient,
   EachClientOf,
   EachClientFor,
+  IfCalled,
   PerKeyDefinition,
   PublicCommands,
   PublicQueries,
@@ -39,6 +40,19 @@ import type * as Clients from './node-clients.ts'
  * @throws `ABORTED` if `signal` aborts.
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
  */
+export function connect<Called = true>(
+  addresses: string | readonly string[],
+  options?: ConnectStoreOptions,
+): Promise<KvClient & IfCalled<Called, Reconfigurable>>
+/**
+ * The signature for mocks and `ReturnType`; see `IfCalled`.
+ *
+ * @hidden
+ */
+export function connect<Called = true>(
+  addresses: string | readonly string[],
+  options?: ConnectStoreOptions,
+): Promise<KvClient & IfCalled<Called, Reconfigurable>>
 export function connect(
   addresses: string | readonly string[],
   options: ConnectStoreOptions = {},
@@ -95,13 +109,18 @@ export function connectStore<Commands, Queries, Internal>(
  * The client has the functions that its first host runs.
  *
  * @typeParam Definition - `typeof` the result of `defineStore`
+ * @param name The `name` of the store's definition.
  */
 export function connectStore<Definition extends StoreDefinition>(
   name: string,
   addresses: string | readonly string[],
   options?: StoreClientOptions,
 ): Promise<RemoteClientOf<Definition> & EachClientOf<Definition>>
-/** Connects to a store with one state per shard. */
+/**
+ * Connects to a store with one state per shard.
+ *
+ * @param definition The result of `defineStore` with `initial`.
+ */
 export function connectStore<Commands, Queries, Internal = unknown>(
   definition: StoreDefinition<Commands, Queries, Internal>,
   addresses: string | readonly string[],

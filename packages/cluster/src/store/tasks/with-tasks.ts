@@ -48,6 +48,12 @@ export interface HostTaskContext extends TaskContext {
   use<Definition extends StoreDefinition>(
     definition: Definition,
   ): HostClientOf<Definition> & EachClientOf<Definition, 'host'>
+  /**
+   * With an overload, a test can call a task with a fake `TaskContext`.
+   *
+   * @hidden
+   */
+  use<Definition extends StoreDefinition>(definition: Definition): HostClientOf<Definition>
 }
 
 /** Options of {@link withTasks}. */
@@ -72,6 +78,8 @@ export interface WithTasksOptions {
  * A function runs at least once. If it throws an `ApplicationError`, its task fails. Other errors are retried with backoff.
  *
  * @typeParam Definition - the result of `defineStore`
+ * @param definition The result of `defineStore`.
+ * @param tasks The function of each task, by name. `this` is a {@link HostTaskContext}.
  * @throws `INVALID_OPTIONS` if a task is not a function, or an option is unknown or invalid.
  *
  * @example

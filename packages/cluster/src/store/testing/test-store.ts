@@ -88,8 +88,20 @@ export type EachTestStore<Definition extends StoreDefinition> = {
   as(user: string): ClientOf<Definition> & EachClientOf<Definition>
   /** See {@link TestControls.use}. */
   use<Other extends StoreDefinition>(definition: Other): EachTestStore<Other>
+  /**
+   * With an overload, the `TestStore` of a store with `initial` is assignable to this type.
+   *
+   * @hidden
+   */
+  use<Other extends StoreDefinition>(definition: Other): TestStore<Other>
   /** See {@link TestControls.upgrade}. */
   upgrade<Next extends StoreDefinition>(definition: Next): Promise<EachTestStore<Next>>
+  /**
+   * Like the overload of `use`.
+   *
+   * @hidden
+   */
+  upgrade<Next extends StoreDefinition>(definition: Next): Promise<TestStore<Next>>
 } & TestStore<Definition> &
   EachClientOf<Definition, 'host'>
 
@@ -99,6 +111,7 @@ export type EachTestStore<Definition extends StoreDefinition> = {
  * Timers and tasks start only during `advance`. Time limits of functions and memory quotas do not apply.
  *
  * @typeParam Definition - the type of a result of `defineStore`
+ * @param definition The result of `defineStore` or `withTasks`.
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid.
  *
  * @example
@@ -114,6 +127,19 @@ export type EachTestStore<Definition extends StoreDefinition> = {
  * console.log(await testStore(likes).key('post-1').add()) // 1
  * ```
  */
+export function testStore<Definition extends StoreDefinition>(
+  definition: Definition,
+  options?: NoInfer<TestStoreOptions<Definition>>,
+): EachTestStore<Definition>
+/**
+ * The signature for mocks and `ReturnType`, which need no `each`.
+ *
+ * @hidden
+ */
+export function testStore<Definition extends StoreDefinition>(
+  definition: Definition,
+  options?: NoInfer<TestStoreOptions<Definition>>,
+): TestStore<Definition>
 export function testStore<Definition extends StoreDefinition>(
   definition: Definition,
   options: NoInfer<TestStoreOptions<Definition>> = {},
