@@ -1,8 +1,9 @@
 // Runs TypeDoc on all packages as one TypeScript program, so that shared sources are analysed once
 // and a re-exported symbol is documented once.
 import { fileURLToPath } from 'node:url'
-import { Application, CommentTag, ReflectionKind, TypeDocReader } from 'typedoc'
+import { Application, CommentTag, OptionDefaults, ReflectionKind, TypeDocReader } from 'typedoc'
 import ts from 'typescript'
+import { applyDisplayTypes, DISPLAY_TAG, keepResultAliases } from './display-types.mjs'
 import { orderOverloads } from './overloads.mjs'
 import { packages } from './packages.mjs'
 
@@ -12,7 +13,9 @@ const lowestFirst = ['core', 'ring', 'runtime', 'cluster', 'kv', 'storage-adapte
 /** TypeDoc's model of the public API, with one module per entry point. */
 export async function convert() {
   const options = fileURLToPath(new URL('../../typedoc.json', import.meta.url))
-  const app = await Application.bootstrapWithPlugins({ options }, [new TypeDocReader()])
+  const blockTags = [...OptionDefaults.blockTags, DISPLAY_TAG]
+  const app = await Application.bootstrapWithPlugins({ options, blockTags }, [new TypeDocReader()])
+  keepResultAliases(app)
   const entryPoints = packages
     .toSorted((a, b) => layerOf(a.folder) - layerOf(b.folder))
     .flatMap((one) => one.entryPoints)
@@ -35,6 +38,7 @@ export async function convert() {
         comment?.blockTags.push(new CommentTag('@deprecated', [{ kind: 'text', text }]))
     }
   }
+  applyDisplayTypes(project)
   orderOverloads(project)
   return { app, project }
 }

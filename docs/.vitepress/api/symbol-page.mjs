@@ -1,11 +1,12 @@
 // The page of one symbol, as Markdown blocks. Functions and methods share one order: sentence,
 // example, signature, parameters, result, errors, type parameters.
 import { ReflectionKind, ReflectionType } from 'typedoc'
-import { introduction, markdownOf, tagged } from './comments.mjs'
-import { link, section } from './markup.mjs'
+import { introduction, markdownOf, sentenceOf, tagged } from './comments.mjs'
+import { link, section, summaryList } from './markup.mjs'
 import { anchorOf, commentOf, documentedBy, isFunction, isMethod } from './symbols.mjs'
-import { signaturesOf, statusOf } from './symbols.mjs'
-import { definitionText, fieldsOf, signatureText, typeHtml, typeText } from './types.mjs'
+import { signaturesOf, statusOf, urlOf } from './symbols.mjs'
+import { definitionText, fieldsOf, optionsOf, signatureText } from './types.mjs'
+import { typeHtml, typeText } from './types.mjs'
 
 /** @import { DeclarationReflection as Declaration, ParameterReflection as Parameter } from 'typedoc' */
 /** @import { Comment, SignatureReflection as Signature, SomeType } from 'typedoc' */
@@ -65,13 +66,21 @@ function typeBlocks(symbol) {
     ...section('Properties', properties),
     ...section('Methods', methodBlocks(methods.filter(({ flags }) => !flags.isOptional))),
     ...section('Optional methods', methodBlocks(methods.filter(({ flags }) => flags.isOptional))),
-    ...section('Inherited methods', linkList(inherited)),
+    ...section('Inherited methods', summaryList(inherited.map(methodRow))),
     ...section(
       'Extends',
       extendedTypes.map((one) => `<p>${typeHtml(one)}</p>`),
     ),
     ...typeParameters(symbol),
   ]
+}
+
+/**
+ * @param {Declaration} method
+ * @returns {[name: string, url: string, summary: string]}
+ */
+function methodRow(method) {
+  return [method.name, urlOf(method), sentenceOf(commentOf(method))]
 }
 
 /** @param {Declaration[]} methods */
@@ -123,12 +132,13 @@ function overloads(symbol, firstSection) {
       : (symbol.comment ?? signature.comment)
     const text = once(introduction(comment))
     const code = fence(signatureText(name, signature))
-    const parameters = (signature.parameters ?? []).flatMap((one) =>
-      once(field(one, undefined, once(optionFields(one)))),
-    )
+    const parameters = (signature.parameters ?? []).flatMap((one) => {
+      const isNew = once([one.name, typeText(one.type)]).length > 0
+      return isNew || one.comment ? once(field(one, undefined, once(optionFields(one)))) : []
+    })
     return [
       ...(index === 0
-        ? [...text, ...part('Signature', [code])]
+        ? [...text, ...part('Signature', [code, ...overloadList(symbol)])]
         : firstSection(`Overload ${index + 1}`, [...text, code])),
       ...part('Parameters', parameters),
       ...part('Returns', once(result(signature))),
@@ -136,6 +146,21 @@ function overloads(symbol, firstSection) {
       ...once(typeParameters(signature)),
     ]
   })
+}
+
+/**
+ * Links to the later overloads of a function, which can be far down its page.
+ * @param {Declaration} symbol
+ */
+function overloadList(symbol) {
+  const later = isFunction(symbol) ? signaturesOf(symbol).slice(1) : []
+  return summaryList(
+    later.map(({ comment }, at) => [
+      `Overload ${at + 2}`,
+      `#section-overload-${at + 2}`,
+      sentenceOf(comment),
+    ]),
+  )
 }
 
 /**
@@ -155,9 +180,9 @@ function errors(comment) {
 }
 
 /** @param {Parameter} parameter */
-function optionFields({ name, type }) {
-  const isOptions = /options|definition/i.test(name) || /^\w*Options\b/.test(typeText(type))
-  return isOptions ? ordered(fieldsOf(type)).flatMap((one) => field(one)) : inlineFields(type)
+function optionFields(parameter) {
+  const options = optionsOf(parameter)
+  return options ? ordered(options).flatMap((one) => field(one)) : inlineFields(parameter.type)
 }
 
 /**

@@ -1,10 +1,11 @@
 // Prints types and signatures, and finds the fields of an options type.
 import { makeRecursiveVisitor, ReflectionKind } from 'typedoc'
+import { displayTypes, unwrapped } from './display-types.mjs'
 import { errorUrl } from './error-codes.mjs'
-import { urlOf } from './symbols.mjs'
+import { commentOf, exportsOf, isType, urlOf } from './symbols.mjs'
 
 /** @import { DeclarationReflection as Declaration, SignatureReflection as Signature } from 'typedoc' */
-/** @import { SomeType, TypeContext } from 'typedoc' */
+/** @import { ParameterReflection as Parameter, ReferenceType, SomeType, TypeContext } from 'typedoc' */
 
 /** Longer signatures and unions get one line per parameter or variant. */
 const LINE_LENGTH_MAX = 76
@@ -17,16 +18,12 @@ const LINE_LENGTH_MAX = 76
  */
 export function typeText(type, context = 'none') {
   if (type === undefined) return 'unknown'
+  const display = displayTypes.get(type)
+  if (display !== undefined) return display.text
+  if (unwrapped(type) !== type) return typeText(unwrapped(type), context)
   const text =
     type.visit({
-      reference: ({ name, typeArguments = [] }) =>
-        name +
-        angled(
-          writtenArguments(
-            name,
-            typeArguments.map((one) => typeText(one)),
-          ),
-        ),
+      reference: (reference) => reference.name + angled(writtenArguments(reference)),
       union: ({ types }) => types.map((one) => typeText(one, 'unionElement')).join(' | '),
       intersection: ({ types }) =>
         types.map((one) => typeText(one, 'intersectionElement')).join(' & '),
@@ -55,6 +52,11 @@ export function typeHtml(type) {
       },
     }),
   )
+  // The names in a display type are those of its entry point.
+  let scope = type && displayTypes.get(type)?.owner
+  while (scope !== undefined && !scope.kindOf(ReflectionKind.Module)) scope = scope.parent
+  for (const one of scope?.isDeclaration() ? exportsOf(scope) : [])
+    if (isType(one)) urls.set(one.name, urlOf(one))
   const html = typeText(type)
     .replaceAll('&', '&amp;')
     .replaceAll('<', '&lt;')
@@ -105,6 +107,16 @@ function variantLines(variants, indent) {
 }
 
 /**
+ * The options in a parameter, or `undefined` if the parameter is not an object of options.
+ * @param {Parameter} parameter
+ */
+export function optionsOf({ name, type }) {
+  const isOptions =
+    /options/i.test(name) || /^(?:\w*Options|StateDefinition)\b/.test(typeText(type))
+  return isOptions ? fieldsOf(type) : undefined
+}
+
+/**
  * The fields of an object type, through aliases, intersections, `Omit` and `Pick`. A union has
  * fields only if exactly one variant has.
  * @param {SomeType | undefined} type
@@ -112,11 +124,15 @@ function variantLines(variants, indent) {
  * @returns {Declaration[]}
  */
 export function fieldsOf(type, aliases = []) {
+  if (unwrapped(type) !== type) return fieldsOf(unwrapped(type), aliases)
   if (type?.type === 'reflection') return type.declaration.children ?? []
   if (type?.type === 'intersection') {
+    /** @type {Map<string, Declaration>} */
+    const fields = new Map()
     // A later part may narrow a field, for example to make the field required.
-    const fields = type.types.flatMap((one) => fieldsOf(one, aliases))
-    return [...new Map(fields.map((field) => [field.name, field])).values()]
+    for (const field of type.types.flatMap((one) => fieldsOf(one, aliases)))
+      if (!fields.has(field.name) || commentOf(field) !== undefined) fields.set(field.name, field)
+    return [...fields.values()]
   }
   if (type?.type === 'union') {
     const variants = type.types.map((one) => fieldsOf(one, aliases)).filter((one) => one.length > 0)
@@ -133,13 +149,15 @@ export function fieldsOf(type, aliases = []) {
 }
 
 /**
- * Type arguments without the defaults that the compiler adds to iterables.
- * @param {string} name
- * @param {string[]} texts
+ * Type arguments without the defaults that the compiler adds.
+ * @param {ReferenceType} reference
  */
-function writtenArguments(name, texts) {
-  const hasDefaults = /^(?:Async)?Itera/.test(name) && texts.slice(1).join() === 'any,any'
-  return hasDefaults ? texts.slice(0, 1) : texts
+function writtenArguments({ name, reflection, typeArguments = [] }) {
+  const texts = typeArguments.map((one) => typeText(one))
+  if (/^(?:Async)?Itera/.test(name) && texts.slice(1).join() === 'any,any') return texts.slice(0, 1)
+  const parameters = reflection?.isDeclaration() ? reflection.typeParameters : undefined
+  const isDefault = texts.map((text, at) => text === parameters?.[at]?.default?.toString())
+  return texts.slice(0, isDefault.lastIndexOf(false) + 1)
 }
 
 /** @param {string[]} names */

@@ -1,8 +1,10 @@
-// The API gate: every export and member has a comment, every link resolves, every type in a
+// The API gate: every export, member and option has a comment, every link resolves, every type in a
 // signature is exported, and the functions that users call have examples.
 import { ReflectionKind } from 'typedoc'
+import { markdownOf, sentenceOf } from './comments.mjs'
 import { packages, unscoped } from './packages.mjs'
 import { commentOf, exportsOf, isFunction, statusOf } from './symbols.mjs'
+import { optionsOf } from './types.mjs'
 
 /** @import { Application, DeclarationReflection, ProjectReflection, Reflection } from 'typedoc' */
 
@@ -43,6 +45,23 @@ export function validate(app, project) {
 
   for (const symbol of new Set(withoutExample(project)))
     app.logger.warn(`${symbol.getFullName()} must have an @example`)
+  for (const option of new Set(withoutDescription(project)))
+    app.logger.warn(`the option ${option} must have a description`)
+}
+
+/**
+ * The options of functions and methods that neither have a description, nor are named in that of their parameter.
+ * @param {ProjectReflection} project
+ */
+function withoutDescription(project) {
+  return Object.values(project.reflections)
+    .filter((one) => one.isParameter())
+    .flatMap((parameter) =>
+      (optionsOf(parameter) ?? [])
+        .filter((option) => sentenceOf(commentOf(option)) === '')
+        .filter(({ name }) => !markdownOf(parameter.comment?.summary).includes(`\`${name}\``))
+        .map(({ name }) => `${name} of ${parameter.parent?.getFriendlyFullName()}`),
+    )
 }
 
 /** @param {ProjectReflection} project */

@@ -35,14 +35,41 @@ const expectedTexts = {
   '/api/core/types/QuorateError': ['<dt>Guides', '/reference/errors"'],
   '/api/ring/rendezvous': ['/Placement"', '/placementConformance"', '/extend/partitioner"'],
   '/api/quorate/openStore': ['<dt>Guides', '/get-started/embed-a-store"', '## Signature'],
-  '/api/ring/hashRing': ['options: HashRingOptions', '>members<', '>strictOptions?<', 'Overload 2'],
+  '/api/ring/hashRing': [
+    'options: HashRingOptions',
+    '>members<',
+    '>strictOptions?<',
+    '## Overload 2',
+  ],
+  '/api/cluster/defineStore': [
+    'function defineStore(',
+    '>commands<',
+    '(state: State, ...args) => result',
+    '>perKey?<',
+    'The state of a new key',
+    '/ArgumentSchema"',
+  ],
+  '/api/cluster/testing/testStore': ['>tasks?<', '>taskWaitMs?<'],
+  '/api/cluster/types/ClusterAdmin': ['[reshard]', 'Changes the number of shards'],
   '/api/runtime/replicate': ['function replicate<State, Commands>('],
   '/api/runtime/createHost': ['>storage<', '>cluster?<'],
 }
 
+/** What exists only for the compiler, and conditional types. */
+const MACHINERY = /\b(?:NoInfer|InferNames|If[A-Z]\w+|Mistake|isPerKey)\b|~types|unknown extends/
+
 /** The problems of the generated pages. */
 export function referenceProblems() {
-  return [...missingTexts(), ...unlinkedErrorCodes()]
+  return [...missingTexts(), ...unlinkedErrorCodes(), ...shownMachinery()]
+}
+
+function shownMachinery() {
+  return readCatalog()
+    .symbols.filter(({ isCallable }) => isCallable)
+    .flatMap(({ url }) => {
+      const name = MACHINERY.exec(readPage(url))?.[0]
+      return name === undefined ? [] : [`${url} must not show ${name}; add a @displayType`]
+    })
 }
 
 function missingTexts() {

@@ -27,6 +27,7 @@ export const searches = {
   'upgrading without downtime': '/operate/upgrades',
   'what do I do when the disk is full': '/troubleshoot/full-disk',
   'what is the maximum size of a value': '/reference/limits',
+  'type of a store client': '/custom-stores/calls#type-of-a-store-client',
   // These words are only in the front matter.
   k8s: '/operate/deployment',
   RBAC: '/operate/users',

@@ -172,7 +172,10 @@ export interface Replica extends Closeable, EventSource<ReplicaEvents> {
    */
   changeMembership(
     target: MembershipTarget,
-    options?: CallOptions & { readonly expectedVersion?: number | undefined },
+    options?: CallOptions & {
+      /** Makes the change only if the current membership has this `version`. */
+      readonly expectedVersion?: number | undefined
+    },
   ): Promise<Membership>
   /**
    * Transfers leadership to a voter, and resolves when that voter leads.

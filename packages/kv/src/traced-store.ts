@@ -19,7 +19,11 @@ export interface KvSpan {
  * `trace.getTracer(name)` of `@opentelemetry/api` returns such a tracer.
  */
 export interface KvTracer {
-  /** Starts a child of the active span. */
+  /**
+   * Starts a child of the active span.
+   *
+   * @param options `kind` is `SpanKind.CLIENT`, and `attributes` describe the call.
+   */
   startSpan(name: string, options: { kind: number; attributes: Record<string, string> }): KvSpan
 }
 

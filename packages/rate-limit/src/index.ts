@@ -37,7 +37,10 @@ export interface RateLimitStore {
   /** Prefix of counter keys. */
   readonly prefix: string
   /** Sets the window length from the limiter's options. */
-  init(options: { readonly windowMs: number }): void
+  init(options: {
+    /** Length of a window, in milliseconds. */
+    readonly windowMs: number
+  }): void
   /** Returns a client's request count, or `undefined` if it has no current window. */
   get(key: string): Promise<Hits | undefined>
   /**

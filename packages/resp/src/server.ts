@@ -157,7 +157,10 @@ export interface RedisServer extends Closeable {
    * })
    * ```
    */
-  reload(options: { readonly tls: TlsOptions }): void
+  reload(options: {
+    /** The new certificate, key and CA. */
+    readonly tls: TlsOptions
+  }): void
 }
 
 const OPTIONS: readonly (keyof RedisOptions)[] = [

@@ -58,6 +58,9 @@ const OPTIONS: OptionNames<AnyOptions> = {
  *
  * @typeParam Commands - the functions that change the state, by name
  * @typeParam Queries - the functions that read the state, by name
+ * @displayType `(options: StoreDeclaration) => PerKeyDefinition | StoreDefinition`
+ * @returns The definition, for `openStore`, `hostStore`, `connectStore` and `testStore`. The types of its clients are
+ *   {@link ClientOf} and {@link HostClientOf}.
  * @throws `INVALID_OPTIONS` if an option is unknown or invalid, a migration is missing, or a
  *   command or query is asynchronous.
  * @throws `TypeError` if `perKey` or `initial` is not a JSON object or array.

@@ -102,12 +102,18 @@ export interface KvUnderTest<In = Uint8Array | string, Out = Uint8Array> {
   put(
     key: Key,
     value: In,
-    options?: CallOptions & { readonly ttlMs?: number | undefined },
+    options?: CallOptions & {
+      /** The TTL of the key, in milliseconds. */
+      readonly ttlMs?: number | undefined
+    },
   ): Promise<SuiteWrite>
   /** Reads a key. */
   get(
     key: Key,
-    options?: CallOptions & { readonly lifetimes?: boolean | undefined },
+    options?: CallOptions & {
+      /** Whether the entry must include its remaining TTL as `ttlMs`. */
+      readonly lifetimes?: boolean | undefined
+    },
   ): Promise<SuiteEntry<Out> | undefined>
   /** Reads several keys. */
   getMany(keys: readonly Key[]): Promise<readonly (SuiteEntry<Out> | undefined)[]>
@@ -133,18 +139,27 @@ export interface KvUnderTest<In = Uint8Array | string, Out = Uint8Array> {
   increment(key: Key, by?: number): Promise<number>
   /** Iterates over entries in key order. */
   scan(options?: {
+    /** Only keys that begin with this prefix. */
     readonly prefix?: Key | undefined
+    /** The lower bound, inclusive. */
     readonly start?: Key | undefined
+    /** The upper bound, exclusive. */
     readonly end?: Key | undefined
+    /** Whether the order is descending. */
     readonly reverse?: boolean | undefined
+    /** The maximum number of entries. */
     readonly limit?: number | undefined
+    /** The maximum number of entries per request. */
     readonly pageEntries?: number | undefined
   }): AsyncIterable<SuiteEntry<Out>>
   /** Streams changes. */
   watch(
     options: AbortOptions & {
+      /** Only keys that begin with this prefix. */
       readonly prefix?: Key | undefined
+      /** The token after which the watch resumes. */
       readonly after?: string | undefined
+      /** Called with the token of the starting position, once the watch is established. */
       readonly onStart?: ((token: string) => void) | undefined
     },
   ): AsyncIterable<SuiteEvent>

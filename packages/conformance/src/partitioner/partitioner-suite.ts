@@ -44,7 +44,11 @@ export interface PartitionerSupport {
 export interface PartitionerSubject {
   /** Name of the test group. */
   readonly name: string
-  /** Creates a partitioner with the given members, in order, and shard and replica counts. */
+  /**
+   * Creates a partitioner with the given members, in order.
+   *
+   * @param options `shards` is the number of shards, and `replicas` the replication factor.
+   */
   create(
     members: readonly SuiteMember[],
     options: { readonly shards: number; readonly replicas: number },

@@ -52,7 +52,10 @@ export interface KvDatabase {
   /** Applies writes atomically, and resolves once they are durable. */
   batch(
     writes: KvDatabaseWrite[],
-    options: KvDatabaseEncodings & { readonly sync: true },
+    options: KvDatabaseEncodings & {
+      /** The writes must reach the disk before the promise resolves. */
+      readonly sync: true
+    },
   ): Promise<void>
   /** Deletes a range of keys. */
   clear(range: KvDatabaseRange): Promise<void>
@@ -65,7 +68,10 @@ export interface KvDatabase {
   compactRange?(
     start: string,
     end: string,
-    options: { readonly keyEncoding: 'utf8' },
+    options: {
+      /** The encoding of `start` and `end`. */
+      readonly keyEncoding: 'utf8'
+    },
   ): Promise<void>
 }
 

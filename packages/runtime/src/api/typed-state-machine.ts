@@ -56,7 +56,11 @@ export interface TypedReplica<Command, Result, Query, Answer> {
   readonly replica: Replica
   /** Replicates a command and resolves with its result; see {@link Replica.propose}. */
   propose(command: Command, options?: ProposeOptions): Promise<Result>
-  /** Runs a query and resolves with its result; see {@link Replica.query}. */
+  /**
+   * Runs a query and resolves with its result; see {@link Replica.query}.
+   *
+   * @param options `mode` selects the consistency of the read.
+   */
   query(
     query: Query,
     options?: CallOptions & { readonly mode?: ReadMode | undefined },

@@ -157,13 +157,18 @@ export function connectStore<Commands, Queries, Internal>(
  * The client has the functions that its first host runs.
  *
  * @typeParam Definition - `typeof` the result of `defineStore`
+ * @param name The `name` of the store's definition.
  */
 export function connectStore<Definition extends StoreDefinition>(
   name: string,
   addresses: string | readonly string[],
   options: RemoteStoreOptions,
 ): Promise<RemoteClientOf<Definition> & EachClientOf<Definition>>
-/** Connects to a store with one state per shard. */
+/**
+ * Connects to a store with one state per shard.
+ *
+ * @param definition The result of `defineStore` with `initial`.
+ */
 export function connectStore<Commands, Queries, Internal = unknown>(
   definition: StoreDefinition<Commands, Queries, Internal>,
   addresses: string | readonly string[],

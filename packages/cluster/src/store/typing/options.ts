@@ -81,9 +81,21 @@ export interface StoreDeclaration<
 > {
   /** The state of a new shard, for a store with one state per shard: a JSON object or array. */
   readonly initial?: State | undefined
-  /** The state of a new key, for a store with one record per key: a JSON object or array. */
+  /**
+   * The state of a new key, for a store with one record per key: a JSON object or array.
+   *
+   * Pass either `perKey` or `initial`.
+   *
+   * @displayType `State`
+   */
   readonly perKey?: IfPerKey<PerKey, State & NoInfer<AsJson<PerKey>>>
-  /** Synchronous functions that change the state in place. If a command throws, it changes nothing. */
+  /**
+   * Synchronous functions that change the state in place. If a command throws, it changes nothing.
+   *
+   * Arguments and results must be JSON. `this` is a {@link KeyCommandContext} with `perKey`, and a {@link ShardCommandContext} with `initial`.
+   *
+   * @displayType `{ [name: string]: (state: State, ...args) => result }`
+   */
   readonly commands: Commands &
     InferNames<CommandName> &
     IfPerKey<PerKey, NoInfer<FunctionRules<Commands, Schemas>>> &
@@ -95,18 +107,36 @@ export interface StoreDeclaration<
         ShardCommandContext<Tasks>
       >
     >
-  /** Synchronous functions that read the state. */
+  /**
+   * Synchronous functions that read the state.
+   *
+   * `this` is a {@link KeyQueryContext} with `perKey`, and a {@link ShardQueryContext} with `initial`.
+   *
+   * @displayType `{ [name: string]: (state: State, ...args) => result }`
+   */
   readonly queries?:
     | (Queries &
         InferNames<QueryName> &
         IfPerKey<PerKey, NoInfer<FunctionRules<Queries, Schemas>>> &
         ThisType<IfPerKey<PerKey, KeyQueryContext, ShardQueryContext>>)
     | undefined
-  /** Commands and queries that only timers, tasks and hosts may call. Remote clients are refused. */
+  /**
+   * The names of the commands and queries that only timers, tasks and hosts may call. Remote clients are refused.
+   *
+   * @displayType `string[]`
+   */
   readonly internal?: readonly Internal[] | undefined
-  /** The result of `taskTypes`, by which the compiler checks tasks. Their implementations go to `withTasks`. */
+  /**
+   * The result of `taskTypes`, by which the compiler checks tasks. Their implementations go to `withTasks`.
+   *
+   * @displayType `TaskTypes`
+   */
   readonly tasks?: (TaskTypes<Tasks> & NoInfer<TaskRules<Tasks>>) | undefined
-  /** Argument schemas, by command or query name. Each function receives the outputs of its schemas. */
+  /**
+   * Argument schemas, by command or query name. Each function receives the outputs of its schemas.
+   *
+   * @displayType `{ [name: string]: ArgumentSchema[] }`
+   */
   readonly schemas?:
     | (Schemas &
         IfPerKey<
@@ -118,7 +148,9 @@ export interface StoreDeclaration<
     | undefined
   /**
    * For each version from 2 to `version`, a function that changes the previous version's state in
-   * place, or `null` if the state stays as it is. With `perKey`, it runs for each record.
+   * place, or `null` if the state stays as it is. With `perKey`, it runs for each record, and `this` is a {@link KeyMigrationContext}.
+   *
+   * @displayType `{ [version: number]: Migration | null }`
    */
   readonly migrations?:
     | (Readonly<Record<number, Migration | null>> &
