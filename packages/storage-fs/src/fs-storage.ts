@@ -164,7 +164,7 @@ class DirectoryStorage implements FsStorage {
         return this.#meters?.freeBytes ?? Number.POSITIVE_INFINITY
       },
       reclaim: async () => {
-        if (this.#meters !== undefined) await this.#journal?.reclaimAll(this.#meters)
+        if (this.#meters !== undefined) await this.#journal?.collection.reclaimAll(this.#meters)
         if (this.spaceLow) this.space.measure()
       },
     }
@@ -230,7 +230,7 @@ class DirectoryStorage implements FsStorage {
       if (this.#unlock === undefined) {
         throw new QuorateError(
           'STORAGE_LOCKED',
-          `${this.directory} is already open, in another process or this one; close it there, or use another directory`,
+          `${this.directory} is already open, in another process or this one; close it there, or use another directory. If a restart overlaps the old process, as with pm2 reload, see docs/operate/deployment.md#pm2-and-overlapping-restarts`,
         )
       }
       log = await this.#recover(context)
@@ -298,7 +298,7 @@ class DirectoryStorage implements FsStorage {
       measured: (freeBytes) => {
         this.#removeAbandoned(freeBytes, context.clock.now())
         this.#ballast?.keep(this.#ballastBytes(freeBytes), freeBytes)
-        if (freeBytes < this.#options.lowWaterBytes) this.#journal?.reclaim(freeBytes)
+        if (freeBytes < this.#options.lowWaterBytes) this.#journal?.collection.reclaim(freeBytes)
         this.#meters?.setFaulty(this.#faultyCount())
       },
     })
@@ -427,7 +427,7 @@ class DirectoryStorage implements FsStorage {
 
   #onEntriesRepaired({ identity }: GroupImage): void {
     // The damaged entries have blocked the collection of their segment, and so of all later segments.
-    this.#journal?.expectGarbage()
+    this.#journal?.collection.expectGarbage()
     this.#meters?.setFaulty(this.#faultyCount())
     this.#logger.warn({ group: identity?.id }, 'entries that were damaged have been replaced')
   }
@@ -462,7 +462,7 @@ class DirectoryStorage implements FsStorage {
     records: JournalWrite['records'],
     apply: (position: number) => void,
   ): Promise<void> {
-    const write = { group: records[0]?.group, records, apply, hardState: false }
+    const write = { group: records[0]?.group, records, apply, needsCopy: false }
     return new Promise((resolve, reject) => journal.submit({ ...write, resolve, reject }))
   }
 
@@ -568,10 +568,10 @@ class DirectoryStorage implements FsStorage {
       }
       await this.#submit(journal, [record], () => {
         journal.groups.byNumber.delete(image.number)
-        journal.forgetHardState(image.number)
+        journal.acknowledger.forgetHardState(image.number)
         this.#images.delete(id)
         this.#lostSnapshots?.replaced(image)
-        journal.expectGarbage()
+        journal.collection.expectGarbage()
       })
       this.#tryRemove(() => removeSnapshots(this.#platform.fs, this.directory, image.number))
     } finally {

@@ -1,5 +1,5 @@
 // The errors of the journal: a full disk, which is temporary, and a failure, which is permanent.
-import { QuorateError, defined, isQuorateError } from '@quorate/core'
+import { AssertionError, QuorateError, defined, isQuorateError } from '@quorate/core'
 import { isFailedAllocation, isNoSpace, isRefused } from '../files/fs.ts'
 import type { RecordDraft } from '../format/frame.ts'
 import { frameBytes } from '../format/frame.ts'
@@ -36,11 +36,11 @@ function check(what: string, size: number, limit: number): void {
 /** The error of a storage that cannot continue. */
 export function storageFailed(what: string, cause: unknown): QuorateError {
   const reason = cause instanceof Error ? cause.message : String(cause)
-  return new QuorateError(
-    'STORAGE_FAILED',
-    `${what}: ${reason}; restart this host once the disk is repaired`,
-    { cause },
-  )
+  const remedy =
+    cause instanceof AssertionError
+      ? 'this is a bug, not a disk fault: restart this host, and report it'
+      : 'restart this host once the disk is repaired'
+  return new QuorateError('STORAGE_FAILED', `${what}: ${reason}; ${remedy}`, { cause })
 }
 
 /**

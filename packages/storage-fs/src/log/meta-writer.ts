@@ -1,24 +1,27 @@
-// Keeps the two-slot file up to date: one write at a time, the newest hard states first.
+// Writes the file `meta`, which has two slots: fixed places that each hold a whole version of its content. Writes
+// alternate between them and never overlap, so a crash can tear only one, and recovery then reads the other.
+import { assert } from '@quorate/core'
 import type { GroupImage } from '../groups/group-image.ts'
-import type { LogPipe } from '../pipe/log-pipe.ts'
+import { isFullJob } from '../pipe/log-pipe.ts'
 import type { MetaHardState } from '../format/meta-file.ts'
 import { encodeMetaSlot } from '../format/meta-file.ts'
 import type { RecoveredLog } from '../recovery/recovery.ts'
+import type { JournalContext } from './journal-context.ts'
 
-/** Writes slots in turn. */
+/** Keeps the newest hard state of each group, and writes them to `meta` on request. */
 export class MetaWriter {
   readonly #log: RecoveredLog
-  readonly #pipe: LogPipe
-  /** In the order of their age, the newest last. */
+  readonly #context: JournalContext
+  /** By group number, oldest first. */
   readonly #hardStates = new Map<number, MetaHardState>()
   readonly #starts: number
   #seq: number
   #durable: number
   #busy = false
 
-  constructor(log: RecoveredLog, pipe: LogPipe) {
+  constructor(log: RecoveredLog, context: JournalContext) {
     this.#log = log
-    this.#pipe = pipe
+    this.#context = context
     this.#seq = log.meta.seq
     this.#durable = log.meta.durable
     this.#starts = log.meta.starts + 1
@@ -28,35 +31,42 @@ export class MetaWriter {
     }
   }
 
-  /** How often the store has been opened, this time included; durable with the next slot. */
+  /** How often the store has been opened, this time included; durable with the next `write`. */
   get starts(): number {
     return this.#starts
   }
 
-  /** Whether a slot is being written. */
-  get busy(): boolean {
-    return this.#busy
-  }
-
-  /** The position that the slot in force calls durable. */
+  /** The log position that the newest slot records as durable. */
   get durable(): number {
     return this.#durable
   }
 
-  /** A group's hard state has changed. */
+  /** Replaces the hard state of a group, whose record is at a log position. */
   note(group: number, position: number, bytes: Uint8Array): void {
     this.#hardStates.delete(group)
     this.#hardStates.set(group, { group, position, bytes })
   }
 
-  /** A group is gone. */
+  /** Removes the hard state of a dropped group. */
   forget(group: number): void {
     this.#hardStates.delete(group)
   }
 
-  /** Writes the next slot, with `durable` as the durable position. */
+  /** Writes and syncs `meta`. If the disk is full, deletes the ballast file to free space, and tries once more. */
   async write(durable: number): Promise<void> {
+    assert(!this.#busy, 'the two slots of `meta` are never written at the same time')
     this.#busy = true
+    try {
+      await this.#writeSlot(durable)
+    } catch (error) {
+      if (!isFullJob(error) || !(await this.#context.ballast.release())) throw error
+      await this.#writeSlot(durable)
+    } finally {
+      this.#busy = false
+    }
+  }
+
+  async #writeSlot(durable: number): Promise<void> {
     const seq = ++this.#seq
     const slot = {
       store: this.#log.store,
@@ -68,17 +78,16 @@ export class MetaWriter {
     const { bytes, position } = encodeMetaSlot(slot)
     const file = this.#log.metaFile
     try {
-      await this.#pipe.run([
+      await this.#context.pipe.run([
         { op: 'write', file, bytes, position },
         { op: 'datasync', file },
       ])
     } catch (error) {
-      // The next attempt goes to the same slot: the other one is the last that is whole.
+      // The next attempt goes to the same slot, because the other slot is now the only valid one.
       this.#seq = seq - 1
       throw error
     }
     this.#durable = durable
-    this.#busy = false
   }
 }
 

@@ -59,7 +59,7 @@ export class Reserve {
 
   /** Admits the first of the waiting writes, or returns those to refuse: all of its group. */
   decide(queue: readonly JournalWrite[]): readonly JournalWrite[] {
-    const { group } = defined(queue[0], 'a write is in turn')
+    const { group } = defined(queue[0], 'a write is queued')
     const writes = queue.filter((write) => write.group === group)
     const isKept = this.#spares.mayBeMissing && this.#context.expectsCompaction()
     const count = isKept ? writes.findLastIndex(compacts) + 1 : 1

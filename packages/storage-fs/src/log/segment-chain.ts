@@ -1,6 +1,6 @@
 // The segments of the log, and the place where it ends: links each frame to the one before, continues
 // in another segment, and removes the oldest. The journal decides when.
-import { QuorateError, defined } from '@quorate/core'
+import { QuorateError, assert, defined } from '@quorate/core'
 import type { DescriptorWait } from './descriptor-wait.ts'
 import type { Locate } from './entry-reader.ts'
 import { isRefused } from '../files/fs.ts'
@@ -45,6 +45,7 @@ export class SegmentChain {
   #seed: number
   #size: number
   #end: WalkEnd
+  #isRewound = false
 
   constructor(
     context: JournalContext,
@@ -69,12 +70,12 @@ export class SegmentChain {
     return defined(this.#segments.at(-1), 'a log has a segment')
   }
 
-  /** How many bytes it can hold. */
+  /** The size of the current segment's file. */
   get size(): number {
     return this.#size
   }
 
-  /** Where the next frame goes in it, and what that continues. */
+  /** The file offset and sequence number of the next frame, and the checksum of the last one. */
   get end(): WalkEnd {
     return this.#end
   }
@@ -84,7 +85,12 @@ export class SegmentChain {
     return positionAt(this.current.header, this.#end.offset)
   }
 
-  /** Makes the next frame in a buffer. */
+  /** Whether the file may have valid frames after `end`, which recovery would replay. */
+  get isRewound(): boolean {
+    return this.#isRewound
+  }
+
+  /** Encodes the next frame in a buffer, and moves the end of the log past it. */
   frame(
     view: DataView,
     bytes: Uint8Array,
@@ -92,19 +98,20 @@ export class SegmentChain {
     records: readonly RecordDraft[],
     flags = 0,
   ): void {
+    assert(!this.#isRewound, 'refused frames are cut off before the log continues')
     const { offset, lsn, crc: previousCrc } = this.#end
     const fields = { lsn, durable: this.#writer.durable, previousCrc, flags }
     const crc = writeFrame(view, bytes, at, this.#seed, offset, fields, records)
     this.#end = { offset: offset + frameBytes(records), lsn: lsn + 1, crc }
   }
 
-  /** Removes what follows the end in the file. */
+  /** Erases the bytes after the end of the log. */
   clearRest(): void {
     clearFrom(this.current, this.#end.offset)
     this.#size = this.current.file.size()
   }
 
-  /** Gives room for votes and compactions back to a segment that an interrupted `clearRest` has left too short. */
+  /** Extends a segment that an interrupted `clearRest` has left too short for votes and compactions. */
   restoreRoom(): void {
     const segmentBytes = this.#context.sizes.bytes
     const least = this.#end.offset + 2 * FRAME_HEADER_BYTES
@@ -119,6 +126,7 @@ export class SegmentChain {
   /** Takes back the frames since an earlier end. Parts of them may be in the file: `advance` must follow. */
   rewind(end: WalkEnd): void {
     this.#end = end
+    this.#isRewound = true
   }
 
   /**
@@ -126,13 +134,15 @@ export class SegmentChain {
    * log. Later bytes in the previous segment are invalid from then on. Returns an error if the disk
    * is full.
    *
-   * @param keepsRoom - whether no further segment is prepared: with copy-on-write it would take the room for writes
+   * @param keepsRoom - whether to skip preallocating the next segment: with copy-on-write it would take the space for writes
    */
   async advance(
     bytes: number,
     seal: boolean,
     keepsRoom = false,
   ): Promise<QuorateError | undefined> {
+    // A salvage relies on this to find the start of a segment whose header is damaged.
+    assert(this.position === this.#writer.durable, 'a segment ends at the durable position')
     const old = this.current
     const spare = await this.#spares.take(SEGMENT_HEADER_BYTES + bytes + 2 * FRAME_HEADER_BYTES)
     if (spare instanceof QuorateError) {
@@ -181,6 +191,7 @@ export class SegmentChain {
     old.end = header.previousEnd
     this.#segments.push({ header, path, file: spare.file, end: undefined })
     this.#end = { offset: SEGMENT_HEADER_BYTES, lsn: header.lsn, crc: header.previousCrc }
+    this.#isRewound = false
     this.#size = spare.bytes
     this.#seed = segmentSeed(header.store, header.seq)
     if (!keepsRoom) this.#spares.prepare()
@@ -188,7 +199,7 @@ export class SegmentChain {
     return undefined
   }
 
-  /** Writes a frame without records at the end of what is written. */
+  /** Writes an empty frame that seals the segment, or marks a clean close. */
   finish(flags: number): Promise<void> {
     const { file } = this.current
     const bytes = new Uint8Array(FRAME_HEADER_BYTES)
@@ -202,8 +213,10 @@ export class SegmentChain {
     ])
   }
 
-  /** Returns whether it is gone. One that cannot be removed stays, and all later ones with it: a log has no gaps. */
+  /** Returns whether the segment was deleted. If not, all later segments must stay too, because a log has no gaps. */
   async removeOldest(): Promise<boolean> {
+    assert(this.#segments.length > 1, 'the current segment is never removed')
+    assert(this.position === this.#writer.durable, 'copies are durable before their segment is removed')
     const isUnlinked = this.removing !== undefined
     this.removing = defined(this.#segments[0], 'a segment is there to be removed')
     const { file, path } = this.removing
@@ -224,7 +237,7 @@ export class SegmentChain {
     return true
   }
 
-  /** Where a position is: its segment and the offset in it. */
+  /** Returns the segment and file offset of a log position. */
   locate(position: number): ReturnType<Locate> {
     const segment = defined(segmentAt(this.#segments, position), 'a position lies in a segment')
     return { segment, offset: offsetAt(segment.header, position) }

@@ -1,8 +1,11 @@
 // Every crash state of many short lives: what was acknowledged is there, nothing else ever was,
 // and a recovery that is interrupted itself ends the same way.
 import { createRandom } from '@quorate/core'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { CrashRun } from '../support/crash-run.ts'
+
+beforeEach(forbidAssertions)
 
 /** States that differ in a name or a byte: the same one made twice counts once. */
 const STATES = Number(process.env['QUORATE_CRASH_STATES'] ?? 200_000)

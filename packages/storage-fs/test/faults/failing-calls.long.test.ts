@@ -3,9 +3,12 @@
 import type { Entry, LogStorage } from '@quorate/core'
 import { crc32c, createRandom, isQuorateError } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, MEMBERSHIP, entry, failure, settled } from '../support/samples.ts'
 import { Store } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 /** `FAILING_EVERY=1` tries every call; `FAILING_SEED` chooses another sample. */
 const EVERY = Number(process.env['FAILING_EVERY'] ?? 60)

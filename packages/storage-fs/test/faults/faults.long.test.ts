@@ -3,12 +3,15 @@
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Clock, Entry, LogStorage, WriteBatch } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { forbidAssertions } from '../support/assertions.ts'
 import { contextWith, storageOver } from '../support/crash-run.ts'
 import { opened, segmentCount, settled, snapshotAt } from '../support/samples.ts'
 import { codeOf, failing, storeWith } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const ALGORITHM = { name: 'test', format: 1 }
 const ENTRIES = 24

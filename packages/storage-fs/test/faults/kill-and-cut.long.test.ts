@@ -3,11 +3,14 @@
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Entry, Random } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { slotsOf } from '../../src/format/meta-file.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { contextWith, storageOver } from '../support/crash-run.ts'
+
+beforeEach(forbidAssertions)
 
 const ALGORITHM = { name: 'test', format: 1 }
 const ENTRIES = 20

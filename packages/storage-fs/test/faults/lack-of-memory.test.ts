@@ -1,8 +1,9 @@
 // A read that fails for lack of memory or permission says nothing about the disk: no entry is faulty because of it.
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { RECORD_HEADER_BYTES } from '../../src/format/layout.ts'
 import { CHUNK_BYTES } from '../../src/format/snapshot-file.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, entry, failure, snapshotAt, workOn } from '../support/samples.ts'
 import {
   FRAME_BYTES,
@@ -13,6 +14,8 @@ import {
   store,
   storeWith,
 } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const ALL = { first: 1, last: 3, bytesMax: 1e9 }
 const SEGMENT = 16_384

@@ -6,10 +6,13 @@ import { createRandom } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
 import type { FsStorage } from '../../src/fs-storage.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { contextWith, storageOver } from '../support/crash-run.ts'
 import { ALGORITHM, MEMBERSHIP, settled } from '../support/samples.ts'
+
+beforeEach(forbidAssertions)
 
 const ONLY = process.env['LIVES_SEED']
 const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)

@@ -15,8 +15,11 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createRandom, noMetrics, silentLogger, systemClock } from '@quorate/core'
 import { build } from 'esbuild'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { fsStorage } from '@quorate/storage-fs'
+import { forbidAssertions } from '../support/assertions.ts'
+
+beforeEach(forbidAssertions)
 
 const here = dirname(fileURLToPath(import.meta.url))
 const root = mkdtempSync(join(tmpdir(), 'quorate-strace-'))
@@ -98,6 +101,7 @@ function underStrace(
       env: { ...process.env, UV_USE_IO_URING: '0' },
     },
   )
+  expect(stdout).not.toContain('assertion failed')
   return { lines: stdout.split('\n').filter((line) => line !== ''), status }
 }
 

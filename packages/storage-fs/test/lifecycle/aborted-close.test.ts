@@ -1,10 +1,13 @@
 // A close that is aborted while the segment is being changed: the change goes on for a while, and each file must
 // still be closed exactly once. A second close of a descriptor would close whichever file has its number by then.
 import { crashFs } from '@quorate/sim'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
 import type { LogPipe } from '../../src/pipe/log-pipe.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { entry, settled } from '../support/samples.ts'
-import { Store, store } from '../support/stores.ts'
+import { Store, codeOf, store } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 /** Makes a pipe finish its jobs before it closes, as the writer thread does. */
 function finishing(pipe: LogPipe): LogPipe {
@@ -86,4 +89,18 @@ it('leaves the directory to the next storage, at whichever step', async () => {
     await store({}, next.crashed())
     expect(late, `step ${abortsAt}`).toEqual([])
   }
+})
+
+it('does not apply a rejected write that is larger than the ring, once the disk has taken it', async () => {
+  const one = new Store({ ringBytes: 4096 })
+  one.adapt = finishing
+  await one.open()
+  const resume = one.stall()
+  const outcome = codeOf(one.write({ append: [entry(1, 5000)] }))
+  await settled()
+  const closed = one.storage.close({ signal: AbortSignal.abort() })
+  expect(await outcome).toBe('STORAGE_FAILED')
+  resume()
+  await closed
+  expect((await (await store({}, one.crashed())).log.load()).lastIndex).toBe(1)
 })

@@ -3,9 +3,12 @@
 import { createRandom } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { contextWith, storageOver } from '../support/crash-run.ts'
 import { ALGORITHM, entry, opened, segmentCount, settled, snapshotAt } from '../support/samples.ts'
+
+beforeEach(forbidAssertions)
 
 it.each([1, 2, 3, 4, 5, 6, 7, 8])('keeps the entries that are moved (seed %s)', async (seed) => {
   const fs = crashFs()

@@ -1,7 +1,10 @@
 // The close of a log resolves after the calls that began before it, and waits for nothing that may never end.
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, MEMBERSHIP, entry, failure, settled, snapshotAt } from '../support/samples.ts'
 import { codeOf, failing, store, storeWith } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const POSITION = { index: 3, epoch: 1, membership: MEMBERSHIP }
 

@@ -1,10 +1,11 @@
 // A hard state that is a hint: one sync before its answer, its later copy in `meta`, and crashes before that copy.
 import { createRandom } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import { readMeta } from '../../src/format/meta-file.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { forEachCrashState } from '../support/crash-states.ts'
 import { entry, settled } from '../support/samples.ts'
 import {
@@ -17,6 +18,8 @@ import {
   recordsIn,
   store,
 } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const [VOTE, HINT, NEXT_VOTE] = [1, 2, 3]
 const META = '/data/meta'

@@ -3,10 +3,13 @@
 // start can read that.
 import { isQuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
 import { crashFs } from '@quorate/sim'
+import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, entry, failure, opened, settled } from '../support/samples.ts'
 import { store } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const outcome = (write: Promise<void>): Promise<string> =>
   write.then(

@@ -3,7 +3,7 @@
 import type { Entry } from '@quorate/core'
 import { createRandom, isQuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { payloadIsSound, readFrameHeader, readRecords } from '../../src/format/frame.ts'
@@ -16,8 +16,11 @@ import {
 import { judgeTail, segmentReader, walkFrames } from '../../src/format/segment.ts'
 import { openSegments } from '../../src/allocation/segment-files.ts'
 import { decodeSegmentHeader } from '../../src/format/segment-header.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { contextWith, recovered, storageOver } from '../support/crash-run.ts'
 import { recoveredText } from '../support/model.ts'
+
+beforeEach(forbidAssertions)
 
 const LOG = '/data/log/0000000001.seg'
 const LOG_BYTES = 65_536

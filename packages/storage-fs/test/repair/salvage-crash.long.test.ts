@@ -2,13 +2,16 @@
 // salvage can be made again, and the host that comes out of it is one that its peers talk to.
 import { isQuorateError, storageFault } from '@quorate/core'
 import type { StorageIdentity } from '@quorate/core'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { repairStoreOn } from '../../src/repair/cut.ts'
 import { readMeta } from '../../src/format/meta-file.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, opened } from '../support/samples.ts'
+
+beforeEach(forbidAssertions)
 
 /** Each salvage allocates one segment, which has 32 MiB by default. */
 const SALVAGE = { dryRun: false, segmentBytes: 2 ** 16 }

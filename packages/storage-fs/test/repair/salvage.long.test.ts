@@ -3,13 +3,14 @@
 import type { DurableState, Entry, GroupId, LogStorage } from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { beforeAll, describe, expect, it } from 'vitest'
+import { beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { META_FILE, segmentName } from '../../src/format/layout.ts'
 import { segmentReader, walkFrames } from '../../src/format/segment.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
 import type { SalvageReport } from '../../src/repair/salvage.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { DIRECTORY, contextWith, recovered, storageOver } from '../support/crash-run.ts'
 import { entry, failure, segmentCount, settled, snapshotAt } from '../support/samples.ts'
 import {
@@ -21,6 +22,8 @@ import {
   store,
   storeWith,
 } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const ALGORITHM = { name: 'test', format: 1 }
 const random = createRandom(23)

@@ -3,7 +3,7 @@
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { RECORD_HEADER_BYTES, TYPE_SNAPSHOT_LOST } from '../../src/format/layout.ts'
@@ -12,11 +12,14 @@ import { segmentReader, walkFrames } from '../../src/format/segment.ts'
 import { verifyStoreOn } from '../../src/repair/inspect.ts'
 import { salvageStoreOn } from '../../src/repair/salvage.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { contextWith, storageOver } from '../support/crash-run.ts'
 import { forEachCrashState } from '../support/crash-states.ts'
 import { failure } from '../support/samples.ts'
 import { failing, failingAt } from '../support/stores.ts'
 import { Watch } from '../support/watch.ts'
+
+beforeEach(forbidAssertions)
 
 const ALGORITHM = { name: 'test', format: 1 }
 const RATE = 65_536

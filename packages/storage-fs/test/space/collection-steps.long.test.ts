@@ -2,10 +2,13 @@
 import { createRandom } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { expect, test, vi } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import type { FsOp } from '../../src/pipe/log-pipe.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { contextWith, storageOver } from '../support/crash-run.ts'
 import { ALGORITHM, entry, opened, snapshotAt } from '../support/samples.ts'
+
+beforeEach(forbidAssertions)
 
 const MIB = 2 ** 20
 const OPTIONS = { segmentBytes: 32 * MIB, ringBytes: 4 * MIB }

@@ -1,9 +1,12 @@
 // With copy-on-write every write needs a free block, also one over the zeros of a segment.
 import type { CrashFs } from '@quorate/sim'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { entry, failure, settled } from '../support/samples.ts'
 import type { Store } from '../support/stores.ts'
 import { codeOf, store, storeWith } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const SEGMENT = 16_384
 const OPTIONS = { ballastBytes: SEGMENT }

@@ -1,9 +1,12 @@
 // A host that lacks space drops the previous snapshot of a group, and the entries that only this snapshot needs.
 import type { CrashFs } from '@quorate/sim'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { entry, segmentCount, snapshotAt } from '../support/samples.ts'
 import type { Store } from '../support/stores.ts'
 import { failing, flipIn, store, storeWith } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 /** Entries up to 60, a snapshot at 55, and its fallback at 5. */
 async function withFallback(): Promise<Store> {

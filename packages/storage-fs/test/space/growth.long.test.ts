@@ -1,10 +1,13 @@
 // With default options, segments and the ballast start small and grow, and a full disk is survivable at each step.
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { entry, failure, settled, snapshotAt } from '../support/samples.ts'
 import type { Store } from '../support/stores.ts'
 import { codeOf, store, underQuota } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const MIB = 2 ** 20
 const DEFAULTS = { segmentBytes: undefined, ballastBytes: undefined, lowWaterBytes: undefined }

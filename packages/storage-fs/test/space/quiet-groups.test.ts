@@ -1,12 +1,15 @@
 // A host has quiet groups beside busy ones. What a quiet one keeps must not hold back the segments of all
 // others: the log would then grow until the disk is full.
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
 import type { LogStorage } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { offsetAt } from '../../src/format/segment.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { recovered } from '../support/crash-run.ts'
 import { ALGORITHM, entry, opened, segmentCount, snapshotAt, workOn } from '../support/samples.ts'
+
+beforeEach(forbidAssertions)
 
 async function fill(log: LogStorage, entries: number, bytes = 900): Promise<void> {
   for (let index = 1; index <= entries; index++)

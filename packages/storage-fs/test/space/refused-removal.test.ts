@@ -1,8 +1,11 @@
 // The removal of a segment has two steps, and the system can refuse the second one: the sync of the directory.
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, failure, segmentCount, workOn } from '../support/samples.ts'
 import type { Store } from '../support/stores.ts'
 import { FIRST_SEGMENT, store } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 /** A storage that is refused the sync after the removal of its first segment, and the calls from that removal on. */
 async function refused(): Promise<{ one: Store; calls: string[] }> {

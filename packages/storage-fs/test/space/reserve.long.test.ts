@@ -3,9 +3,12 @@
 import { createRandom } from '@quorate/core'
 import type { LogStorage, SnapshotMeta, SnapshotWriter, WriteBatch } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, entry, failure, snapshotAt } from '../support/samples.ts'
 import { Store, callsOf, codeOf, failing, store, underQuota } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const SEGMENT = 16_384
 /** The defaults, for segments of this size. */

@@ -3,15 +3,18 @@
 import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import type { FsStorage } from '../../src/fs-storage.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
+import { forbidAssertions } from '../support/assertions.ts'
 import { DIRECTORY, contextWith, storageOver } from '../support/crash-run.ts'
 import { snapshotAt } from '../support/samples.ts'
 import { Store, codeOf, damage, store, storeWith, underQuota } from '../support/stores.ts'
 import { Watch } from '../support/watch.ts'
+
+beforeEach(forbidAssertions)
 
 const ALGORITHM = { name: 'test', format: 1 }
 const SEGMENT = 16_384

@@ -1,8 +1,11 @@
 // With copy-on-write, a full disk refuses a write within a segment, and has no room for another one either.
 import type { CrashFs } from '@quorate/sim'
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { entry, failure, settled, snapshotAt } from '../support/samples.ts'
 import { Store, codeOf, failing, flipIn, store, storeWith } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 /** A group with snapshots at 5 and 20, and the path of the newer one. */
 async function inUse(): Promise<{ one: Store; newer: string }> {

@@ -2,9 +2,10 @@
 // that, and comes back by itself where the disk is full.
 import { createRandom } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { forbidAssertions } from '../support/assertions.ts'
 import {
   ALGORITHM,
   entry,
@@ -15,6 +16,8 @@ import {
   snapshotAt,
 } from '../support/samples.ts'
 import { FRAME_BYTES, contentOf, failing, overwrite, store, storeWith } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const LIVES = 30
 const SEGMENT = 16_384

@@ -1,7 +1,10 @@
 // The reserve and the next segment are made in the background. A failure there leaves no file that only takes space.
-import { describe, expect, it } from 'vitest'
+import { beforeEach, describe, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { failure, settled, snapshotAt } from '../support/samples.ts'
 import { Store, failing, storeWith } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 const BYTES = 16_384
 

@@ -1,6 +1,7 @@
 // Bugs in hard states that are hints: a vote that is taken for one, a second sync, or a missing copy.
 import type { Mutant } from '../../src/mutant.ts'
 
+const ACKNOWLEDGER = 'packages/storage-fs/src/log/acknowledger.ts'
 const JOURNAL = 'packages/storage-fs/src/log/journal.ts'
 const HINTS = 'packages/storage-fs/test/log/hints.test.ts'
 const LIGHT = 'tests/integration/test/composition/light-writes.test.ts'
@@ -37,15 +38,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'hints-vote-beside-hint',
-    file: JOURNAL,
-    find: 'writes.some(({ hardState }) => hardState)\n    if (!waits)',
-    replace: 'writes[0]?.hardState === true\n    if (!waits)',
+    file: ACKNOWLEDGER,
+    find: 'writes.some(needsCopy)',
+    replace: 'writes.slice(0, 1).some(needsCopy)',
     breaks: 'A vote waits for its copy, also in one sync with a hint.',
     killedBy: [{ file: HINTS, name: 'skip its copy' }],
   },
   {
     id: 'hints-copy-only-when-idle',
-    file: JOURNAL,
+    file: ACKNOWLEDGER,
     find: '    this.#meta.note(group, position, bytes)\n    this.#copySoon()\n',
     replace: '    this.#meta.note(group, position, bytes)\n',
     breaks: 'A busy log copies its hints.',
@@ -53,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'hints-copy-not-noted',
-    file: JOURNAL,
+    file: ACKNOWLEDGER,
     find: '    this.#meta.note(group, position, bytes)\n',
     replace: '    if (this.#meta.starts < 0) this.#meta.note(group, position, bytes)\n',
     breaks: 'A damaged hint is replaced by its copy.',
@@ -61,7 +62,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'hints-copy-repeated',
-    file: JOURNAL,
+    file: ACKNOWLEDGER,
     find: '  #writeMeta(): void {\n    this.#cancelCopy()\n',
     replace: '  #writeMeta(): void {\n',
     breaks: 'A vote costs no third sync.',
@@ -69,25 +70,25 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'hints-two-slots-at-once',
-    file: JOURNAL,
-    find: 'if (this.#meta.busy || this.#paused) this.#copySoon()',
-    replace: 'if (this.#paused) this.#copySoon()',
+    file: ACKNOWLEDGER,
+    find: 'if (this.#isWritingMeta || this.#journal.isPaused()) this.#copySoon()',
+    replace: 'if (this.#journal.isPaused()) this.#copySoon()',
     breaks: 'The two slots are never written at the same time.',
     killedBy: [{ file: HINTS, name: 'being written' }],
   },
   {
     id: 'hints-timer-after-close',
     file: JOURNAL,
-    find: '    this.#cancelCopy()\n    try {',
-    replace: '    try {',
+    find: 'const unanswered = this.acknowledger.stop()',
+    replace: 'const unanswered = []',
     breaks: 'A closed storage has no timer.',
     killedBy: [{ file: HINTS, name: 'made by a close' }],
   },
   {
     id: 'hints-copy-after-failure',
-    file: JOURNAL,
-    find: '    this.#cancelCopy()\n    this.#endSpaceWaits()',
-    replace: '    this.#endSpaceWaits()',
+    file: ACKNOWLEDGER,
+    find: '    this.#cancelCopy()\n    return this.#waiting',
+    replace: '    return this.#waiting',
     breaks: 'A failed storage writes nothing.',
     killedBy: [{ file: HINTS, name: 'failed sync' }],
   },

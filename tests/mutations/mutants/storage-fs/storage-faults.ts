@@ -117,8 +117,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-start-proves-nothing',
     file: `${src}/log/journal.ts`,
-    find: '      await this.#writeSlot(this.durable)\n',
-    replace: '      await this.#writeSlot(this.#meta.durable)\n',
+    find: '      await this.#meta.write(this.durable)\n',
+    replace: '      await this.#meta.write(this.#meta.durable)\n',
     breaks: 'A start after a crash does not write the same frames anew each time.',
     killedBy: [starts],
   },
@@ -149,8 +149,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-closed-while-vote-waits',
     file: `${src}/log/journal.ts`,
-    find: '    this.#metaRoom = new RoomTimer(context.clock)\n',
-    replace: '    this.#metaRoom = this.room\n',
+    find: '    this.collection = new',
+    replace: '    Object.assign(this.acknowledger, { room: this.room })\n    this.collection = new',
     breaks: 'A group that is opened again knows of every write that is acknowledged.',
     killedBy: [{ file: reopened, name: 'while a vote waited' }],
   },
@@ -294,7 +294,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-garbage-fills-the-disk',
     file: `${src}/log/journal.ts`,
-    find: 'refused !== undefined && (await this.#collectsAny())',
+    find: 'refused !== undefined && (await this.collection.freeSegment())',
     replace: 'refused !== undefined && this.segments.length === 0',
     breaks: 'On a full disk a segment that is not needed makes room for the next.',
     killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'has room again' }],
@@ -545,9 +545,17 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-close-takes-other-slot',
     file: `${src}/log/journal.ts`,
-    find: '    await this.#slotEnded\n',
+    find: '    await this.acknowledger.attemptEnded\n',
     replace: '',
     breaks: 'A close on a full disk leaves one whole slot of `meta`.',
-    killedBy: [`${tests}/lifecycle/close-and-slot.test.ts`],
+    killedBy: [`${tests}/lifecycle/close-and-meta.test.ts`],
+  },
+  {
+    id: 'storage-faults-assertion-on-full-disk',
+    file: `${src}/log/segment-chain.ts`,
+    find: '    this.#isRewound = false\n    this.#size',
+    replace: '    this.#size',
+    breaks: 'No assertion fails on a full disk, even if a restart would hide that.',
+    killedBy: [{ file: `${tests}/faults/failing-calls.test.ts`, name: 'ENOSPC' }],
   },
 ]

@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-no-reclaim',
     file: `${src}/fs-storage.ts`,
-    find: 'if (freeBytes < this.#options.lowWaterBytes) this.#journal?.reclaim(freeBytes)',
+    find: 'if (freeBytes < this.#options.lowWaterBytes) this.#journal?.collection.reclaim(freeBytes)',
     replace: '',
     breaks:
       'A host that refuses proposals for lack of space frees the segments that it needs no more.',
@@ -50,9 +50,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-upkeep-writes-as-arguments',
-    file: `${src}/log/journal.ts`,
-    find: 'for (const write of writes) this.#unacknowledged.push(write)',
-    replace: 'this.#unacknowledged.push(...writes)',
+    file: `${src}/log/acknowledger.ts`,
+    find: 'for (const write of writes) this.#waiting.push(write)',
+    replace: 'this.#waiting.push(...writes)',
     breaks: 'One sync answers any number of writes.',
     killedBy: test('log/many-entries', 'as many writes'),
   },
@@ -93,7 +93,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-mended-and-kept',
     file: `${src}/fs-storage.ts`,
-    find: 'this.#journal?.expectGarbage()',
+    find: 'this.#journal?.collection.expectGarbage()',
     replace: '',
     breaks: 'The segments that a damaged entry has kept are freed once it is replaced.',
     killedBy: test('space/space', 'in its way'),

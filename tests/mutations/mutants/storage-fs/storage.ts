@@ -281,9 +281,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-vote-acknowledged-early',
-    file: `${src}/log/journal.ts`,
-    find: 'const waits = this.#unacknowledged.length > 0 || writes.some(({ hardState }) => hardState)',
-    replace: 'const waits = this.#unacknowledged.length > 0',
+    file: `${src}/log/acknowledger.ts`,
+    find: 'const waits = this.#waiting.length > 0 || writes.some(needsCopy)',
+    replace: 'const waits = this.#waiting.length > 0',
     breaks: 'A hard state is in two places before it is acknowledged.',
     killedBy: [space],
   },

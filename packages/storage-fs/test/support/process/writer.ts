@@ -3,9 +3,15 @@
 import { writeSync } from 'node:fs'
 import { isQuorateError, noMetrics, silentLogger, systemClock } from '@quorate/core'
 import { fsStorage } from '@quorate/storage-fs'
+import { watchAssertions } from '../assertions.ts'
 
 const [directory = '', count = '0'] = process.argv.slice(2)
 const say = (line: string): void => void writeSync(1, `${line}\n`)
+
+watchAssertions(({ message }) => {
+  say(`assertion failed: ${message}`)
+  process.exit(70)
+})
 
 async function main(): Promise<void> {
   const storage = fsStorage(directory, { segmentBytes: 32_768, ringBytes: 65_536 })

@@ -1,8 +1,11 @@
 // A close while a slot of `meta` is written again without the ballast. The close must not take the other slot
 // meanwhile: that is the only whole one if the second attempt fails too.
-import { expect, it } from 'vitest'
+import { beforeEach, expect, it } from 'vitest'
+import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, failure, settled } from '../support/samples.ts'
 import { store } from '../support/stores.ts'
+
+beforeEach(forbidAssertions)
 
 it.each([0, 1, 2, 3, 4, 5])(
   'keeps a whole slot on a full disk, if it is closed at step %i of a marker',
