@@ -59,7 +59,7 @@ class NodeFile implements FsFile {
 
 const { O_RDONLY, O_RDWR, O_CREAT, O_EXCL, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = constants
 const FLAGS = { r: O_RDONLY, 'r+': O_RDWR, 'wx+': O_RDWR | O_CREAT | O_EXCL }
-// Not everywhere: without them a link is followed, and a pipe waited for, as anywhere else.
+// Some systems lack these flags. An open then follows a symbolic link, and blocks on a FIFO.
 const OWN_FILE = (O_NOFOLLOW ?? 0) | (O_NONBLOCK ?? 0)
 
 /** Opens a file of the store, and refuses other objects with its name. */

@@ -1,5 +1,5 @@
-// What one group's log holds at one moment. A storage keeps two for each group: the one that
-// callers see, and the one that would survive the loss of power.
+// The content of one group's log. A storage keeps two images per group: the visible one, which includes pending writes,
+// and the durable one, which survives a crash.
 import type {
   DurableState,
   Entry,
@@ -12,7 +12,7 @@ import type {
 } from '@quorate/core'
 import { QuorateError, assert, defined, entryBytes } from '@quorate/core'
 
-/** The log and the small state of one group. */
+/** The entries, hard state and snapshot metadata of one group. */
 export class LogImage {
   #entries: Entry[] = []
   #first: LogIndex = 1
@@ -22,7 +22,7 @@ export class LogImage {
   #bytes = 0
   readonly #faulty = new Set<LogIndex>()
 
-  /** The snapshot that the group goes on from. */
+  /** The group's current snapshot. */
   get snapshot(): SnapshotMeta | undefined {
     return this.#snapshot
   }
@@ -37,7 +37,7 @@ export class LogImage {
     return this.#first + this.#entries.length - 1
   }
 
-  /** Throws where the batch breaks the caller's side of the contract; changes nothing. */
+  /** Asserts that a batch is valid for this log, without applying it. */
   check(batch: WriteBatch): void {
     const { truncateFrom, snapshot, compactTo, append } = batch
     let last = this.last
@@ -64,7 +64,7 @@ export class LogImage {
     })
   }
 
-  /** Applies a batch that {@link LogImage.check} has let pass. */
+  /** Applies a batch that has passed {@link LogImage.check}. */
   apply(batch: WriteBatch): void {
     if (batch.truncateFrom !== undefined) this.#truncate(batch.truncateFrom)
     if (batch.snapshot !== undefined) this.#snapshot = batch.snapshot
@@ -106,7 +106,7 @@ export class LogImage {
     }
   }
 
-  /** A run of entries, as `LogStorage.read` promises it. */
+  /** Returns consecutive entries, as `LogStorage.read` specifies. */
   read(range: EntryRange): readonly Entry[] {
     if (range.first < this.#first) {
       throw new QuorateError(
@@ -134,7 +134,7 @@ export class LogImage {
     return run
   }
 
-  /** The bytes of the entries of a range that it holds. */
+  /** The payload bytes of the stored entries within a range. */
   sizeOf({ first, last }: IndexRange): number {
     let bytes = 0
     for (let index = Math.max(first, this.#first); index <= Math.min(last, this.last); index++)
@@ -142,7 +142,7 @@ export class LogImage {
     return bytes
   }
 
-  /** What a replica starts from. */
+  /** The state that `LogStorage.load` returns. */
   state(tailBytesMax: number): DurableState {
     const faulty = [...this.#faulty].sort((a, b) => a - b)
     const membership = this.#entries.filter(
@@ -193,7 +193,7 @@ export class LogImage {
   }
 }
 
-/** Where faults are: runs of indexes. */
+/** Merges sorted indexes into ranges. */
 function ranges(indexes: readonly LogIndex[]): { first: LogIndex; last: LogIndex }[] {
   const found: { first: LogIndex; last: LogIndex }[] = []
   for (const index of indexes) {

@@ -53,13 +53,13 @@ export interface MemoryDisk {
   damage(group: GroupId, range: IndexRange): void
 }
 
-/** The finished bytes of a snapshot. */
+/** A complete snapshot on the disk. */
 export interface StoredSnapshot {
   readonly meta: SnapshotMeta
   readonly chunks: readonly Uint8Array[]
 }
 
-/** What an interrupted transfer left. */
+/** The chunks of an interrupted snapshot transfer, kept so that it can resume. */
 export interface PartialSnapshot {
   readonly id: string
   readonly chunks: Uint8Array[]
@@ -67,13 +67,13 @@ export interface PartialSnapshot {
   idleSince: number
 }
 
-/** All that is durable of one group. */
+/** The durable state of one group. */
 export interface DiskGroup {
   readonly algorithm: GroupAlgorithm
   readonly image: LogImage
 }
 
-/** What a storage does to the disk at once, when a sync has ended. */
+/** An atomic change of the disk, applied when its sync completes. */
 export type DiskChange = () => void
 
 /** The disk, as the storage sees it. */

@@ -1,5 +1,5 @@
-// The log of one group over a disk in memory: what callers see runs ahead of what is durable,
-// and the two meet when a sync ends.
+// The log of one group on a simulated disk. A write is visible to reads at once, and becomes durable when its sync
+// completes.
 import type {
   AbortOptions,
   Clock,
@@ -32,9 +32,9 @@ export type MemoryOperation =
 export interface LogHome {
   readonly disk: DiskState
   readonly clock: Pick<Clock, 'now'>
-  /** Throws `CLOSED`, or what the storage failed with. */
+  /** Throws `CLOSED`, or the error that has stopped the storage. */
   readonly assertOpen: () => void
-  /** Throws the fault injected into this operation, if any, and poisons the storage where it lasts. */
+  /** Throws an injected fault, or `NO_SPACE` if `bytes` do not fit. A failed write stops the storage. */
   readonly admit: (operation: MemoryOperation, bytes: number) => void
   readonly submit: (change: () => void) => Promise<void>
   /** Whether the storage still owns the disk. */
@@ -48,9 +48,9 @@ export class MemoryLog implements LogStorage {
   readonly #home: LogHome
   readonly #algorithm: GroupAlgorithm
   readonly #visible: LogImage
-  /** The finished snapshots that no batch has named. */
+  /** The IDs of finished snapshots that no batch has recorded yet. */
   readonly #unnamed = new Set<string>()
-  /** Snapshots whose batch is pending or may follow, each as often as it was finished. */
+  /** Snapshots that a pending or future batch may record. A snapshot that was finished twice appears twice. */
   #awaited: SnapshotMeta[] = []
   #loaded = false
   #closed = false
@@ -68,7 +68,7 @@ export class MemoryLog implements LogStorage {
     this.#visible = visible
   }
 
-  /** Bytes that it has accepted and that the disk does not count yet. */
+  /** Bytes of pending writes and of an unfinished snapshot, which `usedBytes` does not include yet. */
   get pendingBytes(): number {
     return this.#unsyncedBytes + (this.#writer?.offset ?? 0)
   }
@@ -132,7 +132,7 @@ export class MemoryLog implements LogStorage {
     const own = this.#awaited.findIndex(({ id }) => id === snapshot.id)
     this.#awaited = this.#awaited.filter(({ index }, at) => at !== own && index >= snapshot.index)
     if (snapshot.id === previous?.id) return
-    // Two are kept: the one in force and the one that it replaced. The batch of one that is not older may follow.
+    // Keep the current snapshot, the previous one, and those that a later batch may still record.
     const kept = [snapshot, previous, ...this.#awaited].map((meta) => meta?.id)
     const snapshots = this.#home.disk.snapshotsOf(this.id)
     for (const id of snapshots.keys()) if (!kept.includes(id)) snapshots.delete(id)

@@ -4,7 +4,7 @@ import type { Clock, GroupId, SnapshotMeta, SnapshotPosition, SnapshotWriter } f
 import { QuorateError, assert, crc32c, snapshotId } from '@quorate/core'
 import type { DiskState } from './memory-disk.ts'
 
-/** Where a snapshot will stand, and its content where that is known. */
+/** The log position of a new snapshot, and its ID, size and checksum if it comes from another host. */
 export type SnapshotTarget = SnapshotPosition & Partial<SnapshotMeta>
 
 /** What a writer needs of its storage. */
@@ -14,11 +14,11 @@ export interface SnapshotSink {
   readonly clock: Pick<Clock, 'now'>
   /** Makes a change durable. */
   readonly submit: (change: () => void) => Promise<void>
-  /** Throws where these bytes cannot be stored. */
+  /** Throws if this many bytes cannot be stored. */
   readonly admit: (bytes: number) => void
   /** Whether its log is open, and the storage still owns the disk. */
   readonly alive: () => boolean
-  /** A snapshot is durable; `isNew`: the disk did not have it before. */
+  /** Called when a snapshot becomes durable. `isNew` is false if the disk already had that ID. */
   readonly finished: (meta: SnapshotMeta, isNew: boolean) => void
   /** Lets the next writer of the group begin. */
   readonly release: () => void

@@ -20,7 +20,7 @@ import type { LogHome, MemoryOperation } from './memory-log.ts'
 import { MemoryLog } from './memory-log.ts'
 import { SyncQueue } from './sync-queue.ts'
 
-/** The part of a snapshot without a writer for this long is deleted where space is needed. */
+/** A partial snapshot that has had no writer for this long is deleted if space is needed. */
 const ABANDONED_MS = 120_000
 
 /** Options of {@link memoryStorage}. */
@@ -139,7 +139,7 @@ class InMemoryStorage implements MemoryStorage {
     return this.#lacks(this.#options.lowWaterBytes ?? capacityBytes / 16, capacityBytes)
   }
 
-  /** Whether fewer bytes than these are free, even after the parts of abandoned transfers are deleted. */
+  /** Whether less than `bytes` is free. If so, first deletes abandoned partial snapshots and checks again. */
   #lacks(bytes: number, capacityBytes: number): boolean {
     if (capacityBytes - this.#takenBytes() >= bytes) return false
     if (this.#clock === undefined || this.#status !== 'open' || this.#crashed) return true
@@ -184,7 +184,7 @@ class InMemoryStorage implements MemoryStorage {
     this.#status = 'open'
   }
 
-  /** None: a host in memory may lose its data, and peers accept it without a check. */
+  /** Has no identity: a host in memory may lose its data, and peers accept it without a check. */
   identity(): undefined {}
 
   #unplug(queue: SyncQueue): readonly DiskChange[] {
@@ -207,13 +207,13 @@ class InMemoryStorage implements MemoryStorage {
     const stored = this.#disk.groups.get(id)
     if (stored !== undefined) assertAlgorithm(id, stored.algorithm, algorithm)
     this.#sweepSnapshots(id)
-    // Nothing of this group is under way: its image on the disk and the visible one are the same.
+    // The group has no pending writes, so its visible image starts as a copy of the durable one.
     const log = new MemoryLog(this.#home(), id, algorithm, stored?.image.clone() ?? new LogImage())
     this.#logs.set(id, log)
     return log
   }
 
-  /** Removes finished snapshots that no batch has named. */
+  /** Removes finished snapshots that no batch has recorded. */
   #sweepSnapshots(id: GroupId): void {
     const kept = this.#disk.groups.get(id)?.image.snapshot
     for (const [name, { meta }] of this.#disk.snapshots.get(id) ?? []) {
@@ -284,7 +284,7 @@ class InMemoryStorage implements MemoryStorage {
       await this.#queue.idle()
       for (const log of this.#logs.values()) await log.settled()
       signal?.removeEventListener('abort', abandon)
-      // After a crash meanwhile the disk may have another user.
+      // If the disk has crashed meanwhile, another storage may have opened it.
       if (!this.#crashed) this.#disk.user = undefined
     }
     this.#logs.clear()

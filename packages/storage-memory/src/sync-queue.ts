@@ -1,5 +1,4 @@
-// The one queue of everything that waits to become durable: while one sync is under way, what
-// arrives meanwhile is gathered for the next one, as on a real disk.
+// Simulates group commit: changes that arrive during one sync become durable together with the next sync.
 import type { Clock, Timer } from '@quorate/core'
 import type { DiskChange } from './memory-disk.ts'
 
@@ -27,12 +26,12 @@ export class SyncQueue {
     this.#fault = fault
   }
 
-  /** The failure after which nothing is written any more. */
+  /** The error that has stopped the queue permanently. */
   get failure(): Error | undefined {
     return this.#failure
   }
 
-  /** Resolves once `change` has been applied to the disk; rejects for good after a failed sync. */
+  /** Resolves once `change` has been applied to the disk; always rejects after a failed sync. */
   submit(change: DiskChange): Promise<void> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
     return new Promise((resolve, reject) => {
@@ -41,7 +40,7 @@ export class SyncQueue {
     })
   }
 
-  /** Fails everything under way and everything to come. */
+  /** Rejects all pending and future changes. */
   poison(error: Error): void {
     if (this.#failure !== undefined) return
     this.#failure = error
@@ -53,13 +52,13 @@ export class SyncQueue {
     this.#settleIdle()
   }
 
-  /** Resolves once nothing is under way. */
+  /** Resolves once no sync is in flight. */
   idle(): Promise<void> {
     if (this.#inFlight.length === 0 || this.#unplugged) return Promise.resolve()
     return new Promise((resolve) => void this.#idle.push(resolve))
   }
 
-  /** Removes the pending changes without an answer, and returns them in order. */
+  /** Simulates a power failure: returns the pending changes in order, and never settles their promises. */
   unplug(): readonly DiskChange[] {
     this.#unplugged = true
     this.#timer?.cancel()

@@ -40,7 +40,7 @@ describe('memoryStorage', () => {
     expect(settled).toBe(true)
   })
 
-  it('lets a prefix of what was under way survive, as the random source says', async () => {
+  it('keeps a random prefix of the pending writes in a crash', async () => {
     const lengths = new Set<number>()
     for (let seed = 0; seed < 40; seed++) {
       const disk = memoryDisk()
@@ -58,7 +58,7 @@ describe('memoryStorage', () => {
     expect([...lengths].sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4])
   })
 
-  it('never answers a write whose power was cut, and refuses later calls', async () => {
+  it('never settles a write that a crash has interrupted, and refuses later calls', async () => {
     const disk = memoryDisk()
     const storage = memoryStorage({ disk, syncMs: () => 1_000_000 })
     await storage.open(context)

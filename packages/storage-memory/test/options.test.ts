@@ -1,4 +1,4 @@
-// The options and the disk: how long a sync takes, when the disk is full, what each fault does, and what stays on it.
+// The options of the memory storage (sync latency, capacity and injected faults), and what its disk keeps.
 import { getEventListeners } from 'node:events'
 import { createRandom, membershipOf, noMetrics, silentLogger } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta, WriteBatch } from '@quorate/core'
@@ -58,7 +58,7 @@ async function lastIndexOn(disk: MemoryDisk): Promise<number> {
 }
 
 describe('syncMs', () => {
-  it('is asked for each sync, which serves all writes that arrived during the one before', async () => {
+  it('is called for each sync, which covers all writes that arrived during the previous sync', async () => {
     const delays = [7, 3]
     const { log, clock, disk } = await opened({ syncMs: () => delays.shift() ?? 0 })
     const done: number[] = []
@@ -120,7 +120,7 @@ describe('capacityBytes', () => {
     await append(log, 1, 40)
   })
 
-  it('lets a disk that is more than full be compacted', async () => {
+  it('allows a compaction on a disk that exceeds its capacity', async () => {
     const first = await opened()
     await append(first.log, 1, 200)
     await first.storage.close()
@@ -144,7 +144,7 @@ describe('capacityBytes', () => {
 })
 
 describe('fault', () => {
-  it('is asked before each operation, with its group', async () => {
+  it('is called before each operation, with its group', async () => {
     const seen: unknown[] = []
     const { log } = await opened({ fault: (operation) => void seen.push(operation) })
     const batch = { seq: 1, append: [entry(1)] }
@@ -202,7 +202,7 @@ describe('the disk', () => {
     expect(() => memoryStorage({ disk: {} as MemoryDisk })).toThrow(/memoryDisk/)
   })
 
-  it('counts entries and two snapshots, and gives back what is removed', async () => {
+  it('counts entries and two snapshots as used, and frees what is removed', async () => {
     const { storage, log, disk } = await opened()
     const used: number[] = []
     let seq = 0
@@ -224,7 +224,7 @@ describe('the disk', () => {
     expect([...used, disk.usedBytes]).toEqual([50, 40, 140, 240, 240, 210, 210, 0])
   })
 
-  it('discards only a snapshot that no batch has named', async () => {
+  it('discards only a snapshot that no batch has recorded', async () => {
     const { log, disk } = await opened()
     const named = []
     for (const seq of [1, 2]) {
@@ -239,7 +239,7 @@ describe('the disk', () => {
     expect(disk.usedBytes).toBe(200)
   })
 
-  it.each([1, 2])('keeps a finished snapshot at %i while one at 1 comes into force', async (at) => {
+  it.each([1, 2])('keeps a finished snapshot at index %i while a batch records another at index 1', async (at) => {
     const { log } = await opened()
     const [older, newer] = [await snapshotAt(log, 1), await snapshotAt(log, at, 50)]
     await log.write({ seq: 1, append: [], snapshot: older })
@@ -302,7 +302,7 @@ describe('the disk', () => {
     expect(await offsetAfter(({ storage }) => storage.drop('g'))).toBe(0)
   })
 
-  it('gets no part from a writer that is closed after its group was dropped', async () => {
+  it('keeps no partial snapshot of a writer that is closed after its group was dropped', async () => {
     const { storage, log } = await opened()
     const target = { ...POSITION, id: 'x' }
     const late = await log.snapshotWriter(target)
@@ -337,7 +337,7 @@ describe('the disk', () => {
     )
   })
 
-  it('names both owners to another host, and is not taken by it', async () => {
+  it('refuses another host with an error that names both, and stays unlocked', async () => {
     const { storage, disk } = await opened()
     await storage.close()
     await expect(opened({ disk }, 'b')).rejects.toMatchObject({
@@ -375,7 +375,7 @@ it('a group is in use until its log is closed, and while it is dropped', async (
 })
 
 describe('a close', () => {
-  it.each(['before', 'during'])('that is aborted %s it rejects pending writes', async (when) => {
+  it.each(['before', 'during'])('rejects pending writes if its signal is aborted %s the close', async (when) => {
     const { storage, log, clock, disk } = await opened({ syncMs: () => 1 })
     const written = [outcome(append(log, 1)), outcome(append(log, 2))]
     const controller = new AbortController()

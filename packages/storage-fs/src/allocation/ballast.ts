@@ -33,7 +33,7 @@ export function sparingly<T>(fs: Fs, directory: string, attempt: () => T): T {
     const name = isNoSpace(error) ? ballastIn(fs, directory) : undefined
     if (name === undefined) throw error
     fs.unlink(`${directory}/${name}`)
-    // The system gives blocks away again only once their release is durable.
+    // The file system reuses the blocks only after the deletion is durable.
     fs.syncDir(directory)
     return attempt()
   }
@@ -80,7 +80,7 @@ export class Ballast {
     return this.#bytes
   }
 
-  /** Whether it is there to be given up. */
+  /** Whether the file exists, so that `release` can free space. */
   get isHeld(): boolean {
     return this.#bytes > 0
   }
@@ -101,7 +101,7 @@ export class Ballast {
     this.#work = this.#build(bytes).finally(() => (this.#busy = false))
   }
 
-  /** A smaller file stays until the rename replaces it, so neither a crash nor a full disk loses the reserve. */
+  /** A smaller file stays until the rename replaces it, so neither a crash nor a full disk loses the reserved space. */
   async #build(bytes: number): Promise<void> {
     const { fs, pipe, directory, fullBytes } = this.#context
     const unfinished = `${directory}/${BALLAST_FILE}.tmp`
@@ -140,7 +140,7 @@ export class Ballast {
     this.#isLeft = false
     this.#context.changed(0)
     try {
-      // The system gives blocks away again only once their release is durable.
+      // The file system reuses the blocks only after the deletion is durable.
       await pipe.background([
         { op: 'unlink', path: this.#path },
         { op: 'syncDir', path: directory },

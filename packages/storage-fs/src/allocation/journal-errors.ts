@@ -44,7 +44,7 @@ export function storageFailed(what: string, cause: unknown): QuorateError {
 }
 
 /**
- * Ignores a full disk for a seal, which only distinguishes a lost segment from one that never
+ * Rethrows any error but a full disk. For a seal, which only distinguishes a lost segment from one that never
  * existed.
  */
 export function exceptFull(error: unknown): void {
@@ -56,7 +56,7 @@ export function noRoom(): QuorateError {
   return defined(noSpace({ code: 'ENOSPC' }), 'this code says so')
 }
 
-/** The error of a disk that is full. */
+/** Converts a system error to `NO_SPACE`; `undefined` if it has another cause. */
 export function noSpace(cause: unknown): QuorateError | undefined {
   if (!isNoSpace(cause)) return undefined
   return new QuorateError(
@@ -66,7 +66,7 @@ export function noSpace(cause: unknown): QuorateError | undefined {
   )
 }
 
-/** The error of a start, for any error of the system. */
+/** Converts a system error during `open` to a typed error. */
 export function asStorageError(error: unknown, directory: string): unknown {
   if (isQuorateError(error)) return error
   const full = noSpace(error)

@@ -1,5 +1,5 @@
-// Making segments, and finding those that are there. A segment gets its name only when it is
-// whole and durable, so a file with that name and a bad header is damage, not a crash.
+// Creates and opens segment files. A segment is renamed to its final name only when it is complete and durable, so a
+// bad header under that name is corruption, not a torn write.
 import { QuorateError } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import {
@@ -23,7 +23,7 @@ import { positionAt } from '../format/segment.ts'
 import type { SegmentHeader } from '../format/segment-header.ts'
 import { decodeSegmentHeader, encodeSegmentHeader } from '../format/segment-header.ts'
 
-/** Makes a segment of `bytes` bytes with frames in it, durable and under its name when it returns. */
+/** Durably creates a segment file of `bytes` bytes that begins with `frames`. */
 export function createSegment(
   fs: Fs,
   directory: string,
@@ -52,19 +52,19 @@ export function createSegment(
   return { header, path, file, end: undefined }
 }
 
-/** Removes a file that was not finished; where that fails, the next start does it. */
+/** Removes a file that was not finished; if that fails, the next start removes it. */
 export function discard(fs: Fs, path: string, file: FsFile | undefined): void {
   closeQuietly(file)
   try {
     if (file !== undefined) fs.unlink(path)
   } catch {
-    // The reason to report is why it was not finished.
+    // The caller reports the original error.
   }
 }
 
 /**
  * Frees the space after the last frame of a finished segment, which can be nearly all of it after a
- * crash. The frame that announces the next segment stays.
+ * crash. The seal, the frame that announces the next segment, stays.
  */
 export function trim({ file, end }: Segment): void {
   if (end === undefined) return
@@ -144,7 +144,7 @@ function openOne(fs: Fs, path: string, isLast: boolean): Segment {
   }
 }
 
-/** Checks that a segment follows another, and notes where that one's frames end. */
+/** Checks that `after` continues `before`, and sets `before.end`. */
 function link(before: Segment, after: Segment): void {
   const { header } = after
   const end = header.previousEnd
@@ -160,9 +160,9 @@ function link(before: Segment, after: Segment): void {
 }
 
 /**
- * Closes files, all of them also where closing one fails: that is a failed sync like any other.
+ * Closes all files, even if one close fails. A failed close counts as a failed sync.
  *
- * @throws QuorateError `STORAGE_FAILED` where it does
+ * @throws QuorateError `STORAGE_FAILED` if a close fails
  */
 export function closeFiles(files: readonly FsFile[]): void {
   const failures: unknown[] = []

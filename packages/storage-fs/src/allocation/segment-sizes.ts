@@ -10,7 +10,7 @@ import type { Segment } from '../format/segment.ts'
 const FIRST_BYTES = 1_048_576
 /**
  * With less free space than this many full segments, the full size applies at once. Blobs or other programs can fill
- * a volume while the log is short, and the reserve must be claimed before they have.
+ * a volume while the log is short, and the space must be claimed before they have.
  */
 const AMPLE_SEGMENTS = 16
 

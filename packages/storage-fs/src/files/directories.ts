@@ -1,4 +1,4 @@
-// The directory of a storage and those above it: made where they are missing, each durable in its parent.
+// Creates the data directory and its missing parents, and syncs each into its parent.
 import { dirname } from 'node:path'
 import { systemCode } from '@quorate/core'
 import type { Fs } from './fs.ts'
@@ -8,8 +8,7 @@ import { isRefused, namesIn } from './fs.ts'
  * Makes a directory and every missing one above it. Existing ones need not be readable: a path only
  * needs search permission.
  *
- * @param parentOf - the directory above another, as the platform writes paths; that of the topmost
- * is itself
+ * @param parentOf - returns the parent of a directory, or the root itself
  */
 export function makeDirectories(
   fs: Fs,
@@ -21,11 +20,11 @@ export function makeDirectories(
     if (parent !== path) makeDirectories(fs, parent, parentOf)
     makeUnlessThere(fs, path)
   }
-  // Also where it was there: a process that made it may have been killed before that was durable.
+  // Even if it existed: the process that created it may have been killed before its sync.
   if (parent !== path) syncWhereAllowed(fs, parent)
 }
 
-/** Hosts that start at the same time may have a directory in common, and one of them makes it. */
+/** Tolerates a directory that another host has created at the same time. */
 function makeUnlessThere(fs: Fs, path: string): void {
   try {
     fs.mkdir(path)

@@ -64,7 +64,7 @@ export function isNoSpace(error: unknown): boolean {
   return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(systemCode(error))
 }
 
-/** Whether the system does not let this process do something with a file, which others may not prevent. */
+/** Whether an error means that permission was denied for a file. */
 export function isRefused(error: unknown): boolean {
   return ['EACCES', 'EPERM'].includes(systemCode(error))
 }
@@ -92,7 +92,7 @@ export function writeAll(file: FsFile, bytes: Uint8Array, position: number): voi
   }
 }
 
-/** Fills a file with zeros, so that its blocks are there before anything is written to them. */
+/** Fills a range with zeros, so that its blocks are allocated before they are needed. */
 export function fillZero(file: FsFile, from: number, to: number): void {
   for (let at = from; at < to; at += ZEROS.length) {
     writeAll(file, ZEROS.subarray(0, Math.min(ZEROS.length, to - at)), at)
@@ -115,7 +115,7 @@ export function closeQuietly(file: FsFile | undefined): void {
   try {
     file?.close()
   } catch {
-    // A network file system repeats here that a write has found no space.
+    // A network file system may report an earlier write's full disk again on close.
   }
 }
 

@@ -1,9 +1,8 @@
-// Files that root makes in the directory of another user, as with `sudo quorate store repair`: they must not
-// keep out the host, which runs as that user.
+// Keeps files that root creates, as with `sudo quorate store repair`, accessible to the user that runs the host.
 import { fchownSync, fstatSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 
-/** Gives a new file of root, or a new directory, to the user that the directory around it belongs to. */
+/** If the process is root, gives a new file or directory the owner of its parent directory. */
 export function giveToOwner(fd: number, path: string): void {
   if (process.getuid?.() !== 0) return
   const { uid, gid } = statSync(dirname(path))
@@ -11,6 +10,6 @@ export function giveToOwner(fd: number, path: string): void {
   try {
     fchownSync(fd, uid, gid)
   } catch {
-    // Not every root may do that, and the file can be used all the same.
+    // Root may lack the right to change owners. The file is still usable.
   }
 }

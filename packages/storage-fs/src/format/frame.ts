@@ -1,5 +1,5 @@
-// A frame is what one atomic write becomes: a header, then records. Checksums of headers depend
-// on store, segment and offset, so that bytes of another place or time never pass for these.
+// The encoding of a frame, which is one atomic write: a header, then records. Header checksums cover the store, segment
+// and offset, so misplaced or stale bytes are invalid.
 import { crc32c } from '@quorate/core'
 import {
   FRAME_BYTES_MAX,
@@ -29,7 +29,7 @@ export interface RecordDraft {
 
 /** The fields of a frame's header. */
 export interface FrameFields {
-  /** Counts frames of the log. */
+  /** The log sequence number, which grows by 1 with each frame. */
   readonly lsn: number
   /** Everything before this position of the log was durable when the frame was made. */
   readonly durable: number
@@ -68,21 +68,21 @@ export function frameBytes(records: readonly RecordDraft[]): number {
   return bytes
 }
 
-/** Whether records only make room: what they replace can be removed once they are durable. */
+/** Whether the records compact or drop a group and add no entry, so that they let segments be freed. */
 export function givesSpaceBack(records: readonly RecordDraft[]): boolean {
   const frees = ({ type }: RecordDraft): boolean =>
     type === TYPE_COMPACT || type === TYPE_SNAPSHOT || type === TYPE_DROP
   return records.some(frees) && records.every(({ type }) => type !== TYPE_ENTRY)
 }
 
-/** The seed of a segment, from which that of each offset follows. */
+/** The checksum seed of a segment, from which the seed of each offset is derived. */
 export function segmentSeed(store: Uint8Array, segment: number): number {
   const bytes = new Uint8Array(8)
   new DataView(bytes.buffer).setFloat64(0, segment, true)
   return crc32c(bytes, crc32c(store))
 }
 
-/** Different for each offset of a segment, so the same header never has one checksum at two places. */
+/** The seed differs for each offset, so a header that is copied elsewhere fails its checksum. */
 function seedAt(seed: number, offset: number): number {
   return (seed ^ Math.imul(offset / 8 + 1, 0x9e3779b1)) >>> 0
 }
@@ -90,8 +90,8 @@ function seedAt(seed: number, offset: number): number {
 /**
  * Writes a frame into a buffer.
  *
- * @param at - where in the buffer; the bytes there are overwritten, padding included
- * @param offset - where in the segment's file it will be
+ * @param at - the offset in the buffer; padding is overwritten too
+ * @param offset - the offset that the frame will have in the segment file
  * @returns the checksum in its header, for the next frame
  */
 export function writeFrame(
@@ -237,7 +237,7 @@ export function payloadIsSound(bytes: Uint8Array, record: RecordView): boolean {
 
 const ZEROS = Buffer.alloc(65_536)
 
-/** Whether all bytes of a stretch are zero. */
+/** Whether all bytes of a range are zero. */
 export function isZero(bytes: Uint8Array, from: number, to: number): boolean {
   if (to - from < 64) {
     for (let at = from; at < to; at++) if (bytes[at] !== 0) return false

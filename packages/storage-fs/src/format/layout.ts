@@ -13,11 +13,11 @@ export const RECORD_HEADER_BYTES = 32
 export const ALIGNMENT = 8
 /** The largest payload of a record. */
 export const PAYLOAD_BYTES_MAX = 67_108_864
-/** The largest hard state: a record that repeats all of a group's small state has room for it. */
+/** The largest hard state. It must fit into a state record, together with the group's other metadata. */
 export const HARD_STATE_BYTES_MAX = 33_554_432
 /** The largest frame. */
 export const FRAME_BYTES_MAX = 268_435_456
-/** The largest segment: of the largest size that can be asked for, or one made for the largest frame. */
+/** The largest `segmentBytes`. A segment that is created for the largest frame is smaller. */
 export const SEGMENT_BYTES_MAX = 1_073_741_824
 
 /** First word of a segment: `QSEG`. */
@@ -30,24 +30,24 @@ export const FLAG_CLEAN = 1
 /** Set in a frame that ends a segment whose successor is durable. */
 export const FLAG_SEAL = 2
 
-/** Identity and whole small state of a group: what a log can start with. */
+/** A state record: everything about a group except its entries. Replay can begin a group from it. */
 export const TYPE_STATE = 1
-/** The group is gone. */
+/** The group was dropped. */
 export const TYPE_DROP = 2
 /** One entry of a group's log. */
 export const TYPE_ENTRY = 3
 /** The group's hard state. */
 export const TYPE_HARD_STATE = 4
-/** Entries from an index on are gone. */
+/** Removes the entries from an index on. */
 export const TYPE_TRUNCATE = 5
 /** The group's snapshot. */
 export const TYPE_SNAPSHOT = 6
-/** Entries up to an index are gone. */
+/** Removes the entries up to an index. */
 export const TYPE_COMPACT = 7
 /** An entry moved from an older segment. */
 export const TYPE_COPY = 8
 
-/** Entries up to an index exist and are lost. */
+/** Marks a range of entries as faulty: they belong to the log, but their content is lost. */
 export const TYPE_LOST = 9
 /** A snapshot, current or previous, is damaged: the previous one replaces it. */
 export const TYPE_SNAPSHOT_LOST = 10
@@ -59,9 +59,9 @@ export const RECORD_OPTIONAL = 1
 export const LOG_DIRECTORY = 'log'
 /** Where snapshots are. */
 export const SNAPSHOT_DIRECTORY = 'snapshots'
-/** The two-slot file of hard states and evidence. */
+/** The file with the durable log position and copies of the newest hard states; see `meta-file.ts`. */
 export const META_FILE = 'meta'
-/** Space in reserve. */
+/** A file of zeros that is deleted to free space when the disk is full. */
 export const BALLAST_FILE = 'ballast'
 /**
  * The ballast until it has its full size. Earlier releases, such as 0.3.0, assume that `ballast` has the full size.

@@ -1,5 +1,6 @@
-// The second copy of data that no peer can restore: the latest hard states, and the durable
-// position of the log. Two slots, written in turn, so that a torn write leaves the other one.
+// The file `meta`: the durable position of the log, and a second copy of the newest hard states, which no peer can
+// restore. The file has two slots, fixed places that each hold a whole version of this content. Writes alternate
+// between them, so a torn write leaves the previous version intact.
 import { ByteReader, ByteWriter, crc32c, isQuorateError } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import { readFully, writeAll } from '../files/fs.ts'
@@ -11,10 +12,10 @@ const MAGIC = 0x54454d51
 const HEADER_BYTES = 48
 /** Most bytes of a hard state's header. */
 const HARD_STATE_HEADER_BYTES = 24
-/** A hard state of more bytes yields to those of other groups. */
+/** A larger hard state is copied only if space remains after all smaller ones. */
 const LARGE_BYTES = 512
 
-/** A hard state that the file repeats. */
+/** The copy of a group's hard state. */
 export interface MetaHardState {
   readonly group: number
   /** The position in the log of the frame that holds it. */
@@ -26,7 +27,7 @@ export interface MetaHardState {
 export interface MetaSlot {
   /** The store that it belongs to. */
   readonly store: Uint8Array
-  /** Grows with each write; the higher one is in force. 0 is written when the store is made. */
+  /** Grows with each write; the slot with the higher number is current. A new store has 0. */
   readonly seq: number
   /** Everything before this position of the log is durable. */
   readonly durable: number
@@ -100,7 +101,7 @@ export function slotsOf(fs: Fs, directory: string): readonly MetaSlot[] {
   }
 }
 
-/** A slot, unless it is that of another store: its groups and positions say nothing about this one. */
+/** Returns the slot only if it belongs to `store`. Group numbers and positions mean nothing in another store. */
 export function ownSlot(slot: MetaSlot | undefined, store: Uint8Array): MetaSlot | undefined {
   return slot !== undefined && Buffer.compare(slot.store, store) === 0 ? slot : undefined
 }

@@ -1,8 +1,8 @@
 // The files that a repair leaves in a directory. Both list the numbers of groups.
 //
-// A group whose records were all lost leaves no trace in the log, and its host would found it again as if it had never
-// voted there. `repaired` prevents that. A salvaged log shows no loss either, so the file lists the uncertain groups
-// for the next salvage. The operator deletes it.
+// A group whose records were all lost leaves no trace in the log, and its host would bootstrap it again as if it had
+// never voted there. `repaired` prevents that. A salvaged log shows no loss either, so the file lists the uncertain
+// groups for the next salvage. The operator deletes it.
 //
 // `rolled-back` lists the groups that may have lost a vote or their last entries, each until its host has acted on that.
 import type { Fs } from '../files/fs.ts'
@@ -27,7 +27,7 @@ export function markCut(fs: Fs, directory: string): void {
   addNumbers(fs, directory, ROLLED_BACK_FILE, [EVERY_GROUP])
 }
 
-/** The numbers of the groups that earlier salvages were uncertain of. A wrong one only adds a doubt. */
+/** The numbers of the groups that earlier salvages reported as uncertain. A corrupt number only adds such a group. */
 export function uncertainGroups(fs: Fs, directory: string): readonly number[] {
   return readNumbers(fs, directory, REPAIRED_FILE)
 }
@@ -85,7 +85,7 @@ function addNumbers(
 ): readonly number[] {
   const listed = readNumbers(fs, directory, name)
   const known = new Set(listed)
-  // The listed ones are written again, in their places: after a failed sync they can be read and are not on the disk.
+  // Listed numbers are rewritten in place: after a failed sync, they may be readable without being on the disk.
   const numbers = [...listed, ...added.filter((number) => !known.has(number))]
   const view = new DataView(new ArrayBuffer(numbers.length * NUMBER_BYTES))
   for (const [at, number] of numbers.entries()) view.setUint32(at * NUMBER_BYTES, number, true)

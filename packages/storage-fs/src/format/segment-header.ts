@@ -15,17 +15,17 @@ export interface SegmentHeader {
   readonly seq: number
   /** The position of its first frame in the log. */
   readonly start: number
-  /** The offset in the file before at which that one's frames end; 0 in the first segment. */
+  /** The file offset at which the frames of the previous segment end; 0 in the first segment. */
   readonly previousEnd: number
   /** The checksum of the last frame before, which the first frame here repeats. */
   readonly previousCrc: number
   /** The lsn of its first frame. */
   readonly lsn: number
-  /** The number that the next new group gets, at the least. */
+  /** A lower bound for the number of the next new group. */
   readonly nextGroup: number
 }
 
-/** The block of a header. */
+/** Encodes a header as one block. */
 export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const writer = new ByteWriter(SEGMENT_HEADER_BYTES)
   writer.uint32(SEGMENT_MAGIC)
@@ -49,7 +49,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
 }
 
 /**
- * The header that a block holds, or `undefined` where it holds none that is whole.
+ * Decodes a block; `undefined` if it has no valid header.
  *
  * @throws QuorateError `STORAGE_VERSION_MISMATCH` where a newer version wrote it
  */

@@ -1,5 +1,5 @@
-// One segment's file, read back: walks its frames as far as they are valid, and looks beyond
-// the first invalid byte for evidence that something durable was lost there.
+// Reads a segment file: visits its valid frames, and searches after the first invalid byte for evidence that durable
+// data was lost.
 import type { FrameHeader, RecordView } from './frame.ts'
 import { isZero, payloadIsSound, readFrameHeader, readRecords, segmentSeed } from './frame.ts'
 import type { FsFile } from '../files/fs.ts'
@@ -46,7 +46,7 @@ export interface SegmentBytes {
 export interface WalkEnd {
   /** The offset of the first byte that belongs to no valid frame. */
   readonly offset: number
-  /** The lsn that the next frame must have. */
+  /** The log sequence number that the next frame must have. */
   readonly lsn: number
   /** The checksum that the next frame must repeat. */
   readonly crc: number
@@ -81,7 +81,7 @@ export function walkFrames(
   visit: (frame: FrameView) => void,
 ): WalkEnd {
   const { bytes, view, seed } = segment
-  // The file may have lost the end that the next segment names.
+  // The file may be shorter than the next segment's header says.
   const stop = Math.min(until, segment.end)
   let end: WalkEnd = {
     offset: SEGMENT_HEADER_BYTES,
@@ -102,7 +102,7 @@ export function walkFrames(
 
 /** How the last segment of a log ends. */
 export interface TailVerdict {
-  /** The offset at which the good frames end. */
+  /** The offset at which the valid frames end. */
   readonly cut: number
   /** The offset up to which everything is known to have been durable. */
   readonly proven: number
@@ -110,9 +110,9 @@ export interface TailVerdict {
   readonly clean: boolean
   /** The offset of the frame that marks a clean close, if it is the last one. */
   readonly closedAt: number | undefined
-  /** Whether the last frame announces another segment. */
+  /** Whether the last frame is a seal, which says that another segment follows. */
   readonly sealed: boolean
-  /** Whether there is a hole: something invalid before what is known to have been durable. */
+  /** Whether there is an invalid frame before `proven`. */
   readonly corrupt: boolean
 }
 
@@ -149,7 +149,7 @@ export function judgeTail(segment: SegmentBytes, durable: number): TailVerdict {
   }
 }
 
-/** The highest position that any valid frame after `from` calls durable. */
+/** The highest durable position that a valid frame after `from` records. */
 function evidenceBeyond({ bytes, view, seed, end }: SegmentBytes, from: number): number {
   let highest = 0
   const start = Math.ceil(from / ALIGNMENT) * ALIGNMENT
@@ -180,10 +180,10 @@ export function segmentAt(segments: readonly Segment[], position: number): Segme
   return segments[low]
 }
 
-/** The most of a segment that is kept, on a full disk, for what gives space back. */
+/** The upper limit of {@link keptBytes}. */
 const KEPT_BYTES_MAX = 65_536
 
-/** How much of a segment of this size is kept, on a full disk, for what gives space back. */
+/** The bytes at the end of a segment that a full disk keeps for votes and compactions. */
 export function keptBytes(size: number): number {
   return Math.min(size / 8, KEPT_BYTES_MAX)
 }

@@ -152,7 +152,7 @@ export function chunkExtent(
   return { position: chunkOffset(at), bytes: bytes > 0 ? CHUNK_HEADER_BYTES + bytes : 0 }
 }
 
-/** The chunk in what was read of its extent; `undefined` where it is damaged. */
+/** Verifies a chunk that was read with its header; `undefined` if it is damaged. */
 export function chunkIn(
   extent: Uint8Array,
   owner: SnapshotFileOwner,
@@ -180,7 +180,7 @@ function footerOffset(sizeBytes: number): number {
   return HEADER_BYTES + sizeBytes + Math.ceil(sizeBytes / CHUNK_BYTES) * CHUNK_HEADER_BYTES
 }
 
-/** Whether an unfinished file has got its footer. With the snapshot's size, also one that can no longer be read counts. */
+/** Whether the footer of an unfinished file was written. If the size is given, an unreadable footer counts too. */
 export function hasFooter(file: FsFile, sizeBytes: number | undefined): boolean {
   if (sizeBytes === undefined) return readFooter(file) !== undefined
   return file.size() > footerOffset(sizeBytes)
@@ -310,7 +310,7 @@ export interface PartialContent {
 }
 
 /**
- * Reads as much of an unfinished snapshot as is sound.
+ * Reads the valid prefix of an unfinished snapshot.
  *
  * @param pause - lets other work run: a gigabyte takes seconds
  */

@@ -22,7 +22,7 @@ export class EntryTable {
     this.#first = first
   }
 
-  /** The first index; where there is no entry, the one that the next entry gets. */
+  /** The first index. In an empty table, the index of the next entry. */
   get first(): LogIndex {
     return this.#first
   }
@@ -52,7 +52,7 @@ export class EntryTable {
     return bytes
   }
 
-  /** The byte that stands for the kind. */
+  /** The entry's kind, as its record encodes it. */
   kind(index: LogIndex): number {
     return this.#kinds[this.#slot(index)] as number
   }
@@ -176,7 +176,7 @@ export class EntryTable {
     for (const index of this.#faulty) if (index < first) this.#faulty.delete(index)
   }
 
-  /** Where the faults within a stretch are, in order. */
+  /** The faulty entries within a range, as ordered ranges. */
   faults(first: LogIndex, last: LogIndex): readonly IndexRange[] {
     const ranges: { first: LogIndex; last: LogIndex }[] = []
     for (const index of [...this.#faulty].sort((a, b) => a - b)) {

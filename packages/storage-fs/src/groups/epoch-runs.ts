@@ -1,5 +1,4 @@
-// The epochs of a log in runs: one pair of numbers for each leadership instead of one number
-// for each entry.
+// The epochs of a log, run-length encoded: one pair of numbers per leadership instead of one number per entry.
 import type { Epoch, EpochRun, LogIndex } from '@quorate/core'
 
 /** The epochs of every index from a first one on. */
@@ -44,7 +43,7 @@ export class EpochRuns {
   truncate(from: LogIndex): void {
     while (this.#runs.length > 1 && (this.#runs.at(-1) as EpochRun).from >= from) this.#runs.pop()
     const [first] = this.#runs as [EpochRun]
-    // Where the records before the first one are gone with their segments, it may be cut before it.
+    // Replay can meet a truncation before the first known index, if earlier segments were collected.
     if (first.from >= from) this.#runs[0] = { from: from - 1, epoch: first.epoch }
   }
 
@@ -68,7 +67,7 @@ export class EpochRuns {
     this.#runs = [{ from, epoch }]
   }
 
-  /** The runs from an index to the last one of the log; what they say beyond that means nothing. */
+  /** The runs that cover a range of indexes. Runs after the end of the log are stale, and are left out. */
   between(index: LogIndex, last: LogIndex): readonly EpochRun[] {
     const runs = this.#runs.slice(this.#find(index), this.#find(last) + 1)
     runs[0] = { from: index, epoch: (runs[0] as EpochRun).epoch }

@@ -1,5 +1,5 @@
-// What is durable of one group: its small state, and where its entries are. Replaying the log
-// and completing a write change it by the same methods, so that the two cannot differ.
+// The durable state of one group: its metadata, and the positions of its entries. Recovery and completed writes update
+// it through the same methods, so they cannot disagree.
 import type { Epoch, GroupAlgorithm, GroupId, LogIndex, SnapshotMeta } from '@quorate/core'
 import { entryKindByte } from '@quorate/core'
 import { EntryTable } from './entry-table.ts'
@@ -11,7 +11,7 @@ const MEMBERSHIP = entryKindByte('membership')
 /** A part of a group that was found damaged and has not been replaced since. */
 export type DamagedPart = 'state' | 'hardState' | 'snapshot'
 
-/** The fallback once `next` is in force: the snapshot that it replaces, unless that is lost or the same file. */
+/** The fallback once `next` is current: the snapshot that it replaces, unless that is lost or the same file. */
 export function fallbackAfter(
   { snapshot, snapshotLost, previous }: Pick<GroupState, 'snapshot' | 'snapshotLost' | 'previous'>,
   next: SnapshotMeta,
@@ -23,7 +23,7 @@ export function fallbackAfter(
 
 /** The durable state of one incarnation of a group. */
 export class GroupImage {
-  /** Names this incarnation in the log; never given again. */
+  /** Identifies this incarnation in the log, and is never reused. */
   readonly number: number
   /**
    * Undefined until the record with the group's state has been read, which may be later in the log.
@@ -32,12 +32,12 @@ export class GroupImage {
   hardState: Uint8Array | undefined
   hardStateAt = -1
   snapshot: SnapshotMeta | undefined
-  /** Whether that one is known to be damaged: it is then never kept as a reserve. */
+  /** Whether `snapshot` is known to be damaged, so that it must not become the fallback. */
   snapshotLost = false
   previous: SnapshotMeta | undefined
   /** The first index that callers see. */
   first: LogIndex = 1
-  /** The position of the newest state record: everything small that the group needs is from there on. */
+  /** The position of the newest state record. Earlier metadata records of the group are obsolete. */
   stateAt = -1
   /**
    * The position of the record with the epoch of the entry before the first one: that entry itself,
@@ -67,7 +67,7 @@ export class GroupImage {
     return this.#membership.filter((index) => index >= this.first)
   }
 
-  /** All of it but the entries. */
+  /** The content of a state record: everything except the entries. */
   state(): GroupState {
     const { identity, hardState, snapshot, snapshotLost, previous, first, table } = this
     if (identity === undefined) throw new Error('a group without identity has no state')
@@ -85,7 +85,7 @@ export class GroupImage {
     }
   }
 
-  /** A state record at `position`. Its entries without a known position become holes. */
+  /** Applies a state record at `position`. Entries whose position is unknown count as missing. */
   setState(state: GroupState, position: number): void {
     this.identity = { id: state.id, algorithm: state.algorithm }
     this.setHardState(state.hardState, position)
@@ -110,7 +110,7 @@ export class GroupImage {
     this.first = state.first
   }
 
-  /** An entry at the end; returns whether it fits there. */
+  /** Appends an entry; returns `false` if its index does not continue the log. */
   append(index: LogIndex, epoch: Epoch, kind: number, size: number, position: number): boolean {
     const { table } = this
     if (index !== table.last + 1) {
@@ -128,7 +128,7 @@ export class GroupImage {
     return true
   }
 
-  /** An entry moved to `position`; returns whether it did: not where the log has since changed there. */
+  /** Points an entry to its copy at `position`; returns `false` if the entry has been removed or replaced since. */
   place(index: LogIndex, epoch: Epoch, kind: number, size: number, position: number): boolean {
     const { table, epochs } = this
     // Early 0.0.0 builds salvaged a log with the state of a group in one segment only, which may be gone.
@@ -143,7 +143,7 @@ export class GroupImage {
     return true
   }
 
-  /** Entries that exist and are lost; those after the last one are added. */
+  /** Marks entries as lost, and extends the log if they lie after its end. */
   lose(first: LogIndex, last: LogIndex, epoch: Epoch, position: number): void {
     const { table, epochs } = this
     for (let index = Math.max(first, table.first); index <= last; index++) {
@@ -158,7 +158,7 @@ export class GroupImage {
     }
   }
 
-  /** Makes holes of the entries that lie before a position. */
+  /** Marks the entries whose records lie before a log position as missing. */
   forgetBefore(position: number): void {
     const { table } = this
     for (const index of table.before(position)) {
@@ -182,7 +182,7 @@ export class GroupImage {
     this.damaged.delete('hardState')
   }
 
-  /** Replaces the snapshot; the one before is kept. */
+  /** Replaces the current snapshot, which becomes the fallback. */
   setSnapshot(meta: SnapshotMeta): void {
     this.previous = fallbackAfter(this, meta)
     this.snapshot = meta
@@ -190,7 +190,7 @@ export class GroupImage {
     this.damaged.delete('snapshot')
   }
 
-  /** A snapshot is damaged: the one in force, or the one before. */
+  /** Records that the current or the previous snapshot is damaged. */
   loseSnapshot(id: string): void {
     if (id === this.snapshot?.id) this.snapshotLost = true
     else if (id === this.previous?.id) this.previous = undefined
@@ -251,7 +251,7 @@ export class GroupImage {
     this.#dropBefore(this.first)
   }
 
-  /** Goes back to the snapshot before. */
+  /** Makes the previous snapshot the current one. */
   fallBack(): boolean {
     const { previous } = this
     if (previous === undefined || !this.canFallBack) return false

@@ -3,15 +3,15 @@
 import type { Epoch, GroupAlgorithm, GroupId, LogIndex, SnapshotMeta } from '@quorate/core'
 import { ByteReader, ByteWriter, snapshotMetaCodec } from '@quorate/core'
 
-/** All of a group but its entries. */
+/** The content of a state record. */
 export interface GroupState {
   readonly id: GroupId
   readonly algorithm: GroupAlgorithm
   readonly hardState: Uint8Array | undefined
   readonly snapshot: SnapshotMeta | undefined
-  /** Whether that one is known to be damaged. */
+  /** Whether `snapshot` is known to be damaged. */
   readonly snapshotLost: boolean
-  /** The snapshot before, kept in case the newest proves bad. */
+  /** The fallback: the previous snapshot, kept in case the current one is damaged. */
   readonly previous: SnapshotMeta | undefined
   /** The first index of the log as callers see it. */
   readonly first: LogIndex
@@ -80,7 +80,7 @@ export function decodeLostSnapshot(payload: Uint8Array): string {
   return id
 }
 
-/** The state that a payload holds; `MALFORMED` where it holds none. */
+/** Decodes a state record; throws `MALFORMED` if it is invalid. */
 export function decodeGroupState(payload: Uint8Array): GroupState {
   const reader = new ByteReader(payload)
   const has = reader.uint8()

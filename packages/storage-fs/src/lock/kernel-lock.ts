@@ -1,4 +1,4 @@
-// The kernel's lock of an open file, if there is a way to get it: Node has no call for it.
+// Takes an `flock` on a file. Node has no call for that, so it needs an open flag or another program.
 import { spawnSync } from 'node:child_process'
 import { closeSync, constants, openSync } from 'node:fs'
 import { systemCode } from '@quorate/core'
@@ -12,11 +12,11 @@ export type KernelLock = { readonly fd: number; readonly isLocked: boolean } | '
 
 const { O_RDWR, O_CREAT, O_NOFOLLOW, O_NONBLOCK } = constants
 const FLAGS = O_RDWR | O_CREAT | (O_NOFOLLOW ?? 0) | (O_NONBLOCK ?? 0)
-/** Opens a file and locks it in one call, on macOS and the BSDs, which share the number. */
+/** The flag that opens and locks a file in one call. It has the same value on macOS and the BSDs. */
 const O_EXLOCK = 0x20
 const WITH_O_EXLOCK: readonly NodeJS.Platform[] = ['darwin', 'freebsd', 'openbsd', 'netbsd']
 
-/** Programs that lock a file that is handed to them: the lock stays with this process after they have ended. */
+/** Programs that lock an inherited descriptor. This process keeps the lock after they have exited. */
 const HELPERS = [
   ['flock'],
   ['/usr/bin/flock'],
@@ -25,7 +25,7 @@ const HELPERS = [
   ['/bin/busybox', 'flock'],
 ] as const
 
-/** Opens a file, which is made where it is missing, and locks it where the system has a way to. */
+/** Opens or creates a file, and locks it if the system can. */
 export function lockWithKernel(path: string, platform: NodeJS.Platform): KernelLock {
   if (WITH_O_EXLOCK.includes(platform)) return openLocked(path)
   const fd = openSync(path, FLAGS, 0o600)
@@ -51,7 +51,7 @@ function openLocked(path: string): KernelLock {
   }
 }
 
-/** What a shell, a loader or busybox returns where the program itself did not run. */
+/** The exit codes of a shell, a loader or busybox that could not run the program. */
 const NOT_RUN: readonly number[] = [126, 127]
 
 /** 0: locked. 1: another process has it. Anything else: the file cannot be locked. */

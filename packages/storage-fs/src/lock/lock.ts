@@ -79,7 +79,7 @@ export async function lockFile(
   return release
 }
 
-/** Replaces the socket if none can be made and the kernel's lock is held. */
+/** Stands in for the socket lock if no socket can be created, but the kernel's lock is held. */
 const withoutSocket: Unlock = () => {}
 
 /** Keeps out processes that have no way to lock with the kernel. */

@@ -8,7 +8,7 @@ export interface Listener {
   close(): void
 }
 
-/** Answers at an address; fails with `EADDRINUSE` where another socket has it. */
+/** Listens at an address; fails with `EADDRINUSE` if it is taken. */
 export function listenAt(path: string): Promise<Listener> {
   return new Promise((resolve, reject) => {
     const server = createServer((socket) => socket.destroy())

@@ -110,7 +110,7 @@ async function takeNumber(
   return undefined
 }
 
-/** Removes what processes left that were killed before they had a number. */
+/** Removes the sockets of processes that were killed before they got a number. */
 async function removeUnfinished(directory: string, short: string): Promise<void> {
   for (const name of readdirSync(directory))
     if (name.startsWith('LOCK.new-') && !(await isAnswered(join(short, name))))
@@ -131,7 +131,7 @@ function release(
     closeSync(made)
     renameSync(file, join(directory, nameOf(number)))
   } catch {
-    // The socket stays, and answers no more.
+    // The socket file stays, but no longer accepts connections.
   }
   listener?.close()
   closeSync(fd)

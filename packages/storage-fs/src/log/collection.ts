@@ -36,7 +36,7 @@ export interface Move {
 }
 
 /**
- * The moves after which the oldest segment can go; `undefined` where it should stay.
+ * Plans the copies that let the oldest segment be deleted; `undefined` if it should stay.
  *
  * @param reach - how many of the oldest segments are worth copying to gain one, on a disk that lacks space
  */
@@ -65,7 +65,7 @@ export function planCollection(
   const used = limit - oldest.header.start
   const all = end - oldest.header.start
   // A segment that was left early, after a crash or on a full disk, is cheap to copy, and repeated crashes would pile
-  // up such files. The small first segments of a log are not meant: they are full, and few.
+  // up such files. This excludes the small first segments of a log, which are full and few.
   const segmentBytes = sizes.usualAt(oldest.header.start)
   const isShort = used <= segmentBytes * LIVE_SHARE_MAX
   const pays = isShort || live <= used * LIVE_SHARE_MAX || total < all * (1 - DEAD_SHARE_MAX)
@@ -74,7 +74,7 @@ export function planCollection(
   return pays ? { moves } : undefined
 }
 
-/** Why an entry stays where it is: it is damaged, or can be read only `later`. */
+/** Why an entry cannot be copied: it is damaged, or can be read only `later`. */
 type Obstacle = 'unreadable' | 'later'
 
 /** The bytes of the oldest finished segments that no entry needs. */
@@ -87,12 +87,12 @@ function deadBytesAtStart(groups: Groups, segments: readonly Segment[], count: n
   return dead
 }
 
-/** Part of some moves, as frames to write. */
+/** The frames for as many of the planned copies as fit. */
 export interface DraftedMoves {
   readonly frames: readonly (readonly RecordDraft[])[]
   /** The size of the frames. */
   readonly bytes: number
-  /** Whether `all` is in the frames, `more` does not fit, the step has `paused`, or what comes next must stay. */
+  /** Why the frames end: `all` is copied, `more` does not fit, the step has `paused`, or an entry cannot be read. */
   readonly rest: 'all' | 'more' | 'paused' | Obstacle
 }
 
@@ -101,7 +101,7 @@ export interface DraftedMoves {
  * begin with its state, and all frames go into one segment: entries without their group's state
  * would be useless after the removal of an older segment.
  *
- * @param oneAtLeast - whether the first part is included at any size
+ * @param oneAtLeast - whether the first part is included even if it exceeds `bytesMax`
  * @param stepBytes - no further part is begun at this size
  */
 export function draftMoves(
@@ -131,7 +131,7 @@ export function draftMoves(
   return { frames, bytes, rest: 'all' }
 }
 
-/** The state with the first entry, and the others one by one, up to one that must stay. */
+/** Splits a move into parts: the state with the first entry, then single entries. Ends at an unreadable entry. */
 function* piecesOf(
   { image, entries }: Move,
   locate: Locate,
@@ -168,7 +168,7 @@ function entryRecord(image: GroupImage, index: number, locate: Locate): RecordDr
   return { type: TYPE_LOST, kind: 0, flags: 0, group, index, epoch, payload: encodeLost(index) }
 }
 
-/** Notes where a group's state and entries are now. */
+/** Points a group's state and entries to their copies. */
 export function applyMove(groups: Groups, records: readonly RecordDraft[], position: number): void {
   let at = position + FRAME_HEADER_BYTES
   for (const { type, group, index, epoch, kind, payload } of records) {

@@ -1,5 +1,5 @@
-// One atomic write on its way to the disk, and what the log will look like after it: the part
-// of a group that is visible before it is durable.
+// Turns a batch into records, and computes the view of a group: its index range and snapshots, including pending
+// writes.
 import type { Entry, LogIndex, SnapshotMeta, WriteBatch } from '@quorate/core'
 import { assert, encode, entryKindByte, snapshotMetaCodec } from '@quorate/core'
 import type { RecordDraft } from '../format/frame.ts'
@@ -22,7 +22,7 @@ export interface LogView {
   readonly retained: LogIndex
   readonly last: LogIndex
   readonly snapshot: SnapshotMeta | undefined
-  /** Whether that one is known to be damaged. */
+  /** Whether `snapshot` is known to be damaged. */
   readonly snapshotLost: boolean
   readonly previous: SnapshotMeta | undefined
 }
@@ -37,13 +37,13 @@ export const EMPTY_VIEW: LogView = {
   previous: undefined,
 }
 
-/** What is durable, as a view. */
+/** The view without any pending write. */
 export function viewOf(image: GroupImage): LogView {
   const { first, table, last, snapshot, snapshotLost, previous } = image
   return { first, retained: table.first, last, snapshot, snapshotLost, previous }
 }
 
-/** The view after a batch. Throws where the batch breaks the caller's side of the contract. */
+/** The view after a batch. Asserts that the batch is valid for the log. */
 export function viewAfter(view: LogView, batch: WriteBatch): LogView {
   const { truncateFrom, snapshot: named, compactTo, append } = batch
   let { first, retained, last, snapshot, snapshotLost, previous } = view
@@ -83,7 +83,7 @@ export function viewWithout(view: LogView, id: string): LogView {
   return id === view.previous?.id ? { ...view, previous: undefined } : view
 }
 
-/** Entries after the snapshot before are kept, so that a start can fall back to it. */
+/** The first index to keep. Entries after the previous snapshot stay, so that a start can fall back to it. */
 function retainedAfter(
   to: LogIndex,
   retained: LogIndex,

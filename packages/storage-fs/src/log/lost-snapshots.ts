@@ -1,5 +1,5 @@
-// Handles a snapshot that is found damaged while its group is in use: the file is renamed, the log
-// records it, and the previous one is kept until there is another, as at a start.
+// Handles a snapshot that is found damaged while its group is in use. The file is renamed, the log records the loss,
+// and the previous snapshot stays as the fallback until there is a new one.
 import type { GroupId, Logger, SnapshotMeta } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import type { FsLog } from './fs-log.ts'
@@ -17,14 +17,14 @@ export interface LostSnapshotsContext {
   readonly directory: string
   readonly logger: Logger
   readonly meters: StorageMeters
-  /** Writes records of a group, after everything that its log has been handed. */
+  /** Writes records of a group, after all of its pending writes. */
   readonly submit: (
     records: readonly RecordDraft[],
     apply: (position: number) => void,
   ) => Promise<void>
   /** The log of a group, where it is in use. */
   readonly logOf: (group: GroupId) => FsLog | undefined
-  /** Whether a group is being dropped: no record of it may follow the one that does. */
+  /** Whether a group is being dropped. No record of the group may follow its drop record. */
   readonly isDropped: (group: GroupId) => boolean
 }
 
@@ -34,26 +34,26 @@ export class LostSnapshots {
   readonly #damaged = new Map<GroupImage, DamagedSnapshot>()
   /** Pending records. */
   readonly #recording = new Map<GroupImage, Promise<void>>()
-  /** Snapshots whose files may be gone. An image knows that only from the record, which a failing disk does not take. */
+  /** Snapshots whose files may be gone. Their images lack this if the disk has refused the record of the loss. */
   readonly #givenUp = new WeakSet<SnapshotMeta>()
 
   constructor(context: LostSnapshotsContext) {
     this.#context = context
   }
 
-  /** Those in force. */
+  /** The damaged snapshots that are the current ones of their groups. */
   get damaged(): readonly DamagedSnapshot[] {
     return [...this.#damaged.values()]
   }
 
-  /** Whether the snapshot in force of a group is damaged. */
+  /** Whether the current snapshot of a group is damaged. */
   has(image: GroupImage): boolean {
     return this.#damaged.has(image)
   }
 
   /**
-   * Takes back the loss of the snapshots that this start has found sound, so that each becomes the fallback of the
-   * next. A start does not depend on it: without room it is left to a later one.
+   * Clears the recorded loss of snapshots that this start has found intact, so that they can become fallbacks. On a
+   * full disk, this is left to a later start.
    */
   async recordSound(images: Iterable<GroupImage>): Promise<void> {
     const { meters, submit } = this.#context
@@ -70,7 +70,7 @@ export class LostSnapshots {
     }
   }
 
-  /** A snapshot is damaged: the one in force, or the one that is kept for its sake. */
+  /** Reports that the current snapshot of a group, or its fallback, is damaged. */
   found(image: GroupImage, meta: SnapshotMeta, reason: string): void {
     const { id } = meta
     const { identity, previous } = image
@@ -102,7 +102,7 @@ export class LostSnapshots {
           : 'a snapshot is damaged: until its group takes another, a start uses the one before it',
       )
     }
-    // Without another one a start refuses, and the file stays for inspection.
+    // Without a fallback, the next start fails, and the file stays for inspection.
     if (used !== undefined) this.#giveUp(image, meta)
   }
 
@@ -128,13 +128,13 @@ export class LostSnapshots {
       log?.noteLostSnapshot(id)
       await submit([{ ...small, type: TYPE_SNAPSHOT_LOST, payload }], () => image.loseSnapshot(id))
     } catch (error) {
-      // The next round finds it again, on a disk that may have room then.
+      // The scrubber finds the damage again in its next round, when the disk may have space.
       log?.forgetLostSnapshot()
       logger.warn({ error, group: image.identity?.id }, 'a damaged snapshot could not be set aside')
     }
   }
 
-  /** A group has another snapshot or a new file of it, or is gone. */
+  /** Called when a group's snapshot is replaced or rewritten, or the group is dropped. */
   replaced(image: GroupImage): void {
     if (this.#damaged.delete(image)) this.#context.meters.setFaultySnapshots(this.#damaged.size)
   }

@@ -1,16 +1,16 @@
-// Collects a log that gets no new segments from its writes, as below the low-water mark, where a host
-// refuses proposals.
+// Runs garbage collection when no change of segment triggers it, as below the low-water mark, where a host refuses
+// proposals.
 import { keptBytes } from '../format/segment.ts'
 import { defined } from '@quorate/core'
 import type { Collected, QuietLog } from './collector.ts'
 import { collect } from './collector.ts'
 
-/** Gives segments back step by step. */
+/** Frees segments step by step. */
 export class Reclaimer {
   readonly #log: QuietLog
-  /** The segments before this number may be worth a step; later ones hold what has been moved. */
+  /** Segments below this number may have garbage. Later ones hold the copies, and are not collected again. */
   #until = 0
-  /** The free bytes that the next step waits for: one that finds no room fills the disk for a moment. */
+  /** The free space that the next step requires. A step that runs out of space would fill the disk for a moment. */
   #freeBytesMin = 0
 
   constructor(log: QuietLog) {
@@ -35,7 +35,7 @@ export class Reclaimer {
     const log = this.#log
     const attempt = (): Promise<Collected> => collect(log, keptBytes(log.size()), stepBytes)
     let collected = await attempt()
-    // At once, before any write: only an empty segment takes a part of any size.
+    // Retry before any other write, because only an empty segment accepts a copy of any size.
     if (collected === 'cramped' && (await log.makeRoom(log.size() - log.offset())))
       collected = await attempt()
     if (collected === 'paused') collected = 'more'

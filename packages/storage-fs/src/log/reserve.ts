@@ -1,5 +1,6 @@
-// Keeps the last segment that the disk has room for from entries while space is about to be freed. A group
-// writes in order, so its compaction gets there only together with the entries before it. See ADR 58.
+// The reserve is the last segment that a full disk has space for. Entries may not use it while a compaction or a
+// collection is about to free space. A group writes in order, so the entries queued before its compaction are admitted
+// with it. See ADR 58.
 import { defined } from '@quorate/core'
 import { TYPE_COMPACT, TYPE_ENTRY, TYPE_SNAPSHOT } from '../format/layout.ts'
 import type { QuietLog } from './collector.ts'
@@ -7,7 +8,7 @@ import type { JournalContext, JournalWrite } from './journal-context.ts'
 import { Reclaimer } from './reclaimer.ts'
 import type { SpareSegments } from './spare-segments.ts'
 
-/** What a collection gains before entries continue: one for them, and one to keep. */
+/** Segments that a collection frees before entries continue: one for the entries, and one as the next reserve. */
 const FREED_SEGMENTS = 2
 /** How many of the oldest segments a full disk moves at most to gain one: writes wait meanwhile. */
 const URGENT_SEGMENTS_MAX = 8
@@ -27,7 +28,7 @@ export class Reserve {
     this.#reclaimer = new Reclaimer({ ...log, isUrgent: true, reach: URGENT_SEGMENTS_MAX })
   }
 
-  /** Something was removed from the log. */
+  /** Notes that records have become garbage, so a collection may free space. */
   expectGarbage(): void {
     this.#reclaimer.expectGarbage()
   }
@@ -57,7 +58,7 @@ export class Reserve {
     await this.#spares.retry(hasFailed)
   }
 
-  /** Admits the first of the waiting writes, or returns those to refuse: all of its group. */
+  /** Admits the first queued write, or else returns all queued writes of its group, which must be refused. */
   decide(queue: readonly JournalWrite[]): readonly JournalWrite[] {
     const { group } = defined(queue[0], 'a write is queued')
     const writes = queue.filter((write) => write.group === group)

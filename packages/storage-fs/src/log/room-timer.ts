@@ -22,7 +22,7 @@ export class RoomTimer {
     return this.#clock.now() - this.#waitedAtMs < 2 * RETRY_MS
   }
 
-  /** Resolves when it is worth another try; rejects with `NO_SPACE` once it is closed. */
+  /** Resolves after the retry interval; rejects with `NO_SPACE` after `close`. */
   wait(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#closed) return reject(noRoom())

@@ -1,5 +1,5 @@
-// Keeps one segment ready, filled with zeros and durable, so that a change of segments costs
-// a rename, and so that a full disk shows before a write depends on it.
+// Preallocates the spare: the next segment, filled with zeros and synced. A change of segments then costs only a
+// rename, and a full disk is noticed before a write depends on the space.
 import type { Clock } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
@@ -35,10 +35,10 @@ export class SpareSegments {
   readonly #descriptors: DescriptorWait
   #count = 0
   #building: Promise<Spare | QuorateError> | undefined
-  /** Whether the disk had no room for the last one that was to be built. */
+  /** Whether the last build failed for lack of space. */
   #isMissing = false
   #isReady = false
-  /** Whether the file system reported no room for the one that is being built. */
+  /** Whether the file system reported too little space when the current build began. */
   #isDoubtful = false
   #isUntried = false
   /**
@@ -57,17 +57,17 @@ export class SpareSegments {
     this.#ballast = context.ballast
   }
 
-  /** Whether the next one is complete: until then the disk may have no room for it. */
+  /** Whether the spare is complete. Until then, the disk may turn out to lack the space. */
   get isReady(): boolean {
     return this.#isReady
   }
 
-  /** Whether the disk had no room for the next one, or is not expected to have any. */
+  /** Whether the build of the spare has failed for lack of space, or is expected to. */
   get mayBeMissing(): boolean {
     return !this.#isReady && (this.#isMissing || this.#isDoubtful)
   }
 
-  /** Whether the process lacked a descriptor or memory for the next one, so that the attempt has shown nothing of the disk. */
+  /** Whether the last build failed for lack of descriptors or memory, which says nothing about free space. */
   get isUntried(): boolean {
     return this.#isUntried
   }
@@ -89,7 +89,7 @@ export class SpareSegments {
     this.#overQuotaUntil = Number.NEGATIVE_INFINITY
   }
 
-  /** Whether the disk still has no room for one, and there is no reserve to give up. */
+  /** Whether the disk still has no space for a spare, and there is no ballast to delete. */
   async isExhausted(): Promise<boolean> {
     if (!this.#isMissing || this.#ballast.isHeld) return false
     // The build that failed may have been that of a larger segment, while the ordinary spare exists.
@@ -101,7 +101,7 @@ export class SpareSegments {
     return (await this.#building) instanceof QuorateError
   }
 
-  /** Whether the file system reports room for one. */
+  /** Whether the file system reports enough space for a spare. */
   #mayFit(bytes: number = this.#bytes): boolean {
     try {
       return this.#fs.statfs(this.#directory).freeBytes >= bytes
@@ -177,7 +177,7 @@ export class SpareSegments {
     return (await this.#ballast.release()) ? this.#buildWithDescriptor(bytes) : spare
   }
 
-  /** Builds one that a write waits for, as soon as the process has a free file descriptor. */
+  /** Builds a spare that a write waits for, as soon as the process has a free file descriptor. */
   async #buildWithDescriptor(bytes: number): Promise<Spare | QuorateError> {
     let spare = await this.#build(bytes)
     while (spare instanceof Error && (await this.#descriptors.waits(spare.cause)))
@@ -214,7 +214,7 @@ export class SpareSegments {
     }
   }
 
-  /** Removes what is not used, once it has been built. */
+  /** Waits for a build in progress, and deletes the unused spare. */
   async close(): Promise<void> {
     const spare = await this.#building
     this.#building = undefined

@@ -96,12 +96,12 @@ export class StorageMeters {
     this.#measureSoon()
   }
 
-  /** So much is kept in reserve. */
+  /** Sets the size of the ballast. */
   setBallast(bytes: number): void {
     this.#ballast.set(bytes)
   }
 
-  /** So much of the log was read again. */
+  /** Counts bytes that the scrubber has verified. */
   scrubbed(bytes: number): void {
     this.#scrubbed.add(bytes)
   }

@@ -1,5 +1,6 @@
-// The way from the thread that makes frames to whatever writes them. The journal knows only
-// this, so that the same code runs over a worker in production and inline in a test.
+// The pipe carries frames from the journal to the disk. The journal reserves space in a ring buffer, encodes a frame
+// there and publishes it; the pipe writes and syncs it. Production uses a worker thread, and tests run the same journal
+// without one.
 import type { Fs, FsFile } from '../files/fs.ts'
 import { fillZero, isNoSpace, readFully, writeAll } from '../files/fs.ts'
 
@@ -32,7 +33,7 @@ export interface PipeEvents {
    * the sync.
    */
   durable(count: number, bytes: number, syncMs: number): void
-  /** There was no room to write all that was published. Nothing more is written before a `discard`. */
+  /** The disk was full, and some published bytes may have been written. Nothing more is written before a `discard`. */
   full(error: unknown): void
   /** A write or a sync failed. Nothing published and not durable will be written. */
   failed(error: unknown): void
@@ -46,9 +47,9 @@ export interface LogPipe {
   readonly view: DataView
   /** How many published bytes are durable at this moment, counted from the start. */
   readonly durableCount: number
-  /** Begins; before, nothing may be published. */
+  /** Sets the callbacks. It must be called before `publish`. */
   start(events: PipeEvents): void
-  /** Finds room for a frame in the ring, in one piece; `undefined` while there is none. */
+  /** Returns the offset of contiguous space in the ring; `undefined` while there is none. */
   reserve(bytes: number): number | undefined
   /** Publishes the whole last reservation. */
   publish(bytes: number): void
@@ -59,13 +60,13 @@ export interface LogPipe {
   discard(): Promise<void>
   /** Runs steps on the writing thread, after everything published before. Stops at the first failure. */
   run(ops: readonly FsOp[]): Promise<void>
-  /** Runs steps elsewhere, so that they delay no write. Stops at the first failure. */
+  /** Runs steps on a second thread, so that they delay no write. Stops at the first failure. */
   background(ops: readonly FsOp[]): Promise<void>
   /** Ends the threads. No step happens after it has resolved, and later jobs fail. */
   close(): Promise<void>
 }
 
-/** An error with the step of the job that it ended. */
+/** Tags an error with the step that failed. */
 export function atStep(error: unknown, { op }: { readonly op: string }): Error {
   return Object.assign(error instanceof Error ? error : new Error(String(error)), { step: op })
 }
@@ -84,7 +85,7 @@ export function isFullJob(error: unknown): boolean {
   return isNoSpace(error) && ['write', 'zero', 'rename'].includes(step ?? '')
 }
 
-/** Runs one step here and now. */
+/** Runs one step synchronously. */
 export function runOp(fs: Fs, op: Exclude<FsOp, { op: 'target' }>): void {
   switch (op.op) {
     case 'write':

@@ -1,5 +1,5 @@
-// A pipe that behaves as the one of production does, with no thread: its caller says how long each step
-// takes, and what is published meanwhile goes with the next sync. For simulations and tests.
+// A pipe without threads, for simulations and tests. The caller sets the latency of each step. As in production, frames
+// that are published during one sync share the next.
 import type { Fs, FsFile } from '../files/fs.ts'
 import { isNoSpace } from '../files/fs.ts'
 import type { FsOp, LogPipe, PipeEvents } from './log-pipe.ts'
@@ -17,7 +17,7 @@ export type PaceStep = 'write' | 'read' | 'sync' | 'name'
  */
 export type Pace = (step: PaceStep) => Promise<void>
 
-/** Makes a pipe whose steps take their time. */
+/** Creates a pipe that awaits `pace` before each step. */
 export function pacedPipe(fs: Fs, ringBytes: number, pace: Pace): LogPipe {
   return new PacedPipe(fs, ringBytes, pace)
 }

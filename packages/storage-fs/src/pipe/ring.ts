@@ -7,7 +7,7 @@ export class RingSpace {
   #head = 0
   /** The count at the head. */
   #count = 0
-  /** The count and offset where each piece that is still in use starts, oldest first. */
+  /** The pieces in use, oldest first: the count at the end of each, and its offset. */
   readonly #pieces: { readonly count: number; readonly offset: number; readonly bytes: number }[] =
     []
   #first = 0
@@ -22,7 +22,7 @@ export class RingSpace {
     return this.#count
   }
 
-  /** Room for `bytes` in one piece. */
+  /** Returns the offset of `bytes` contiguous bytes; `undefined` if they do not fit now. */
   reserve(bytes: number): number | undefined {
     const tail = this.#pieces[this.#first]?.offset
     let offset: number | undefined
@@ -48,7 +48,7 @@ export class RingSpace {
     return { jumped, before }
   }
 
-  /** Gives back everything up to a count. */
+  /** Frees the pieces up to a count. */
   release(count: number): void {
     while ((this.#pieces[this.#first]?.count ?? Number.POSITIVE_INFINITY) <= count) this.#first++
     if (this.#first > 1024 && this.#first * 2 > this.#pieces.length) {

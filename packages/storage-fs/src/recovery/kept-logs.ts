@@ -1,10 +1,10 @@
-// Where a salvage keeps the log as it was, and how one is known that was interrupted: a start must not
-// take what it left for a directory that was never used.
+// Names the directories in which a salvage keeps the original log, and detects an interrupted salvage. A start must not
+// mistake its remains for an unused data directory.
 import type { Fs } from '../files/fs.ts'
 import { namesIn } from '../files/fs.ts'
 import { LOG_DIRECTORY, segmentSeq } from '../format/layout.ts'
 
-/** The name of the log as it was before the salvage of that number, from 1. */
+/** The directory name of the original log of the n-th salvage, counted from 1. */
 export function keptName(number: number): string {
   return number === 1 ? `${LOG_DIRECTORY}.broken` : `${LOG_DIRECTORY}.broken-${number}`
 }

@@ -1,5 +1,5 @@
-// Applies the frames of the log, in order, to the groups. It trusts nothing that it has not
-// checked: a record that cannot be is damage, never something to skip.
+// Applies the records of the log to their groups, in order. A record that contradicts the log is reported as
+// corruption, and never skipped.
 import { QuorateError, decode, isQuorateError, snapshotMetaCodec } from '@quorate/core'
 import type { RecordView } from '../format/frame.ts'
 import { payloadIsSound, payloadOf } from '../format/frame.ts'
@@ -20,7 +20,7 @@ import {
   TYPE_TRUNCATE,
 } from '../format/layout.ts'
 
-/** Which part of a group a record of a type holds, where a later one can do without it. */
+/** The part of a group that each record type sets. Damage to such a record is harmless if a later one replaces it. */
 export const PARTS: Readonly<Record<number, DamagedPart>> = {
   [TYPE_STATE]: 'state',
   [TYPE_HARD_STATE]: 'hardState',
@@ -35,7 +35,7 @@ export class Groups {
   /** The numbers of the groups that a record of the log drops. */
   readonly dropped: Set<number> = new Set()
 
-  /** The group of a number, made where it is new. */
+  /** Returns the group with a number, and creates it if necessary. */
   at(number: number): GroupImage {
     let image = this.byNumber.get(number)
     if (image === undefined) {

@@ -1,5 +1,5 @@
-// The last resort for a damaged log: cuts it at a position. Each step leaves a log that the same cut can
-// be made of again, and nothing that was there before is written over.
+// Truncates a damaged log at a position, as a last resort. It can be repeated after a crash at any step, and keeps the
+// original segments.
 import { QuorateError, defined, isQuorateError } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
 import { readFully, writeAll } from '../files/fs.ts'
@@ -66,7 +66,7 @@ export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): Re
     // A salvage would restore a later hard state, which may call entries committed that the log no longer has.
     const copies = ownSlot(slotsOf(fs, directory)[0], store)?.hardStates ?? []
     const hardStates = copies.filter((copy) => copy.position < position)
-    // The evidence of what was durable ends where the log now ends, or it would be refused again.
+    // Lower the durable position in `meta` to the new end, or recovery would report the truncation as data loss.
     replaceMeta(fs, directory, { store, durable: position, hardStates })
     return { position, removedBytes, kept }
   } finally {
@@ -78,7 +78,7 @@ export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): Re
 function cutOffset(content: SegmentBytes, position: number): number {
   let cut = SEGMENT_HEADER_BYTES
   const walk = walkFrames(content, content.end, ({ header, offset }) => {
-    // A frame that announces another segment would be wrong at the end of the log.
+    // A seal at the end of the log would announce a segment that no longer exists.
     const stays = (header.flags & FLAG_SEAL) === 0
     const end = offset + header.bytes
     if (stays && positionAt(content.header, end) <= position) cut = end
@@ -132,7 +132,7 @@ function copyAside(fs: Fs, folder: string, { path, file }: Segment): string {
   return copy
 }
 
-/** A name for what a file was that no earlier cut has used. */
+/** A name for the backup of a file that no earlier cut has used. */
 function freeName(fs: Fs, folder: string, path: string): string {
   const names = fs.readdir(folder)
   let name = `${path}.broken`

@@ -224,7 +224,7 @@ function verifyGroups(
       })
     }
     for (const lost of table.faults(first, last)) {
-      // An existing damaged one has been reported already.
+      // A damaged file that exists has already been reported.
       if (findings.some(({ position }) => position === table.position(lost.first))) continue
       const message = `entries ${lost.first} to ${lost.last} of group ${identity?.id ?? number} are lost`
       findings.push({ kind: 'damage', message, position: table.position(lost.first) })
@@ -236,7 +236,7 @@ function verifyGroups(
       const path = snapshotPath(directory, number, meta.id)
       const wrong = atOnce(checkSnapshot(fs, path, owner, meta))
       if (wrong === undefined) continue
-      // A start brings it back.
+      // A start restores the file's name.
       if (atOnce(soundSetAsidePath(fs, directory, owner, meta)) !== undefined) continue
       const message = `snapshot ${path}: ${wrong}${wayOut(image, meta)}`
       findings.push({ kind: 'damage', message })

@@ -40,7 +40,7 @@ import { positionAt, segmentReader } from '../format/segment.ts'
  */
 const LOST_ENTRIES_MAX = 8_388_608
 
-/** The epoch before the first entry, where no record that is left has it. */
+/** Stands for the epoch before the first entry if no remaining record has it. */
 export const UNKNOWN_EPOCH = 0
 
 /** An unreadable byte range of the log. */
@@ -105,7 +105,7 @@ export class SalvageScan {
   readonly #isGuessed: boolean
   /** Whether the last valid frame of the segment that was read last marks a clean close. */
   #isClosed = false
-  /** By group, the least position that its last readable hard state can have. */
+  /** By group, a lower bound for the position of its last readable hard state. */
   readonly #hardStateFrom = new Map<number, number>()
   /**
    * For each group with an unreadable range since its last entry: the group's last index before the
@@ -243,7 +243,7 @@ export class SalvageScan {
     const { type, index, epoch, kind, payloadBytes } = record
     if (isOfNobody(this.groups, record)) return
     if (type === TYPE_ENTRY && index - this.groups.at(record.group).last > LOST_ENTRIES_MAX) {
-      // The group is then as one whose earlier segments are gone: only a later state record identifies it.
+      // As if its earlier segments were collected, the group is unknown until a later state record identifies it.
       this.groups.byNumber.delete(record.group)
     }
     const image = this.groups.at(record.group)

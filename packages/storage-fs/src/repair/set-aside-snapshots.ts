@@ -21,7 +21,7 @@ export function soundPath(
   return isSound ? path : atOnce(soundSetAsidePath(fs, directory, owner, meta))
 }
 
-/** Gives the sound files that groups use their names back, durably. */
+/** Durably restores the names of the intact files that groups use. */
 export function restoreSetAside(
   fs: Fs,
   directory: string,
@@ -39,6 +39,6 @@ export function restoreSetAside(
     const sound = soundPath(fs, directory, { store, group }, meta)
     if (sound !== undefined && sound !== path) fs.rename(sound, path)
   }
-  // Also for a name that an interrupted salvage has given back.
+  // Also if an interrupted salvage has already restored a name.
   fs.syncDir(folder)
 }

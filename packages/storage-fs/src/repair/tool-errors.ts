@@ -1,8 +1,8 @@
-// The errors of the tools for an unused store: what the system refuses gets a code and a remedy.
+// Gives the system errors of the offline tools a code and a remedy.
 import { QuorateError, isQuorateError, systemCode } from '@quorate/core'
 import { isFailedAllocation, isNoSpace, isRefused, lacksResources } from '../files/fs.ts'
 
-/** The typed error for one of the system; any other error as it is. */
+/** Converts a system error to a typed error, and returns any other error unchanged. */
 export function toolFailed(directory: string, cause: unknown): unknown {
   if (isQuorateError(cause) || !(cause instanceof Error)) return cause
   if (systemCode(cause) === '' && !isFailedAllocation(cause)) return cause

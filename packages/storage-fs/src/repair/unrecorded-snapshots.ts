@@ -1,5 +1,5 @@
-// Snapshots whose record in the log is lost. The files of those before them may have been removed, so that a
-// salvaged group has no other to start from.
+// Finds snapshot files whose record in the log is lost. Older snapshots may have been deleted, so a salvaged group may
+// have no other to start from.
 import type { SnapshotMeta } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
 import { namesIn } from '../files/fs.ts'
@@ -62,7 +62,7 @@ export function coverLostEntries(
 /** The file of a finished snapshot. */
 interface FoundFile {
   readonly path: string
-  /** Its snapshot; none where it is damaged. */
+  /** The metadata in the file; `undefined` if it is damaged. */
   readonly sound: readonly SnapshotMeta[]
 }
 
@@ -107,7 +107,7 @@ function continues({ last, table, epochs }: GroupImage, meta: SnapshotMeta): boo
   return index < table.first || index > last || table.isMissing(index) || epochs.at(index) === epoch
 }
 
-/** The snapshot in a file; none where it is damaged. */
+/** Reads the metadata of a snapshot file; `undefined` if it is damaged. */
 function soundAt(fs: Fs, path: string, owner: SnapshotFileOwner): readonly SnapshotMeta[] {
   try {
     const open = openSnapshot(fs, path, owner)

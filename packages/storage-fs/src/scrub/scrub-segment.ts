@@ -20,9 +20,9 @@ export const READ_BYTES = 262_144
 /** The number of entries that are checked in one turn, so that other work is not delayed. */
 const ENTRIES_PER_TURN = 64
 
-/** Something that is read again, stretch by stretch. */
+/** A file that the scrubber verifies in parts. */
 export interface Scrub {
-  /** Reads and checks the next stretch. Only this allocates buffers, so that `close` follows a failure. */
+  /** Reads and checks the next part. Only this allocates buffers, so that `close` follows a failure. */
   step(): Promise<{ readonly bytes: number; readonly done: boolean }>
   /** Closes the file; called once, at the end, and never throws. */
   close(): void
@@ -33,7 +33,7 @@ export interface SegmentScrubContext {
   readonly buffer: ReadBuffer
   readonly clock: Clock
   readonly journal: Journal
-  /** Whether all of it is to end. */
+  /** Whether the scrubber is closing. */
   readonly stopped: () => boolean
   /** The log is damaged from this offset of the segment on, and the entries that it hit are marked. */
   readonly found: (segment: Segment, offset: number) => void
@@ -71,7 +71,7 @@ export class SegmentScrub implements Scrub {
     return { bytes, done: this.#context.stopped() || (await this.#check(into)) }
   }
 
-  /** Returns whether that was all there is to see. */
+  /** Verifies the bytes read so far; returns whether the segment is finished. */
   async #check(bytes: Uint8Array): Promise<boolean> {
     const good = this.#goodBytes(bytes)
     this.#offset += good
@@ -92,7 +92,7 @@ export class SegmentScrub implements Scrub {
     return readFrameHeader(view, bytes, 0, bytes.length, this.#seed, this.#offset)?.bytes
   }
 
-  /** How many bytes from the start on are whole frames without a fault. */
+  /** The length of the prefix that consists of valid frames. */
   #goodBytes(bytes: Uint8Array): number {
     const view = new DataView(bytes.buffer)
     const [seed, offset] = [this.#seed, this.#offset]
@@ -112,7 +112,7 @@ export class SegmentScrub implements Scrub {
     return at
   }
 
-  /** Reads a group's entries from here on one by one; those that cannot be are marked. */
+  /** Reads a group's remaining entries in this segment one by one, and marks the unreadable ones as faulty. */
   async #examine(image: GroupImage): Promise<void> {
     const { table } = image
     const { clock, journal, stopped } = this.#context

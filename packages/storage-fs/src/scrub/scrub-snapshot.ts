@@ -12,9 +12,9 @@ export interface SnapshotScrubContext {
   readonly pipe: LogPipe
   readonly buffer: ReadBuffer
   readonly owner: SnapshotFileOwner
-  /** The description in the log. */
+  /** The snapshot's metadata, as the log records it. */
   readonly expected: SnapshotMeta
-  /** It is damaged. */
+  /** Called if the file is damaged. */
   readonly found: (reason: string) => void
 }
 

@@ -1,5 +1,5 @@
-// Reads finished segments and snapshots again, slowly: what a disk has lost is then noticed while
-// other hosts still have it. The reading is done by the thread for slow work, so it delays no write.
+// Verifies finished segments and snapshots at a limited rate, so that corruption is found while other hosts still have
+// the data. The pipe's background thread reads the files, so no write is delayed.
 import type { Clock, GroupId, IndexRange, SnapshotMeta, Timer } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
 import { isFailedAllocation } from '../files/fs.ts'
@@ -52,7 +52,7 @@ interface KeptSnapshot {
   readonly meta: SnapshotMeta
 }
 
-/** Goes through the log and the snapshots again and again. */
+/** Verifies the log and the snapshots in endless rounds. */
 export class Scrubber {
   readonly #context: ScrubberContext
   readonly #buffer = new ReadBuffer()
@@ -73,12 +73,12 @@ export class Scrubber {
     this.#context = context
   }
 
-  /** Begins. */
+  /** Schedules the first read. */
   start(): void {
     if (this.#context.bytesPerSecond > 0) this.#plan(READ_BYTES)
   }
 
-  /** Pays for bytes with time. */
+  /** Schedules the next read, after the time that `bytes` take at the configured rate. */
   #plan(bytes: number): void {
     if (this.#closed) return
     const delayMs = (bytes / this.#context.bytesPerSecond) * 1000
@@ -87,7 +87,7 @@ export class Scrubber {
     })
   }
 
-  /** Reads and checks the next stretch. Returns its size. */
+  /** Reads and checks the next part. Returns its size. */
   async #step(): Promise<number> {
     const scrub = (this.#scrub ??= this.#next())
     if (scrub === undefined) return READ_BYTES
@@ -137,7 +137,7 @@ export class Scrubber {
   }
 
   /**
-   * The previous snapshot of each group first: then it is known whether it can replace the other.
+   * Yields each group's fallback before its current snapshot, so that it is known whether the fallback can replace it.
    */
   *#eachSnapshot(): Generator<KeptSnapshot, undefined> {
     for (const image of this.#context.journal.groups.byNumber.values()) {

@@ -18,6 +18,6 @@ export function replaceOpenSnapshot(fs: Fs, folder: string, from: string, path: 
   try {
     fs.unlink(aside)
   } catch {
-    // It goes when the next file of its group is set aside.
+    // The file is deleted when the next snapshot of its group is set aside.
   }
 }

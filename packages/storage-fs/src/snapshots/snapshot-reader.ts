@@ -12,14 +12,14 @@ import { CHUNK_BYTES, openSnapshot, snapshotPath } from '../format/snapshot-file
 export interface SnapshotSource {
   readonly fs: Fs
   readonly directory: string
-  /** Undefined where the group holds nothing. */
+  /** `undefined` if the group has stored nothing. */
   readonly owner: SnapshotFileOwner | undefined
   readonly assertOpen: () => void
-  /** A checksum of the file is wrong. */
+  /** Called if a checksum of the file is wrong. */
   readonly damaged: (reason: string) => void
 }
 
-/** Whether a finished snapshot of that id may be there: a process without a free descriptor cannot look. */
+/** Whether the file of a finished snapshot may exist. It is `true` if no descriptor is free to check. */
 export function snapshotMayExist(fs: Fs, directory: string, group: number, id: string): boolean {
   return reading(() => {
     try {

@@ -1,5 +1,5 @@
-// What becomes of snapshot files at a start: those in force are checked, a bad one gives way to
-// the one before it, and files that nothing refers to are removed.
+// Checks and removes snapshot files. A start verifies each current snapshot, falls back to the previous one if it is
+// damaged, and deletes unused files. A damaged file is set aside: renamed to `.snap.corrupt`.
 import type { GroupId, SnapshotMeta } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
@@ -77,7 +77,7 @@ export function* checkSnapshots(
   return fallbacks
 }
 
-/** Returns the fault of a snapshot, unless it can be brought back. */
+/** Returns what is wrong with a snapshot, unless an intact file that was set aside can be restored. */
 function* checkOrBringBack(
   fs: Fs,
   directory: string,
@@ -90,7 +90,10 @@ function* checkOrBringBack(
   return (yield* bringBack(fs, directory, owner, expected)) ? undefined : reason
 }
 
-/** The storage relies on a fallback that the log names: it may set the newest aside, and remove what was there before. */
+/**
+ * Restores a fallback that was set aside. The storage relies on a fallback that the log records when it sets the
+ * current snapshot aside.
+ */
 function* bringBackFallback(
   fs: Fs,
   directory: string,
@@ -105,8 +108,8 @@ function* bringBackFallback(
 }
 
 /**
- * Gives a snapshot its name back if it was set aside and is sound: its reads have failed only for a while. That need
- * not be durable, since the next start would do the same. Returns whether it did.
+ * Restores the name of a snapshot that was set aside after a temporary read error, and returns whether it did. The
+ * rename need not be durable, because the next start would repeat it.
  */
 function* bringBack(
   fs: Fs,
@@ -121,7 +124,7 @@ function* bringBack(
   return true
 }
 
-/** The path of a snapshot's file that was set aside, if that is sound. It does not read the one with the snapshot's name. */
+/** The path of a snapshot's `.corrupt` file, if that file is intact. */
 export function* soundSetAsidePath(
   fs: Fs,
   directory: string,
@@ -175,8 +178,8 @@ export function sweepSnapshots(
 }
 
 /**
- * Removes the parts of transfers where fewer bytes than these are free. No transfer may follow that would finish or
- * discard them, and the log needs their room. Returns whether there were any.
+ * Deletes partial snapshots if less than `freeBytesMin` is free, and returns whether there were any. Their transfers
+ * may never resume, and the log needs the space.
  *
  * @param isAbandoned - selects the parts; default: all
  */
@@ -195,12 +198,12 @@ export function removeParts(
       isAbandoned(name) &&
       (isShort ??= fs.statfs(directory).freeBytes < freeBytesMin),
   )
-  // The system gives blocks away again only once their release is durable.
+  // The file system reuses the blocks only after the deletion is durable.
   if (removed > 0) fs.syncDir(`${directory}/${SNAPSHOT_DIRECTORY}`)
   return removed > 0
 }
 
-/** Removes a group's files of snapshots that are neither in force nor kept, and of other transfers than one. */
+/** Deletes a group's snapshot files, except those in `keep` and the partial file of `transfer`. */
 export function pruneSnapshots(
   fs: Fs,
   directory: string,
@@ -210,7 +213,7 @@ export function pruneSnapshots(
 ): void {
   remove(fs, directory, ({ group, id, kind }) => {
     if (group !== number) return false
-    // One without an id is a snapshot of this host's own state, and may be in progress.
+    // A partial file without an ID is a snapshot that this host may still be writing.
     if (kind === 'part') return id !== '' && id !== transfer
     return kind === 'snap' && !keep.includes(id)
   })
@@ -232,7 +235,7 @@ function remove(fs: Fs, directory: string, isUnneeded: (name: SnapshotName) => b
     try {
       fs.unlink(`${folder}/${name}`)
     } catch (error) {
-      // One that stays must not keep all later ones.
+      // A file that cannot be deleted must not prevent the deletion of the others.
       failures.push(error)
     }
   }

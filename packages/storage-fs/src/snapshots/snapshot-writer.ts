@@ -31,14 +31,14 @@ export interface SnapshotHome {
   readonly directory: string
   readonly owner: SnapshotFileOwner
   readonly assertOpen: () => void
-  /** Releases the reserve on a full disk; returns whether there was any. */
+  /** Deletes the ballast; returns whether that has freed space. */
   readonly makeRoom: () => Promise<boolean>
   /** Makes a close of the log wait for a call, and returns that call. */
   readonly track: <T>(call: Promise<T>) => Promise<T>
   readonly release: () => void
-  /** A snapshot is about to get its final name; a batch that names it may follow. */
+  /** Called before a snapshot gets its final name. A batch may record it from then on. */
   readonly finishing: (meta: SnapshotMeta) => void
-  /** That has failed: no batch follows. */
+  /** Called if the snapshot could not be finished, so no batch will record it. */
   readonly failed: (meta: SnapshotMeta) => void
 }
 
@@ -208,7 +208,7 @@ export class FsSnapshotWriter implements SnapshotWriter {
     if (!this.#open) return
     this.#open = false
     try {
-      // The directory may be another process's by now, and the part that of its writer.
+      // Another process may have the directory by now, and be writing this partial file.
       if (this.#isOrphaned()) closeQuietly(this.#file)
       else if (options.keep === true && this.#target.id !== undefined) await this.#keep()
       else discard(this.#home.fs, this.#path, this.#file)
@@ -245,8 +245,8 @@ export class FsSnapshotWriter implements SnapshotWriter {
 }
 
 /**
- * Removes what is left of a group's other transfers: its donor has moved on to this one. Returns
- * whether a part of this one is there.
+ * Deletes the partial files of the group's earlier transfers, which this one supersedes. Returns whether this transfer
+ * has a partial file.
  */
 function removeOthers({ fs, directory, owner }: SnapshotHome, id: string | undefined): boolean {
   const folder = `${directory}/${SNAPSHOT_DIRECTORY}`
@@ -261,7 +261,7 @@ function removeOthers({ fs, directory, owner }: SnapshotHome, id: string | undef
   return isThere
 }
 
-/** Writes something; once more without the reserve, where the disk is full. */
+/** Runs a write. If the disk is full, deletes the ballast and tries once more. */
 async function place<T>(home: SnapshotHome, write: () => T): Promise<T> {
   try {
     try {
@@ -275,7 +275,7 @@ async function place<T>(home: SnapshotHome, write: () => T): Promise<T> {
   }
 }
 
-/** The error of a snapshot that could not be written, for any error of the system. */
+/** Converts the system error of a snapshot write to a typed error. */
 export function snapshotFailed(cause: unknown): QuorateError {
   const reason = cause instanceof Error ? cause.message : String(cause)
   if (isQuorateError(cause)) return cause

@@ -1,5 +1,5 @@
-// Every crash state of many short lives: what was acknowledged is there, nothing else ever was,
-// and a recovery that is interrupted itself ends the same way.
+// Recovers every crash state of many short runs: all acknowledged writes are kept, no other state appears, and an
+// interrupted recovery gives the same result.
 import { createRandom } from '@quorate/core'
 import { beforeEach, expect, it } from 'vitest'
 import { forbidAssertions } from '../support/assertions.ts'
@@ -39,7 +39,7 @@ it(
       `${distinct + nested} different crash states of ${made} made, ${nested} of them left by crashes during recoveries, ${refused} refusals by a full disk, seeds ${SEED} to ${seed - 1}`,
     )
     expect(distinct + nested).toBeGreaterThanOrEqual(STATES)
-    // Both kinds are there in earnest.
+    // The sweep must cover enough nested crashes and refused writes.
     expect(nested).toBeGreaterThan(STATES / 20)
     expect(refused).toBeGreaterThan(0)
   },

@@ -70,7 +70,7 @@ class Host {
     this.#kill()
   }
 
-  /** Without time on its clock, an idle storage does nothing more. */
+  /** Simulates a kill: an idle storage does nothing more while its clock stands still. */
   #kill(): void {
     this.#store = undefined
     this.#logs.clear()

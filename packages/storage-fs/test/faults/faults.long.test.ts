@@ -1,5 +1,5 @@
-// The k-th call of every kind fails, for every k: what was acknowledged before and after is
-// there in the end, and every refusal carries a code. A full disk refuses, and then goes on.
+// Fails the k-th file system call of each kind, for every k. Acknowledged writes survive, every error has a code, and
+// writes continue after a full disk.
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Clock, Entry, LogStorage, WriteBatch } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -41,7 +41,7 @@ const MEMBERSHIP = {
   learnersNext: [],
 }
 
-/** A clock whose timers run as soon as what is under way has had its turn. */
+/** A clock whose timers fire as soon as pending promises have settled. */
 class HurriedClock extends ManualClock {
   override setTimer = (_delayMs: number, callback: () => void): { cancel(): void } => {
     const immediate = setImmediate(callback)
@@ -62,7 +62,7 @@ interface Outcome {
   readonly code: string | undefined
 }
 
-/** Runs a fixed script until something fails for good; what a full disk refuses is written again. */
+/** Runs a fixed script until a permanent failure, and retries writes that a full disk refuses. */
 async function script(
   fs: CrashFs,
   clock: Clock = new HurriedClock(queueMicrotask),
@@ -123,7 +123,7 @@ async function writeAgain(
     seen.acked += done
     left = left.slice(done)
     for (const outcome of outcomes.slice(done)) {
-      // Nothing may be taken that comes after what was refused.
+      // No batch after a refused batch may be accepted.
       if (outcome.status === 'fulfilled') throw new Error('a batch was taken out of turn')
       if (!isQuorateError(outcome.reason, 'NO_SPACE')) throw outcome.reason
       seen.refused++
@@ -131,7 +131,7 @@ async function writeAgain(
   }
 }
 
-/** What is there at the next start; throws where an entry is not what was written. */
+/** Returns the last index at the next start; throws if an entry differs from what was written. */
 async function kept(fs: CrashFs): Promise<number> {
   fs.hook = undefined
   fs.freeBytes = 1e12
@@ -160,7 +160,7 @@ async function callsOf(run: (fs: CrashFs) => Promise<unknown>, kind: FsCall['nam
   return calls
 }
 
-/** What stays of an attempt after the process, or the power, has gone. */
+/** Expects that all acknowledged entries survive a kill and a power failure. */
 async function expectKept(fs: CrashFs, acked: number, where: string): Promise<void> {
   // The power goes as well, with everything that was not synced.
   const afterPower = fs.afterCrash([])
@@ -173,7 +173,7 @@ function failure(code: string): Error {
 }
 
 describe('a call that fails with EIO', () => {
-  it.each(KINDS)('%s: whichever it is, once or from then on', async (kind) => {
+  it.each(KINDS)('loses no acknowledged write, for any %s call, failing once or permanently', async (kind) => {
     const calls = await callsOf(script, kind)
     for (let k = 1; k <= calls; k++) {
       for (const lasting of k % 3 === 0 ? [false, true] : [false]) {
@@ -198,7 +198,7 @@ describe('a call that finds the disk full', () => {
     await storage.open(contextWith(new ManualClock(queueMicrotask)))
   }
 
-  it.each(KINDS)('%s: whichever it is, once or for a while', async (kind) => {
+  it.each(KINDS)('loses no acknowledged write, for any %s call, failing once or five times', async (kind) => {
     const [calls, atOpen] = [await callsOf(script, kind), await callsOf(opening, kind)]
     let refused = 0
     for (let k = 1; k <= calls; k++) {
@@ -212,7 +212,7 @@ describe('a call that finds the disk full', () => {
         const outcome = await script(fs)
         const where = `${kind} ${k}, ${times} times: ${JSON.stringify(outcome)}`
         refused += outcome.refused
-        // After a sync nothing can be relied on, whatever its error; what only needs room gets it.
+        // A failed sync stops the storage, whatever its error. Other calls are retried.
         const ends = k <= atOpen || ['datasync', 'sync', 'syncDir'].includes(kind)
         if (!ends && kind !== 'read' && outcome.acked < ENTRIES) throw new Error(where)
         if (kind === 'datasync' && k > atOpen && outcome.code !== 'STORAGE_FAILED')
@@ -225,7 +225,7 @@ describe('a call that finds the disk full', () => {
 })
 
 describe('a write that comes back short', () => {
-  it.each(['EIO', 'ENOSPC', undefined] as const)('and then %s, whichever it is', async (then) => {
+  it.each(['EIO', 'ENOSPC', undefined] as const)('loses no acknowledged write if the next call gives %s', async (then) => {
     const calls = await callsOf(script, 'writev')
     for (let k = 1; k <= calls; k++) {
       for (const bytes of [5, 2000]) {
@@ -297,7 +297,7 @@ describe('a process without a free file descriptor', () => {
     await Promise.all([storage.close(), host.storage.close()])
   })
 
-  it('makes a segment later for which it has given up the ballast', async () => {
+  it('creates the segment later, after deleting the ballast for it', async () => {
     const host = await storeWith(1, { ballastBytes: 32_768 })
     host.fs.freeBytes = 0
     host.fs.hook = ({ name }) => {

@@ -1,5 +1,5 @@
-// A process that is killed leaves names and bytes that read well and are not on the disk. The next
-// one takes over from there, and then the power goes: what either had acknowledged is there.
+// A killed process leaves files that are readable, but not durable. A second process continues from them, and then the
+// power fails. The writes that either process acknowledged must survive.
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Entry, Random } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -24,11 +24,11 @@ const entry = (index: number): Entry => ({
 interface Life {
   /** The last entry that was acknowledged. */
   readonly acked: number
-  /** Which start it was; 0 where it never was one. */
+  /** The start count of this run; 0 if the storage did not open. */
   readonly start: number
 }
 
-/** Writes entries until there are so many, or something fails; ends in good order where it can. */
+/** Writes entries up to a count or a failure, and closes the storage if it can. */
 async function live(fs: CrashFs, upTo: number, closes = false): Promise<Life> {
   const storage = storageOver(fs, createRandom(1))
   let [acked, start] = [0, 0]
@@ -51,7 +51,7 @@ async function live(fs: CrashFs, upTo: number, closes = false): Promise<Life> {
   return { acked, start }
 }
 
-/** Whether calls from the k-th on fail, whatever they are: to the disk that is the end of a process. */
+/** Simulates a kill by failing every call from the k-th on. */
 function killAt(fs: CrashFs, k: number, syncsFail: boolean): void {
   let calls = 0
   fs.hook = ({ name }) => {
@@ -61,7 +61,7 @@ function killAt(fs: CrashFs, k: number, syncsFail: boolean): void {
   }
 }
 
-/** So many syncs of a second start are looked at, which are all of it and a little more. */
+/** The number of syncs of the second start that are checked, which covers the whole start. */
 const SYNCS_SEEN = 8
 
 /** What the disk may hold at each of the next syncs, as if the power went right then. */
@@ -81,7 +81,7 @@ async function expectAfter(state: CrashFs, before: Life, where: string): Promise
   if (!isThere) throw new Error(`${where}: ${JSON.stringify({ before, after })}`)
 }
 
-it('loses nothing acknowledged, whenever the first one is killed', async () => {
+it('loses no acknowledged write to a kill at any call, followed by a power failure', async () => {
   let calls = 0
   const counted = crashFs()
   counted.hook = () => void calls++
@@ -132,7 +132,7 @@ it('keeps the last durable slot of meta after a failed sync of the next one', as
   expect(Math.min(...torn.map(slotIn))).toBeGreaterThanOrEqual(durable)
 })
 
-it('writes over the frame that closed the log, which may never have reached the disk', async () => {
+it('overwrites the frame of a clean close, which may not be durable', async () => {
   const random = createRandom(4)
   for (let round = 0; round < 150; round++) {
     const fs = crashFs()

@@ -131,7 +131,7 @@ class Life {
     for (let steps = this.#random.below(8); steps > 0; steps--) await this.#disk()
   }
 
-  /** Ends the life, and returns the files that it leaves. */
+  /** Closes or crashes the storage, and returns the files that remain. */
   async end(): Promise<CrashFs> {
     const how = this.#random.below(4)
     this.#isEnding = true
@@ -153,7 +153,7 @@ class Life {
     if (!aborts) for (const { states } of this.groups.values()) deepStrictEqual(states.length, 1)
   }
 
-  /** Completes one of the steps that the threads of the disk are in. */
+  /** Completes one of the pending disk operations. */
   async #disk(): Promise<void> {
     this.#steps.splice(this.#random.below(this.#steps.length || 1), 1)[0]?.()
     for (let turn = 0; turn < 20; turn++) await Promise.resolve()

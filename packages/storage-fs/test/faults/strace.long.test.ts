@@ -1,5 +1,5 @@
-// Real processes on a real disk: killed at the N-th system call, told of errors by it, and cut off
-// from the block device at any moment. What they had acknowledged is there afterwards.
+// Real processes on a real disk: a kill or an injected error at the n-th system call, and power cuts of the block
+// device. Acknowledged writes must survive.
 import { spawn, spawnSync } from 'node:child_process'
 import {
   cpSync,
@@ -126,7 +126,7 @@ describe.skipIf(!hasStrace)('a process under strace', () => {
     },
   )
 
-  it('goes on when a write finds no room, and says so', async () => {
+  it('reports NO_SPACE for a write on a full disk, and continues', async () => {
     let refusals = 0
     for (let round = 0; round < KILLS; round++) {
       // Calls are counted thread by thread; opening makes fewer than this, and fails on a full disk.
@@ -147,7 +147,7 @@ describe.skipIf(!hasStrace)('a process under strace', () => {
     expect(await kept(directory)).toBe(60)
   })
 
-  it('stops at a failed fdatasync and says so', async () => {
+  it('stops with STORAGE_FAILED after a failed fdatasync', async () => {
     for (let when = 2; when < 2 + KILLS * 9; when += 9) {
       const directory = join(root, `eio-${when}`)
       const { lines, status } = underStrace(`fdatasync:error=EIO:when=${when}`, directory)
@@ -195,7 +195,7 @@ async function isAllThereAfterCut(
   const directory = join(mounted, `data-${name}`)
   const writer = [program, directory, '100000']
   const [command, ...rest] = [...wrapper, process.execPath, ...writer] as [string, ...string[]]
-  // A group of its own, so that whatever wraps the writer ends with it.
+  // A separate process group, so that a signal also reaches a wrapper of the writer.
   const child = spawn(command, rest, { stdio: ['ignore', 'pipe', 'inherit'], detached: true })
   const ended = new Promise<void>((resolve) => child.once('exit', () => resolve()))
   let acked = 0
@@ -211,7 +211,7 @@ async function isAllThereAfterCut(
   const before = acked
   const copy = join(root, `${name}.img`)
   const place = join(root, `place-${name}`)
-  // A copy takes a while, and a disk that loses its power does not go on meanwhile.
+  // The copy takes time, and the disk must not change meanwhile.
   process.kill(-(child.pid ?? 0), 'SIGSTOP')
   await untilStopped(child.pid ?? 0)
   cpSync(image, copy)
@@ -242,7 +242,7 @@ describe.skipIf(!hasLoop)('a power cut', () => {
     }
   })
 
-  // Not a promise but a check of the check: power cuts made like this do lose what was not synced.
+  // A control: these simulated power cuts do lose data that was not synced.
   it.skipIf(!hasStrace)('is noticed where a sync does nothing', { tags: 'soak' }, async () => {
     const lying = ['strace', '-f', '-qq', '-o', '/dev/null']
     const inject = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:retval=0']

@@ -120,7 +120,7 @@ function fromText(text: string): Uint8Array {
   return new Uint8Array(Buffer.concat(parts))
 }
 
-/** Everything that can be said of a store: its records, and what they amount to. */
+/** A store as text: its records, and the state that they replay to. */
 function describeStore(fs: CrashFs): string {
   const records: string[] = []
   dumpStoreOn(
@@ -162,12 +162,12 @@ if (process.env['QUORATE_REWRITE'] === '1') {
 const golden = (version: string, name: string): string =>
   readFileSync(join(GOLDEN, version, name), 'utf8')
 
-describe.each(readdirSync(GOLDEN))('what %s is on disk', (version) => {
-  it('is read record by record', () => {
+describe.each(readdirSync(GOLDEN))('the stored files of %s', (version) => {
+  it('are read record by record', () => {
     expect(describeStore(stored(version))).toBe(golden(version, 'records.txt'))
   })
 
-  it('opens with everything that was written, but what is damaged', async () => {
+  it('open with all written data that is not damaged', async () => {
     const storage = storageOver(stored(version), createRandom(1), { onDamage: 'repair' })
     await storage.open(contextWith(new ManualClock(queueMicrotask)))
     const alpha = await storage.group('alpha', ALGORITHM).load()
@@ -187,7 +187,7 @@ describe.each(readdirSync(GOLDEN))('what %s is on disk', (version) => {
     await storage.close()
   })
 
-  it('is written anew by a repair, with what is lost marked', () => {
+  it('are rewritten by a salvage, which marks the lost entries', () => {
     const fs = stored(version)
     salvageStoreOn(fs, DIRECTORY, { dryRun: false })
     expect(describeStore(fs)).toBe(golden(version, 'salvaged.txt'))

@@ -1,5 +1,5 @@
-// Data directories that the first release wrote, one host of a cluster each: they open completely, and say
-// what that release said of them.
+// Data directories of the first release, each from one host of a cluster. They must open with the content that this
+// release reported.
 import {
   mkdirSync,
   mkdtempSync,

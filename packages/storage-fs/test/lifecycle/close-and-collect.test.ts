@@ -1,5 +1,5 @@
-// A close that waits for a vote, while old segments wait for a quiet moment: the answer to the vote is the signal for
-// both, and only one of them may write the log at a time.
+// A close and a garbage collection both wait for the acknowledgement of a vote. Only one of them may write the log at a
+// time.
 import { createRandom } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -28,7 +28,7 @@ it.each([1, 2, 3, 4, 5, 6, 7, 8])('keeps the entries that are moved (seed %s)', 
   const snapshot = await snapshotAt(busy, last)
   await busy.write({ seq: last + 1, append: [], snapshot, compactTo: last })
   const vote = quiet.write({ seq: last + 1, append: [], hardState: Uint8Array.of(1) })
-  // Nothing waits for the close of a log first: it ends after the vote, when the collection has begun.
+  // The log is not closed first: its close would end after the vote, when the collection has begun.
   await Promise.all([quiet.close(), busy.close(), storage.close(), vote])
   const again = await opened(fs.afterCrash(fs.effects))
   const { tail } = await again.group('quiet', ALGORITHM).load()

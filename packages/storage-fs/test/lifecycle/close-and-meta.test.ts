@@ -1,5 +1,5 @@
-// A close while a slot of `meta` is written again without the ballast. The close must not take the other slot
-// meanwhile: that is the only whole one if the second attempt fails too.
+// The file `meta` has two slots, which are written alternately. On a full disk, a write of one slot fails and is
+// retried. A close must not write the other slot meanwhile: it is the only valid one if the retry fails too.
 import { beforeEach, expect, it } from 'vitest'
 import { forbidAssertions } from '../support/assertions.ts'
 import { ALGORITHM, failure, settled } from '../support/samples.ts'
@@ -8,7 +8,7 @@ import { store } from '../support/stores.ts'
 beforeEach(forbidAssertions)
 
 it.each([0, 1, 2, 3, 4, 5])(
-  'keeps a whole slot on a full disk, if it is closed at step %i of a marker',
+  'keeps a valid slot of meta on a full disk, if closed at step %i of a write of meta',
   async (closesAt) => {
     const one = await store({ ballastBytes: 16_384, markerIdleMs: 50 })
     const hardState = new Uint8Array(500).fill(1)
@@ -16,7 +16,7 @@ it.each([0, 1, 2, 3, 4, 5])(
     await gone.write({ seq: 1, append: [], hardState: new Uint8Array(400).fill(2) })
     await gone.close()
     await one.write({ hardState })
-    // The next slot differs from both on the disk in more than its first sector.
+    // After the drop, the next write of `meta` differs from both slots beyond its first sector, so it can be torn.
     await one.storage.drop('gone')
     expect(one.fs.readdir('/data')).toContain('ballast')
 

@@ -12,7 +12,7 @@ it.each([
   [undefined, ['written', 'closed']],
   ['EIO', ['STORAGE_FAILED', 'closed']],
   ['ENOSPC', ['closed']],
-])('closes after a vote whose second place meets %s', async (code, expected) => {
+])('closes after a vote whose copy in meta meets %s', async (code, expected) => {
   const one = await storeWith(1)
   if (code !== undefined) failing(one.fs, 'writev', code, /\/meta$/)
   const order: string[] = []
@@ -21,7 +21,7 @@ it.each([
   expect([...order, 'closed']).toEqual(expected)
 })
 
-it('closes without the second place of the vote of another group', async () => {
+it('closes without waiting for the copy in meta of a vote of another group', async () => {
   const one = await storeWith(1)
   let resume = (): void => {}
   one.fs.hook = ({ name, path }) => {

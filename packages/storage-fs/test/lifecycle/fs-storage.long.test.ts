@@ -1,4 +1,4 @@
-// The whole storage on the system's file system: what was acknowledged is there after a start.
+// The storage on the real file system: acknowledged writes survive a restart.
 import { execFileSync } from 'node:child_process'
 import {
   mkdirSync,
@@ -41,7 +41,7 @@ afterEach(() => {
   for (const made of directories.splice(0)) rmSync(made, { recursive: true, force: true })
 })
 
-describe('what stands in the place of a file of the store', () => {
+describe('a special file in place of a file of the store', () => {
   const names = ['log/0000000001.seg', 'meta']
 
   async function madeStore(): Promise<string> {
@@ -53,7 +53,7 @@ describe('what stands in the place of a file of the store', () => {
     return path
   }
 
-  it.each(names)('is refused, and not waited for: %s', async (name) => {
+  it.each(names)('is refused without blocking: %s', async (name) => {
     for (const put of ['a link', 'a pipe', 'a directory']) {
       const path = await madeStore()
       const file = join(path, name)
@@ -71,7 +71,7 @@ describe('what stands in the place of a file of the store', () => {
     }
   })
 
-  it('is this user’s alone', async () => {
+  it('creates files that only their owner can access', async () => {
     const path = await madeStore()
     const modes = readdirSync(path, { recursive: true }).map((name) => {
       const { mode } = statSync(join(path, String(name)))
@@ -111,7 +111,7 @@ describe('fsStorage', () => {
     await second.close()
   })
 
-  it('gives segments back, over and over', async () => {
+  it('frees old segments repeatedly', async () => {
     const path = directory()
     const options = { segmentBytes: 65_536, ballastBytes: 0 }
     const storage = fsStorage(path, options)

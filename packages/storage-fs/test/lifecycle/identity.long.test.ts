@@ -1,5 +1,4 @@
-// A store knows itself and counts its starts, so that peers can tell a replaced disk and an older
-// copy of a disk from the one that they have known.
+// A store has a random ID and counts its starts, so that peers can detect a replaced disk or an older copy of a disk.
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -47,7 +46,7 @@ afterEach(async () => {
 })
 
 describe('the identity of a store', () => {
-  it('is a name that stays and a count that grows with every start', async () => {
+  it('has a constant ID, and a start count that grows with every start', async () => {
     const path = directory()
     const starts = [await startOnce(path), await startOnce(path), await startOnce(path)]
     expect(starts.map(({ epoch }) => epoch)).toEqual([1, 2, 3])
@@ -56,7 +55,7 @@ describe('the identity of a store', () => {
     expect(starts.every((start) => start.store === store)).toBe(true)
   })
 
-  it('is another one in another directory', async () => {
+  it('differs between directories', async () => {
     const a = await startOnce(directory())
     const b = await startOnce(directory())
     expect(b.store).not.toBe(a.store)
@@ -76,7 +75,7 @@ describe('the identity of a store', () => {
     expect(after).toEqual({ store: running.identity().store, epoch: 3 })
   })
 
-  it('shows an older copy by a count that was there before', async () => {
+  it('repeats a start count in an older copy of the directory', async () => {
     const path = directory()
     await startOnce(path)
     const copy = directory()
@@ -88,7 +87,7 @@ describe('the identity of a store', () => {
     expect(restored.epoch).toBeLessThan(current.epoch)
   })
 
-  it('is told by an open store only', async () => {
+  it('is available only while the store is open', async () => {
     const path = directory()
     const storage = await open(path)
     await storage.close()
@@ -96,7 +95,7 @@ describe('the identity of a store', () => {
   })
 })
 
-describe('the count in the two-slot file', () => {
+describe('the start count in meta', () => {
   it('starts at 0 where a store was last written before starts were counted', () => {
     const store = new Uint8Array(16).fill(7)
     const hardStates = [{ group: 1, position: 4_096, bytes: Uint8Array.of(1, 2, 3) }]
@@ -109,7 +108,7 @@ describe('the count in the two-slot file', () => {
     file.close()
   })
 
-  it('finds room behind as many hard states as fit', () => {
+  it('fits into a slot that is full of hard states', () => {
     const hardStates = Array.from({ length: 400 }, (_, group) => ({
       group,
       position: Number.MAX_SAFE_INTEGER,

@@ -1,4 +1,4 @@
-// Opening, failing and closing: what is reported, with which code and details, and that nothing stays behind.
+// Opening, failing and closing: the reports, error codes and details, and that no file, timer or lock leaks.
 import { getEventListeners } from 'node:events'
 import { crc32c } from '@quorate/core'
 import type { SnapshotMeta, WriteBatch } from '@quorate/core'
@@ -161,13 +161,13 @@ describe('a start that is refused', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('is not one with a newer format that this version can read', async () => {
+  it('does not happen for a newer format that this version can read', async () => {
     const fs = await (await storeWith(1)).closed()
     newerFormat(fs, 1)
     expect((await (await store({}, fs)).log.load()).lastIndex).toBe(1)
   })
 
-  it('is one with a record of an unknown type, unless that is optional', () => {
+  it('happens for a record of an unknown type, unless the record is optional', () => {
     const record = { type: 99, kind: 0, group: 1, index: 0, epoch: 0, at: 0 }
     const apply = (flags: number): void =>
       applyRecord(
@@ -343,7 +343,7 @@ describe('a close', () => {
     expect([storage.recovery?.tail, (await log.load()).lastIndex]).toEqual(['closed', 2])
   })
 
-  it.each(['before', 'during'])('that is aborted %s it does not wait for writes', async (when) => {
+  it.each(['before', 'during'])('does not wait for writes if its signal is aborted %s the close', async (when) => {
     const one = await storeWith(1)
     one.stall()
     const written = one.append(2, 2).catch((error: unknown) => error)

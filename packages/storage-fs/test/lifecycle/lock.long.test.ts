@@ -1,5 +1,4 @@
-// One process for each directory: with the lock of the kernel and without, in other containers, after a kill,
-// and where many come at once.
+// The directory lock: with and without `flock`, across containers, after a kill, and under contention.
 import { spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess, SpawnOptions } from 'node:child_process'
 import { once } from 'node:events'
@@ -117,7 +116,7 @@ it('takes over from a process of another user that has closed the directory', as
   expect((await locker('with', [], unprivileged)).said).toBe('locked')
 })
 
-it('takes a file for no living process, also where it may not be opened', async () => {
+it('treats a plain file as a dead socket, even without permission to open it', async () => {
   writeFileSync(join(directory, 'LOCK.1'), '')
   const refused = Object.assign(new Error('EACCES'), { code: 'EACCES' })
   const connect = vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket) {
@@ -137,7 +136,7 @@ describe.runIf(process.getuid?.() === 0)('root in the directory of another user'
     chownSync(directory, 65_534, 65_534)
   })
 
-  it('leaves a lock that this user can open, and a socket that it can ask', async () => {
+  it('leaves a lock file that the owner can open, and a socket that the owner can check', async () => {
     const unlock = await lockFile(join(directory, 'LOCK'))
     expect(statSync(join(directory, 'LOCK')).uid).toBe(65_534)
     expect(statSync(join(directory, 'LOCK.1')).mode & 0o666).toBe(0o666)
@@ -157,7 +156,7 @@ describe('the socket in the directory', () => {
   const sockets = (): readonly string[] =>
     readdirSync(directory).filter((name) => lstatSync(join(directory, name)).isSocket())
 
-  it('is one at a time, however many come at once', async () => {
+  it('admits one process, however many compete', async () => {
     for (let round = 0; round < 40; round++) {
       const all = await Promise.all(Array.from({ length: 6 }, () => lockWithSocket(directory)))
       const owners = all.filter((unlock) => unlock !== undefined)
@@ -216,7 +215,7 @@ describe('without a program that locks files', () => {
   const lock = (changes: Partial<LockSystem>) =>
     lockFile(join(directory, 'LOCK'), { ...system, ...changes })
 
-  it('refuses a file system that other machines may see, and names the ways out', async () => {
+  it('refuses a file system that other machines may share, and names the remedies', async () => {
     const refused = lock({ isLocal: () => false })
     await expect(refused).rejects.toMatchObject({ code: 'STORAGE_LOCKED' })
     await expect(refused).rejects.toThrow(/Install it .* local disk, or set "lock: false"/)

@@ -128,7 +128,7 @@ describe('markerIdleMs', () => {
     )
   }
 
-  it('is the silence after which the last write is proven, counted from that write', async () => {
+  it('is the idle time after which meta records the last write as durable', async () => {
     const one = await storeWith(1, { markerIdleMs: 200 })
     await one.clock.pass(150)
     await one.append(2, 2)
@@ -138,7 +138,7 @@ describe('markerIdleMs', () => {
     expect(await verdict(one, 2)).toBe('STORAGE_CORRUPT')
   })
 
-  it('costs one sync, however long the silence is', async () => {
+  it('costs one sync, however long the log stays idle', async () => {
     const { fs, clock } = await storeWith(1)
     const syncs = callsOf(fs, 'datasync')
     await clock.pass(60_000)

@@ -18,7 +18,7 @@ import { nodeFs } from '../../src/node-fs.ts'
 import { fsStorage, salvageStore } from '../../src/index.ts'
 import { failure } from '../support/samples.ts'
 
-/** Directories alone; what `refuses` names can be passed through and not opened. */
+/** A file system with only directories. Those in `refuses` can be traversed, but not opened. */
 function directories(there: readonly string[], refuses: readonly string[] = []) {
   const made = new Set(there)
   const synced: string[] = []
@@ -42,14 +42,14 @@ function directories(there: readonly string[], refuses: readonly string[] = []) 
 }
 
 describe('the directory of a storage', () => {
-  it('is made with those above it on Windows', () => {
+  it('is created with its parents on Windows', () => {
     const { fs, made, synced } = directories(['C:\\', 'C:\\data'])
     makeDirectories(fs, 'C:\\data\\quorate\\a', win32.dirname)
     expect(made()).toEqual(['C:\\data\\quorate', 'C:\\data\\quorate\\a'])
     expect(synced).toEqual(['C:\\', 'C:\\data', 'C:\\data\\quorate'])
   })
 
-  it('is not looked for for ever where a drive is missing', () => {
+  it('fails without an endless loop if its drive is missing', () => {
     const { fs } = directories([])
     const refuses: Fs = {
       ...fs,
@@ -73,7 +73,7 @@ describe('the directory of a storage', () => {
     expect(made()).toEqual(['/data', '/data/a'])
   })
 
-  it('may be below one that only lets pass', () => {
+  it('may be below a directory with only search permission', () => {
     const { fs, made } = directories(['/', '/srv', '/srv/me'], ['/srv'])
     makeDirectories(fs, '/srv/me/data')
     expect(made()).toEqual(['/srv/me/data'])
@@ -95,7 +95,7 @@ describe('the directory of a storage', () => {
   })
 
   // Only root can make a directory of another user, and then has to become one that may not list it.
-  it.skipIf(process.getuid?.() !== 0)('may be below one of mode 0711, for the system too', () => {
+  it.skipIf(process.getuid?.() !== 0)('may be below a directory of mode 0711 on the real file system', () => {
     const nobody = 65_534
     const home = mkdtempSync(join(tmpdir(), 'quorate-home-'))
     const own = join(home, 'me')
@@ -116,7 +116,7 @@ describe('the directory of a storage', () => {
 
 // Only root can leave files that another user cannot open.
 it.skipIf(process.getuid?.() !== 0)(
-  'a store that root repairs stays that of its owner',
+  'a store keeps its owner after a repair by root',
   async () => {
     const nobody = 65_534
     const directory = mkdtempSync(join(tmpdir(), 'quorate-owner-'))
@@ -136,8 +136,8 @@ it.skipIf(process.getuid?.() !== 0)(
   },
 )
 
-describe('the room on a disk', () => {
-  it('is less than all of it', () => {
+describe('the free space of a disk', () => {
+  it('is less than its total size', () => {
     const { freeBytes, totalBytes } = nodeFs.statfs(tmpdir())
     expect(freeBytes).toBeGreaterThan(0)
     expect(freeBytes).toBeLessThanOrEqual(totalBytes)

@@ -1,5 +1,5 @@
-// What a log has to know of entries that it no longer holds: the epoch of the one before the first, though
-// the segment that told it has gone, and the snapshot that is finished and not yet in force.
+// A log must keep the epoch of the entry before its first one, even after the segment with that entry is collected. It
+// must also keep a finished snapshot that no batch has recorded yet.
 import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -41,8 +41,8 @@ async function snapshotAt(log: LogStorage, index: number): Promise<SnapshotMeta>
   return writer.finish()
 }
 
-describe('a segment that tells the epoch before the first entry', () => {
-  /** A log of 20 entries, 100 bytes each from position 100 on, whose state was told after them all. */
+describe('a segment with the epoch of the entry before the first', () => {
+  /** A log of 20 entries, 100 bytes each from position 100 on, followed by a state record. */
   function groupsCutAfter(index: number): Groups {
     const groups = new Groups()
     const image = groups.at(1)
@@ -63,7 +63,7 @@ describe('a segment that tells the epoch before the first entry', () => {
   const segments = [0, 1_500, 3_000].map((start) => ({ header: { start } }) as Segment)
   const sizes = new SegmentSizes(0, false)
 
-  it('goes only when it is told anew', () => {
+  it('is removed only after a new state record has that epoch', () => {
     const groups = groupsCutAfter(14)
     const moves = planCollection(groups, segments, 9_000, sizes)?.moves ?? []
     const [move] = moves
@@ -74,7 +74,7 @@ describe('a segment that tells the epoch before the first entry', () => {
     expect(planCollection(groups, segments, 9_000, sizes)?.moves).toEqual([])
   })
 
-  it('is needed no more where a later one tells it', () => {
+  it('is not needed if a later record has that epoch', () => {
     expect(planCollection(groupsCutAfter(15), segments, 9_000, sizes)?.moves).toEqual([])
   })
 })
@@ -84,7 +84,7 @@ function unused(): never {
 }
 
 describe('a finished snapshot', () => {
-  it('keeps its file while an older one comes into force', async () => {
+  it('keeps its file while a batch records an older snapshot', async () => {
     const { storage, log } = await opened(crashFs())
     await log.write({ seq: 1, append: [1, 2, 3, 4, 5, 6].map(entry) })
     const metas: SnapshotMeta[] = []
@@ -97,7 +97,7 @@ describe('a finished snapshot', () => {
     await storage.close()
   })
 
-  it('goes with its file where a newer one came into force first', async () => {
+  it('loses its file if a batch records a newer snapshot first', async () => {
     const fs = crashFs()
     const { storage, log } = await opened(fs)
     await log.write({ seq: 1, append: [1, 2, 3, 4].map(entry) })

@@ -101,7 +101,7 @@ class DirectoryDisk implements StorageDisk {
     return storage
   }
 
-  /** The files as they are at this moment are what the next life finds. */
+  /** Simulates a crash: the next storage opens a copy of the files as they are now. */
   async crash(): Promise<void> {
     const before = this.#directory
     this.#life++

@@ -1,5 +1,5 @@
-// A group is dropped while the scrubber reads its damaged snapshot. A record of what it finds would stand
-// behind the one that drops the group, and speak of a group that is no more: a start cannot make sense of it.
+// A group is dropped while the scrubber reads its damaged snapshot. A record of the damage would follow the drop
+// record, and recovery could not apply it.
 import { crc32c } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { expect, it } from 'vitest'
@@ -14,7 +14,7 @@ import { Groups, applyRecord } from '../../src/recovery/replay.ts'
 import { contextWith } from '../support/crash-run.ts'
 import { ALGORITHM, entry, snapshotAt } from '../support/samples.ts'
 
-it('writes nothing of a group behind the record that drops it', async () => {
+it('writes no record of a group after its drop record', async () => {
   const fs = crashFs()
   const clock = new ManualClock(queueMicrotask)
   /** Holds back every sync while it is set: the disk is slow. */

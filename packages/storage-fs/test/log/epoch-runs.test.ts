@@ -1,9 +1,9 @@
-// The epochs of a log in runs, also of one whose beginning went with its segments.
+// The run-length encoded epochs of a log, also after its first segments were collected.
 import { expect, it } from 'vitest'
 import { EpochRuns } from '../../src/groups/epoch-runs.ts'
 
 it('keep their order where a log is cut before the first entry that is known', () => {
-  // Entry 13 is the first that the segments still tell of; then the log was cut at 11.
+  // Entry 13 is the first in the remaining segments; then the log was truncated at 11.
   const runs = new EpochRuns(12, 0)
   runs.push(13, 3)
   runs.truncate(11)

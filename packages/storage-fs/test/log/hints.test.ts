@@ -1,4 +1,5 @@
-// A hard state that is a hint: one sync before its answer, its later copy in `meta`, and crashes before that copy.
+// A hint is a hard state without a new vote, such as a new commit index. It is acknowledged after one sync, and copied
+// to `meta` later. These tests also crash before that copy.
 import { createRandom } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { beforeEach, describe, expect, it } from 'vitest'

@@ -43,7 +43,7 @@ it.each([
   },
 )
 
-it('counts all of a batch, with what a group is first told of', async () => {
+it('counts the whole batch, including the first state record of its group', async () => {
   const fs = crashFs()
   fs.tracks = false
   const storage = await opened(fs)
@@ -62,7 +62,7 @@ it('counts all of a batch, with what a group is first told of', async () => {
   await storage.close()
 })
 
-it('repeats the hard states of other groups beside a large one', () => {
+it('copies the hard states of other groups to meta beside a large one', () => {
   const hardStates = [3990, 1200, 20, 20].map((bytes, group) => ({
     group,
     position: 0,
@@ -70,7 +70,7 @@ it('repeats the hard states of other groups beside a large one', () => {
   }))
   const slot = { store: new Uint8Array(16), seq: 1, durable: 0, hardStates, starts: 1 }
   const { bytes } = encodeMetaSlot(slot)
-  // The one that does not fit beside the others is left out, and no other for its sake.
+  // Only the hard state that does not fit is left out.
   expect(
     [1, 2, 3, 4].filter((value) => bytes.filter((byte) => byte === value).length > 19),
   ).toEqual([2, 3, 4])

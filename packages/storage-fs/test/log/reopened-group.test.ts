@@ -1,6 +1,5 @@
-// A group that is closed and opened again while its storage waits for room. A write that is acknowledged
-// after that must be known to the log that was opened since, or it writes the same entry again, and no
-// start can read that.
+// A group is closed and reopened while its storage waits for disk space. The reopened log must know of every write that
+// is acknowledged later, or it would append the same entry twice, which recovery refuses.
 import { isQuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { beforeEach, expect, it } from 'vitest'
@@ -17,7 +16,7 @@ const outcome = (write: Promise<void>): Promise<string> =>
     (error: unknown) => (isQuorateError(error) ? error.code : String(error)),
   )
 
-it('knows of every write that was acknowledged while a vote waited for its second place', async () => {
+it('knows of every write that was acknowledged while a vote waited for its copy in meta', async () => {
   const one = await store()
   const { fs, clock, storage, log } = one
   await log.write({ seq: 1, append: [entry(1)] })
@@ -46,7 +45,7 @@ it('knows of every write that was acknowledged while old segments were waiting f
   const fs = crashFs()
   const clock = new ManualClock(queueMicrotask)
   const storage = await opened(fs, {}, clock)
-  // The first segment is left to what is needed of it: one entry, which is moved with the next change.
+  // Only one entry of the first segment stays live. The next change of segment copies it.
   await storage.group('quiet', ALGORITHM).write({ seq: 1, append: [entry(1, 100)] })
   const gone = storage.group('gone', ALGORITHM)
   for (let index = 1; index <= 12; index++) await gone.write({ seq: index, append: [entry(index)] })
@@ -57,7 +56,7 @@ it('knows of every write that was acknowledged while old segments were waiting f
   let write: Promise<string> | undefined
   let isFull = false
   fs.hook = ({ name, path }) => {
-    // The segment has its name: what comes next is what is moved into it.
+    // The new segment is renamed, so the next write is that of the copies.
     if (name === 'rename' && path.includes('spare')) isFull = true
     if (name === 'writev' && isFull && !path.endsWith('0000000002.seg')) throw failure('ENOSPC')
     return undefined

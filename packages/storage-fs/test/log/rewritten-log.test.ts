@@ -1,5 +1,5 @@
-// A log whose records were rewritten, by a repair or by the collection of old segments: what it says about its
-// epochs, and about groups that may be gone.
+// A log whose records were rewritten by a repair or by garbage collection: its epochs, and its report of groups that
+// may be lost.
 import type { Entry } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'

@@ -287,7 +287,7 @@ describe('a snapshot', () => {
     expect([lengths, one.fs.openFiles]).toEqual([[1, CHUNK, CHUNK - 1, 1], openFiles])
   })
 
-  it('has no id that is a path, and no file of another group', async () => {
+  it('refuses an ID that is a path, and the file of another group', async () => {
     const { one, id, path } = await taken()
     const other = one.storage.group('h', ALGORITHM)
     await other.write({ seq: 1, append: [] })
@@ -317,7 +317,7 @@ describe('a snapshot', () => {
     expect((await log.snapshotWriter({ ...position, id: 'x' })).offset).toBe(0)
   })
 
-  it('that is named twice keeps the one before it as the fallback', async () => {
+  it('that two batches record keeps the previous snapshot as the fallback', async () => {
     const one = await storeWith(6)
     const older = await snapshotAt(one.log, 2)
     await one.write({ snapshot: older, compactTo: 2 })
@@ -356,7 +356,7 @@ describe('old segments', () => {
     expect(one.watch.sum('quorate_storage_written_bytes_total')).toBe(48 + 60 * FRAME_BYTES)
   })
 
-  it.each(['a compaction', 'a drop'])('go after %s without a further write', async (what) => {
+  it.each(['a compaction', 'a drop'])('are removed after %s without a further write', async (what) => {
     const one = await storeWith(40)
     if (what === 'a drop') await one.log.close().then(() => one.storage.drop('g'))
     else await one.write({ snapshot: await snapshotAt(one.log, 40), compactTo: 40 })
@@ -431,7 +431,7 @@ describe('free space', () => {
     expect(one.logged('warn', /cannot be measured/)[0]).toMatchObject({ error: { code: 'EIO' } })
   })
 
-  it.each(['ENOSPC', 'EDQUOT', 'EFBIG'])('%s is logged once, and passes', async (code) => {
+  it.each(['ENOSPC', 'EDQUOT', 'EFBIG'])('%s is logged once, and writes continue later', async (code) => {
     const one = await storeWith(1)
     failing(one.fs, 'writev', code, /spare/)
     const large = { seq: 2, append: [entry(2, 20_000)] }
@@ -457,7 +457,7 @@ describe('free space', () => {
     })
   })
 
-  it('that is missing for the first batch of a group leaves no group', async () => {
+  it('that runs out at the first batch of a group leaves no group', async () => {
     const one = await store()
     failing(one.fs, 'writev', 'ENOSPC', /spare/)
     const batch = { seq: 1, append: [entry(1, 20_000)] }
@@ -469,7 +469,7 @@ describe('free space', () => {
     expect(storage.groups()).toEqual([{ id: 'g', algorithm: ALGORITHM }])
   })
 
-  it('for a vote is taken from the reserve, and otherwise looked for each second', async () => {
+  it('for a vote comes from the ballast, or else the write is retried each second', async () => {
     const one = await storeWith(1, { ballastBytes: 1000, lowWaterBytes: 1e6 })
     one.fs.freeBytes = 0
     failing(one.fs, 'writev', 'ENOSPC', /meta$/)
@@ -485,7 +485,7 @@ describe('free space', () => {
     expect(isDone).toBe(true)
   })
 
-  it('is not taken by a reserve that could not be finished, which is made again', async () => {
+  it('is not used up by an unfinished ballast, which is created again', async () => {
     const { fs } = await storeWith(0)
     fs.endProcess()
     failing(fs, 'sync', 'EIO', /ballast/)

@@ -1,4 +1,4 @@
-// What only the system's files and threads can show: the pipe of production, paths, and the locks and errors of the tools.
+// Tests that need real files and threads: the worker pipe, paths, and the locks and errors of the offline tools.
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'

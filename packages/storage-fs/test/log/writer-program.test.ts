@@ -1,6 +1,6 @@
-// The program of the writing thread is kept as text, made of writer-thread.ts: a function that is turned to
-// text at run time is another one once a bundler has renamed its helpers or a tool has put counters into it.
-// QUORATE_REWRITE=1 writes it anew.
+// The writer thread's program is stored as text, generated from writer-thread.ts. Converting the function at run time
+// would break once a bundler renames its helpers, or a coverage tool instruments it. QUORATE_REWRITE=1 regenerates the
+// text.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'

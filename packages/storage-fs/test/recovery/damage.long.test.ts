@@ -1,5 +1,5 @@
-// Damage of a log that was durable: every bit, every sector, every length. What comes back is
-// either exactly what was written, or a refusal; never something else, and never less.
+// Damages a durable log at every bit, sector and length. Recovery must return exactly what was written, or refuse to
+// open.
 import type { Entry } from '@quorate/core'
 import { createRandom, isQuorateError } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -39,7 +39,7 @@ let text: string
 /** Where the bytes of the headers of frames and records are. */
 const headerBytes = new Set<number>()
 
-/** A log of one segment, full, closed in good order; `older` is how it was half-way. */
+/** A full, cleanly closed log of one segment. `older` is its content when it was half full. */
 beforeAll(async () => {
   const fs = crashFs()
   const storage = storageOver(fs, createRandom(3), { segmentBytes: LOG_BYTES })
@@ -247,7 +247,7 @@ describe('a log whose process has ended', () => {
     expect(() => recovered(ended, recoveredText)).toThrow(/the segment that follows is missing/)
   })
 
-  it('takes a later frame for evidence, where nothing else says what was durable', async () => {
+  it('uses a later frame as the only evidence that a damaged frame was durable', async () => {
     const fs = crashFs()
     const storage = storageOver(fs, createRandom(3), { segmentBytes: LOG_BYTES })
     await storage.open(contextWith(new ManualClock(queueMicrotask)))

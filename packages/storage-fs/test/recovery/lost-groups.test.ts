@@ -1,4 +1,5 @@
-// A log may begin with any segment: a group that is gone with the oldest one is missed, and one that was dropped is not.
+// A log may begin with any segment. A group that is lost with the oldest segment must be reported, but a dropped group
+// must not.
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'

@@ -18,7 +18,7 @@ it('is refused as damage', async () => {
   await expect(store({}, await shortened())).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
 })
 
-it('is a finding', async () => {
+it('is reported by verifyStore', async () => {
   expect(verifyStoreOn(await shortened(), '/data').findings).not.toEqual([])
 })
 

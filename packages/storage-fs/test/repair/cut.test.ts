@@ -1,5 +1,5 @@
-// The cut of a log, as the last resort that it is: it ends with a store that opens, what it promises to
-// keep is kept, and where it was interrupted it can be made again.
+// Truncating a damaged log: the store opens afterwards, keeps the data before the position, and an interrupted
+// truncation can be repeated.
 import { crc32c, isQuorateError } from '@quorate/core'
 import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'

@@ -1,5 +1,5 @@
-// Looking at a directory from outside: a store in order has no findings, a damaged one tells where,
-// and a cut makes it open again.
+// The offline tools on real files: an intact store has no findings, a finding gives the position of damage, and a
+// truncation there lets the store open again.
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -37,14 +37,14 @@ async function entries(): Promise<DumpedRecord[]> {
   return records.filter(({ type }) => type === 'entry')
 }
 
-it('leaves a store alone that a process uses', async () => {
+it('refuses a store that a process has open', async () => {
   const storage = fsStorage(directory)
   await storage.open(context)
   await expect(verifyStore(directory)).rejects.toMatchObject({ code: 'STORAGE_LOCKED' })
   await storage.close()
 })
 
-it('locks nothing where something else keeps others out', async () => {
+it('takes no lock if locking is disabled', async () => {
   rmSync(join(directory, 'LOCK'))
   // No lock can be taken here, as on a network file system without the program that locks files.
   mkdirSync(join(directory, 'LOCK'))
@@ -56,7 +56,7 @@ it('locks nothing where something else keeps others out', async () => {
   await expect(verifyStore(directory)).rejects.toThrow(/EISDIR/)
 })
 
-it('finds nothing wrong with a store in order', async () => {
+it('finds no problem in an intact store', async () => {
   const report = await verifyStore(directory)
   expect(report.findings).toEqual([])
   expect(report).toMatchObject({ cluster: 'c', host: 'a', segments: 1 })
@@ -71,7 +71,7 @@ it('leaves nothing behind in a directory without a store', async () => {
   expect(readdirSync(empty)).toEqual([])
 })
 
-it('tells where a store is damaged, and cuts it there when told to', async () => {
+it('reports the position of damage, and truncates the log there on request', async () => {
   const [sixth] = (await entries()).filter(({ index }) => index === 6)
   const path = join(directory, 'log', '0000000001.seg')
   const bytes = readFileSync(path)

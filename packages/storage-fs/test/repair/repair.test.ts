@@ -1,5 +1,4 @@
-// Entries that the disk has lost, where peers are to replace them: told at the start, told again when
-// the last one is replaced, and no damage to any group after that.
+// Damaged entries that peers must replace: the storage logs them at the start, and again once all are replaced.
 import { createRandom } from '@quorate/core'
 import type { Entry } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -46,7 +45,7 @@ async function damagedStore(): Promise<CrashFs> {
 
 const kinds = (fs: CrashFs) => verifyStoreOn(fs, '/data').findings.map(({ kind }) => kind)
 
-it('tells what is lost at the start, and when the last of it has been replaced', async () => {
+it('logs the damaged entries at the start, and when the last one is replaced', async () => {
   const fs = await damagedStore()
   expect(kinds(fs)).toEqual(['damage', 'damage'])
   await expect(opened(fs, { onDamage: 'halt' })).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
@@ -77,14 +76,14 @@ it('tells what is lost at the start, and when the last of it has been replaced',
   expect(watch.last('quorate_storage_faulty_entries')).toBe(0)
   expect(storage.faults).toEqual([])
   await storage.close()
-  // The bytes are still there, and are not needed: a start does not mind.
+  // The damaged bytes are still in the log, but are obsolete, so a start ignores them.
   expect(kinds(fs)).toEqual(['replaced', 'replaced'])
   const again = await opened(fs, { onDamage: 'halt' })
   expect(again.watch.lines).toEqual([])
   await again.storage.close()
 })
 
-it('names no more places in one line of the log than a person can read', async () => {
+it('limits the number of damaged ranges in one log line', async () => {
   const fs = crashFs()
   const { storage } = await opened(fs, { segmentBytes: 65_536 })
   const log = storage.group('g', ALGORITHM)

@@ -1,5 +1,5 @@
-// A salvage that is interrupted: a crash in the middle must not end in an empty store that votes anew, the
-// salvage can be made again, and the host that comes out of it is one that its peers talk to.
+// A crash during a salvage must not leave an empty store, which could vote twice. The salvage can be repeated, and
+// peers accept the salvaged host.
 import { isQuorateError, storageFault } from '@quorate/core'
 import type { StorageIdentity } from '@quorate/core'
 import { beforeEach, describe, expect, it } from 'vitest'
@@ -63,7 +63,7 @@ describe.each([
   ['the log is damaged', [spoilLog]],
   ['both are damaged', [spoilMeta, spoilLog]],
 ])('where %s', (_what, damage) => {
-  it('no crash ends in an empty store, or keeps it from being made again', async () => {
+  it('no crash leaves an empty store, or prevents a repeated salvage', async () => {
     const { fs } = await used()
     for (const spoilOne of damage) spoilOne(fs)
     const whole = fs.afterCrash([])
@@ -114,7 +114,7 @@ it('can be made again however often it is interrupted', async () => {
 it.each([
   ['a salvage', (fs: CrashFs) => void salvageStoreOn(fs, '/data', SALVAGE)],
   ['a cut', (fs: CrashFs) => void repairStoreOn(fs, '/data', 1e6)],
-])('gives a store that peers take for a later start of the same: %s', async (_what, repair) => {
+])('gives a store that peers accept as a later start of the same disk: %s', async (_what, repair) => {
   const { fs, identity: before } = await used()
   spoilMeta(fs)
   repair(fs)

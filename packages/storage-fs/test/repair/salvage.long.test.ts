@@ -1,5 +1,5 @@
-// A damaged log made to open again: whatever header is hit, what comes back is what was written, or
-// is told as faulty, or its group is told to be uncertain.
+// Salvages a log with damage in each header. Every entry must be intact or reported as faulty, or its group must be
+// reported as uncertain.
 import type { DurableState, Entry, GroupId, LogStorage } from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -171,7 +171,7 @@ const text = (entry: Entry | undefined): string =>
     ? 'none'
     : `${entry.index}.${entry.epoch}.${entry.payload.length}.${entry.payload[0] ?? 0}`
 
-/** What is neither as it was, nor told as faulty, nor uncertain. */
+/** The differences from the original that are reported neither as faulty nor as uncertain. */
 function lies(report: SalvageReport, seen: ReadonlyMap<GroupId, Written>): string[] {
   const found: string[] = []
   for (const { id, uncertain } of report.groups) {
@@ -207,7 +207,7 @@ function isTail(entry: Entry, { entries }: Written): boolean {
 }
 
 describe('a store whose headers are damaged', () => {
-  it('opens again without a lie, whichever header is hit', async () => {
+  it('reports every loss, whichever header is damaged', async () => {
     expect(headers.length).toBeGreaterThan(200)
     let certain = 0
     for (const place of headers) {
@@ -215,7 +215,7 @@ describe('a store whose headers are damaged', () => {
       const planned = salvageStoreOn(fs, DIRECTORY, { dryRun: true })
       const report = salvageStoreOn(fs, DIRECTORY, { dryRun: false, segmentBytes: 2 ** 20 })
       expect({ ...planned, kept: report.kept }).toEqual(report)
-      // The last frame says that the log was closed in good order, and nothing else.
+      // The last frame only marks the clean close.
       const isLast = place === headers.at(-1)
       expect(report.lost.length > 0 || isLast, `byte ${place.at} of ${place.path}`).toBe(true)
       expect(lies(report, await reopened(fs))).toEqual([])
@@ -225,7 +225,7 @@ describe('a store whose headers are damaged', () => {
     expect(certain).toBeGreaterThan(headers.length / 2)
   })
 
-  it('opens again without a lie when several are hit', async () => {
+  it('reports every loss if several headers are damaged', async () => {
     for (let round = 0; round < 60; round++) {
       const places = Array.from(
         { length: 2 + random.below(6) },
@@ -285,7 +285,7 @@ describe('a store whose headers are damaged', () => {
     expect(groups).toMatchObject([{ lastIndex: 6, faulty: [{ first: 2, last: 2 }] }])
   })
 
-  it('needs to be told whose data it is where no header says', async () => {
+  it('needs the cluster and host as options if no header has them', async () => {
     const fs = flipped(segmentHeaders)
     expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: true })).toThrow(/whose data/)
     salvageStoreOn(fs, DIRECTORY, { dryRun: false, cluster: 'c', host: 'a' })

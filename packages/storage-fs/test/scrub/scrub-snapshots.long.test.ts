@@ -1,5 +1,5 @@
-// Snapshots are read again in the background too: one that rots is told, with the way out, and the one
-// before stands in for it until there is another, whatever crashes meanwhile.
+// The scrubber verifies snapshots too. It logs a damaged snapshot with a remedy, and the previous snapshot is the
+// fallback until there is a new one, also across crashes.
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -96,7 +96,7 @@ function damageFirstRecord(fs: CrashFs, type: number): void {
   }
 }
 
-/** What a start makes of the directory: the snapshot in force, and the entries after it. */
+/** The current snapshot and the entries after it, as a start finds them. */
 async function started(fs: CrashFs): Promise<string> {
   fs.endProcess()
   const { storage } = await opened(fs, { scrubBytesPerSecond: 0 })
@@ -193,7 +193,7 @@ describe('the scrubber', () => {
     ['first chunk', 70],
     ['last chunk', 290_000],
     ['footer', -14],
-  ])('sets a newest snapshot aside whose %s is damaged, and tells it once', async (_, at) => {
+  ])('sets the newest snapshot aside if its %s is damaged, and logs that once', async (_, at) => {
     const { fs, clock, watch, storage, log, older, newer, seq } = await inUse()
     flip(fs, newer, at)
     await clock.pass(2 * ROUND_MS)
@@ -216,7 +216,7 @@ describe('the scrubber', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('keeps the older one until there is another, and does not take the damaged one for a spare', async () => {
+  it('keeps the fallback until there is a new snapshot, and never makes the damaged one the fallback', async () => {
     const { fs, clock, watch, storage, log, newer, seq } = await inUse()
     flip(fs, newer, 5000)
     await clock.pass(ROUND_MS)
@@ -224,7 +224,7 @@ describe('the scrubber', () => {
     await log.write({ seq, append: [entry(41)], snapshot: next, compactTo: 30 })
     expect(storage.damagedSnapshots).toEqual([])
     expect(watch.last('quorate_storage_faulty_snapshots')).toBe(0)
-    // Each after a start, too: what was noted in the log counts there as it did here.
+    // Also after a restart, which must replay the recorded loss.
     for (const at of [undefined, 5000]) {
       const state = fs.afterCrash(fs.effects)
       if (at !== undefined) flip(state, next, at)
@@ -311,7 +311,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('gives up a damaged spare, and the next snapshot has a sound one again', async () => {
+  it('drops a damaged fallback, and the next snapshot has an intact fallback again', async () => {
     const { fs, clock, watch, storage, log, older, newer, seq } = await inUse()
     flip(fs, older, 5000)
     await clock.pass(2 * ROUND_MS)
@@ -328,7 +328,7 @@ describe('the scrubber', () => {
     expect(fs.readdir(FOLDER).join()).toContain(newer.id)
   })
 
-  it('keeps the spare of a damaged one where it cannot be read, and says that none is left', async () => {
+  it('keeps the unreadable fallback of a damaged snapshot, and logs that none is left', async () => {
     const { fs, clock, watch, storage, newer } = await inUse()
     flip(fs, newer, 5000)
     await clock.pass(ROUND_MS)
@@ -343,7 +343,7 @@ describe('the scrubber', () => {
   })
 
   it.each(['EIO', 'ENOSPC'])(
-    'keeps the newest one where the loss of its spare cannot be recorded: %s',
+    'keeps the newest snapshot if the loss of its fallback cannot be recorded: %s',
     async (code) => {
       const { fs, clock, storage, newer } = await inUse()
       fs.hook = ({ name, path }) => {
@@ -374,7 +374,7 @@ describe('the scrubber', () => {
     expect(await started(fs)).toBe('10 and 31 entries from 11')
   })
 
-  it('says that nothing stands in for the only one, and leaves it for a person to look at', async () => {
+  it('logs that the only snapshot has no fallback, and keeps its file for inspection', async () => {
     const { fs, clock, watch, storage, log, newer, seq } = await inUse(1)
     flip(fs, newer, 5000)
     await clock.pass(2 * ROUND_MS)
@@ -461,7 +461,7 @@ describe('the scrubber', () => {
     }
   })
 
-  it('comes back to it where the disk was too full to note it', async () => {
+  it('retries if the disk was too full to record the damage', async () => {
     const { fs, clock, watch, storage, log, newer, seq } = await inUse()
     flip(fs, newer, 5000)
     const { freeBytes } = fs
@@ -486,7 +486,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('is remembered where the segment that said so is collected', async () => {
+  it('remembers the damage after the segment with its record is collected', async () => {
     const { fs, clock, storage, log, newer, seq } = await inUse(2, { segmentBytes: 32_768 })
     flip(fs, newer, 5000)
     await clock.pass(ROUND_MS)

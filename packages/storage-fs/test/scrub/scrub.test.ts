@@ -1,5 +1,5 @@
-// Finished segments are read again, at the rate that was asked for; what the disk has lost is told as
-// faulty, once, while everything else goes on.
+// The scrubber verifies finished segments at the configured rate, and reports each damaged entry once, while writes
+// continue.
 import { membershipOf, createRandom } from '@quorate/core'
 import type { Entry } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -49,7 +49,7 @@ function damage(fs: CrashFs, index: number, at: number): void {
 }
 
 describe('the scrubber', () => {
-  it('reads finished segments again and again, as many bytes a second as it may', async () => {
+  it('reads finished segments repeatedly, at the configured rate', async () => {
     const { fs, clock, watch, storage } = await filled()
     const size = 16_384
     const finished = fs.readdir('/data/log').filter((name) => name.endsWith('.seg')).length - 1
@@ -70,7 +70,7 @@ describe('the scrubber', () => {
     ['the payload of an entry', 32 + 500],
     ['the header of its record', 16],
     ['the header of its frame', -48 + 8],
-  ])('notices damage of %s, and tells it once', async (_, at) => {
+  ])('notices damage of %s, and logs it once', async (_, at) => {
     const { fs, clock, watch, storage, log } = await filled()
     damage(fs, 5, at)
     await clock.pass(120_000)
@@ -115,7 +115,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('takes what cannot be read for damaged', async () => {
+  it('treats a read error as damage', async () => {
     const { fs, clock, watch, storage } = await filled()
     fs.hook = ({ name, path }: FsCall) => {
       if (name === 'read' && path.endsWith('0000000002.seg'))
@@ -129,7 +129,7 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
-  it('takes a lack of memory for no damage of a segment', async () => {
+  it('does not treat a lack of memory as damage', async () => {
     const { fs, clock, watch, storage } = await filled()
     failing(fs, 'read', 'ENOMEM')
     await clock.pass(60_000)
@@ -140,7 +140,7 @@ describe('the scrubber', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('is not disturbed by segments that go', async () => {
+  it('continues while segments are removed', async () => {
     const { fs, clock, watch, storage, log } = await filled()
     const membership = {
       version: 1,

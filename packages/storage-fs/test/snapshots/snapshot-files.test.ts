@@ -1,5 +1,5 @@
-// The files of snapshots: on a full disk the reserve is there for all of one, no attempt leaves a file open,
-// and what will never be resumed or read does not stay for good.
+// Snapshot files: a full disk frees the ballast for a snapshot, no attempt leaves a file open, and unused files are
+// deleted.
 import type { LogStorage, SnapshotMeta } from '@quorate/core'
 import { crc32c } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
@@ -28,14 +28,14 @@ describe('on a disk without a byte left', () => {
     return { fs, storage, log }
   }
 
-  it('a snapshot is taken with the reserve', async () => {
+  it('a snapshot uses the space of the ballast', async () => {
     const { fs, storage, log } = await onFullDisk(600_000)
     expect(fs.readdir('/data')).toContain('ballast')
     expect((await snapshotAt(log, 1, 1000)).sizeBytes).toBe(1000)
     await storage.close()
   })
 
-  it('no file is left, open or not, where there is no reserve', async () => {
+  it('no file remains or stays open if there is no ballast', async () => {
     const { fs, storage, log } = await onFullDisk(0)
     const before = fs.openFiles
     for (let attempt = 0; attempt < 5; attempt++)
@@ -45,7 +45,7 @@ describe('on a disk without a byte left', () => {
     await storage.close()
   })
 
-  it('a transfer that is put aside keeps what there is room for', async () => {
+  it('a suspended transfer keeps as much as fits', async () => {
     const { fs, storage, log } = await onFullDisk(0)
     const before = fs.openFiles
     fs.freeBytes = 1000
@@ -94,7 +94,7 @@ describe('a transfer that is interrupted', () => {
     return offset
   }
 
-  it('stays until its donor has moved on, or a newer snapshot is in force', async () => {
+  it('stays until another transfer begins, or a newer snapshot is recorded', async () => {
     const fs = crashFs()
     const storage = await opened(fs)
     const log = storage.group('g', ALGORITHM)
@@ -155,7 +155,7 @@ describe('a transfer that is interrupted', () => {
     expect([again.storage.spaceLow, partial(again.fs)]).toEqual([false, expected])
   })
 
-  it('gives way to the log in a full quota', async () => {
+  it('is deleted if the log needs its space under a full quota', async () => {
     const host = await storeWith(1, { ballastBytes: 0 })
     await interrupted(host.log, 10)
     underQuota(host.fs)
@@ -167,7 +167,7 @@ describe('a transfer that is interrupted', () => {
     await host.log.write(batch)
   })
 
-  it('gives way to a start in a full quota', async () => {
+  it('is deleted if a start needs its space under a full quota', async () => {
     const { fs, log } = await storeWith(1, { ballastBytes: 0 })
     await interrupted(log, 10)
     fs.endProcess()
@@ -324,7 +324,7 @@ describe('a snapshot that cannot be removed', () => {
   const snapshots = (fs: CrashFs): readonly string[] =>
     fs.readdir('/data/snapshots').filter((name) => name.endsWith('.snap'))
 
-  it('holds up no write, no drop and no start, and keeps no other', async () => {
+  it('blocks no write, drop or start, and no removal of other files', async () => {
     const fs = crashFs()
     let storage = await opened(fs)
     let log = storage.group('g', ALGORITHM)

@@ -62,7 +62,7 @@ describe('a start brings a sound snapshot back', () => {
     expect(await startedFrom(one)).toBe(5)
   })
 
-  it('with the reserve, on a disk that has no room for its name', async () => {
+  it('by deleting the ballast, if the disk has no space for the rename', async () => {
     const { one, newer } = await inUse()
     await setAside(one, newer)
     const fs = await one.closed()

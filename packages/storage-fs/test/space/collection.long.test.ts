@@ -1,5 +1,5 @@
-// What becomes of old segments and old snapshots: groups that lag are rewritten, those that were
-// dropped stay away, and of two snapshots the sound one is used, loudly.
+// Garbage collection and snapshot fallback: the records of idle groups are copied, dropped groups do not reappear, and
+// a damaged snapshot is logged and replaced by the previous one.
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -87,7 +87,7 @@ describe('collection', () => {
     await storage.close()
   }
 
-  it('rewrites what lags, and gives the segments back', async () => {
+  it('copies the records of idle groups, and frees the old segments', async () => {
     const fs = crashFs()
     await run(fs)
     const left = segments(fs)
@@ -134,7 +134,7 @@ describe('collection', () => {
     expect(segments(fs).length).toBeLessThan(6)
   })
 
-  it('keeps what lags and brings nothing back, whenever the power goes', async () => {
+  it('keeps idle groups and restores no dropped group, wherever the power fails', async () => {
     const fs = crashFs()
     const states: CrashFs[] = []
     await run(fs, () => {
@@ -182,7 +182,7 @@ describe('snapshots', () => {
     open.close()
   }
 
-  it('are kept in twos', async () => {
+  it('are kept two at a time: the current one and its fallback', async () => {
     const { fs, older, newer } = await withTwo()
     const names = fs.readdir('/data/snapshots').join()
     expect([names.includes(older.id), names.includes(newer.id)]).toEqual([true, true])

@@ -35,7 +35,7 @@ async function vote({ log, clock }: Store, seq: number): Promise<string> {
 }
 
 it.each([false, true])(
-  'uses the reserve for a vote on a full disk (restart: %s)',
+  'deletes the ballast for a vote on a full disk (restart: %s)',
   async (restarts) => {
     let one = await storeWith(3, OPTIONS)
     await one.clock.pass(2000)

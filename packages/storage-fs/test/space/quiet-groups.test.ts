@@ -1,5 +1,4 @@
-// A host has quiet groups beside busy ones. What a quiet one keeps must not hold back the segments of all
-// others: the log would then grow until the disk is full.
+// The live records of an idle group must not prevent the removal of segments, or busy groups would fill the disk.
 import { beforeEach, expect, it } from 'vitest'
 import type { LogStorage } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'

@@ -1,5 +1,5 @@
-// A disk that entries fill while a snapshot is written: its last segment is left for the compaction and the
-// collection that free it, and for entries again when there is neither.
+// Entries fill the disk while a snapshot is written. The last segment is reserved for the compaction and the collection
+// that free space, and takes entries again if neither is expected.
 import { createRandom } from '@quorate/core'
 import type { LogStorage, SnapshotMeta, SnapshotWriter, WriteBatch } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
@@ -263,7 +263,7 @@ describe('the last segment', () => {
     expect((await log.load()).lastIndex).toBe(refused)
   })
 
-  it('is not for the entries that wait while it is begun', async () => {
+  it('refuses entries that were queued during the change to it', async () => {
     const host = new Store(OPTIONS)
     host.adapt = (pipe) => {
       const background = pipe.background.bind(pipe)

@@ -1,5 +1,5 @@
-// A disk that fills up: proposals are refused early, the reserve keeps the log changeable, and what
-// was refused is nowhere, whatever happens next.
+// A disk that fills up: proposals are refused early, the ballast keeps the log writable, and a refused write never
+// reappears.
 import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
@@ -42,7 +42,7 @@ function failEndlessSegments(fs: CrashFs): void {
   }
 }
 
-/** Lets everything that waits for nothing but its turn happen. */
+/** Lets pending promises settle. */
 async function settled(): Promise<void> {
   for (let turn = 0; turn < 50; turn++) await Promise.resolve()
 }
@@ -56,8 +56,8 @@ async function fill(log: LogStorage, from: number): Promise<number> {
   throw new Error('the disk is never full')
 }
 
-describe('the reserve', () => {
-  it('is made where there is room, outlives a restart, and is seen by its size', async () => {
+describe('the ballast', () => {
+  it('is created if there is space, survives a restart, and reports its size', async () => {
     const fs = crashFs()
     const first = await opened(fs, { ballastBytes: 40_000 })
     await settled()
@@ -72,7 +72,7 @@ describe('the reserve', () => {
     expect(fs.openFiles).toBe(0)
   })
 
-  it('is not made where it would take what must stay free', async () => {
+  it('is not created if too little space would stay free', async () => {
     const fs = crashFs()
     fs.freeBytes = 200_000
     const { storage, watch } = await opened(fs, { ballastBytes: 80_000, lowWaterBytes: 100_000 })
@@ -82,13 +82,13 @@ describe('the reserve', () => {
     await storage.close()
   })
 
-  it('is given up for another segment when the disk is full, and made again when there is room', async () => {
+  it('is deleted for another segment on a full disk, and created again when there is space', async () => {
     const fs = crashFs()
     const { storage, log, watch, clock } = await opened(fs, { ballastBytes: SEGMENT })
     await settled()
     fs.freeBytes = 0
     const refused = await fill(log, 1)
-    // The segment in use, the one that was ready, and the one that the reserve made room for.
+    // The current segment, the spare, and the segment that the ballast made space for.
     expect(refused).toBeGreaterThan(2 * 7)
     expect(fs.readdir(DIRECTORY)).not.toContain('ballast')
     expect(watch.last('quorate_storage_ballast_bytes')).toBe(0)
@@ -124,7 +124,7 @@ describe('the reserve', () => {
 })
 
 describe('a disk that is nearly full', () => {
-  it('says so below the mark, while writes, reads and votes go on', async () => {
+  it('sets spaceLow below the low-water mark, while writes, reads and votes continue', async () => {
     const fs = crashFs()
     const { storage, log, clock, watch } = await opened(fs, { lowWaterBytes: 50_000 })
     expect(storage.spaceLow).toBe(false)
@@ -339,7 +339,7 @@ describe('a disk that is full', () => {
     for (let seq = 1; seq <= 20; seq++) await log.write({ seq, append: [entry(seq, 900)] })
     fs.freeBytes = bytes - SEGMENT / 2
     const large = log.write({ seq: 21, append: [entry(21, bytes)] })
-    // It is in turn before it is known that no segment can follow.
+    // It is first in the queue before the build of the next segment has failed.
     const next = codeOf(log.write({ seq: 22, append: [entry(22, 1900)] }))
     await large
     expect(await next).toBe('NO_SPACE')
@@ -459,7 +459,7 @@ describe('a write that finds no room within a segment', () => {
     return () => void (fs.hook = undefined)
   }
 
-  /** The first frame reaches the disk whole: it is valid, and void all the same. */
+  /** The first frame reaches the disk with valid checksums, but must not be recovered. */
   function fullAfterOneFrame(fs: CrashFs): () => void {
     const heal = full(fs, 0)
     const hook = fs.hook!
@@ -491,7 +491,7 @@ describe('a write that finds no room within a segment', () => {
     const writes = [2, 3, 4].map((seq) => codeOf(log.write({ seq, append: [entry(seq)] })))
     await settled()
     heal()
-    // No caller is answered before the log says that it ends before them.
+    // No write is refused before the log is durably truncated.
     expect(await Promise.race([...writes, Promise.resolve('waits')])).toBe('waits')
     await storage.close()
     expect(await Promise.all(writes)).toEqual([
@@ -550,7 +550,7 @@ describe('a write that finds no room within a segment', () => {
     await storage.close()
   })
 
-  it('holds a vote back until its second place has room', async () => {
+  it('delays a vote until there is space for its copy in meta', async () => {
     const { fs, storage, log, clock } = await started()
     fs.hook = ({ name, path }) => {
       if (name === 'writev' && path.endsWith('/meta'))

@@ -1,5 +1,4 @@
-// A host that is killed again and again, by a supervisor or for want of memory, must not fill its disk with
-// that, and comes back by itself where the disk is full.
+// A host that is killed repeatedly must not fill its disk with new segments, and must start on a full disk.
 import { createRandom } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
 import { beforeEach, describe, expect, it } from 'vitest'
@@ -22,7 +21,7 @@ beforeEach(forbidAssertions)
 const LIVES = 30
 const SEGMENT = 16_384
 
-/** One life that ends with a kill: long after its last write was durable, or at once. */
+/** Runs a storage and kills it, either long after its last write or at once. */
 async function live(fs: CrashFs, write: boolean, atOnce = false): Promise<void> {
   const clock = new ManualClock(queueMicrotask)
   const storage = await opened(fs, {}, clock)
@@ -37,21 +36,21 @@ async function live(fs: CrashFs, write: boolean, atOnce = false): Promise<void> 
 it.each([
   ['writes a little', true],
   ['writes nothing', false],
-])('takes no more and more room where each life %s', async (_what, writes) => {
+])('uses bounded space if each run %s', async (_what, writes) => {
   const fs = crashFs()
   await live(fs, true, true)
   for (let life = 0; life < LIVES; life++) await live(fs, writes)
   expect(segmentCount(fs)).toBeLessThan(4)
 })
 
-it('takes little room where each life ends right after a write, and gives that back', async () => {
+it('uses little space if each run ends right after a write, and frees it later', async () => {
   const fs = crashFs()
   await live(fs, true, true)
   const free = fs.freeBytes
   for (let life = 0; life < LIVES; life++) await live(fs, true, true)
   expect(free - fs.freeBytes).toBeLessThan(LIVES * (4096 + 1024) + 2 * SEGMENT)
   const storage = await opened(fs)
-  // All of this is needed, and so nothing but their size speaks for giving them back.
+  // All records are live, so these segments are collected only because they are short.
   const log = storage.group('full', ALGORITHM)
   for (let index = 1; index <= 90; index++) await log.write({ seq: index, append: [entry(index)] })
   expect(segmentCount(fs)).toBeLessThan(14)
@@ -73,7 +72,7 @@ async function killedOnFullDisk(ballastBytes: number, freeBytes: number): Promis
 }
 
 it.each([
-  ['the reserve', SEGMENT, 0],
+  ['the ballast', SEGMENT, 0],
   ['the room that is left', 0, 9000],
 ])('starts after a crash on a full disk with %s', async (_with, ballastBytes, freeBytes) => {
   const fs = await killedOnFullDisk(ballastBytes, freeBytes)
@@ -83,7 +82,7 @@ it.each([
   await again.close()
 })
 
-it('starts with the reserve where the disk has no room for the name of a segment', async () => {
+it('deletes the ballast at a start if the disk has no space to rename a segment', async () => {
   const fs = await killedOnFullDisk(SEGMENT, SEGMENT)
   let hasReserve = true
   fs.hook = ({ name, path }) => {

@@ -1,4 +1,4 @@
-// The reserve and the next segment are made in the background. A failure there leaves no file that only takes space.
+// The ballast and the next segment are created in the background. A failure there must leave no useless file.
 import { beforeEach, describe, expect, it } from 'vitest'
 import { forbidAssertions } from '../support/assertions.ts'
 import { failure, settled, snapshotAt } from '../support/samples.ts'
@@ -10,7 +10,7 @@ const BYTES = 16_384
 
 // As on NFS, where a close writes what is left.
 describe('a close that reports a full disk', () => {
-  it('does not fail the storage, for the reserve', async () => {
+  it('does not fail the storage if the file is the ballast', async () => {
     const one = new Store({ ballastBytes: BYTES })
     failing(one.fs, 'close', 'EDQUOT', /ballast/)
     await one.open()
@@ -30,7 +30,7 @@ describe('a close that reports a full disk', () => {
   })
 })
 
-it('leaves no reserve behind that a full disk would not give up', async () => {
+it('leaves no ballast behind that a full disk would not delete', async () => {
   const one = new Store({ ballastBytes: BYTES })
   // After the recovery, which syncs that directory too.
   one.adapt = (pipe) => {
@@ -43,7 +43,7 @@ it('leaves no reserve behind that a full disk would not give up', async () => {
   await one.storage.close()
 })
 
-it('gives the reserve up at the next attempt, where it could not be removed', async () => {
+it('deletes the ballast at the next attempt if its removal has failed', async () => {
   const one = await storeWith(1, { ballastBytes: 16_384 })
   await settled()
   one.fs.freeBytes = 0

@@ -1,5 +1,5 @@
-// One life of a storage over a file system that may lose power at any moment: draws writes, and
-// before every sync checks each crash state against the model. Also goes on from crash states.
+// Runs random writes on a file system that may lose power at any moment. Before every sync, it checks each crash state
+// against the model. A life is one run of a storage, from its open to its close or crash.
 import { isQuorateError, noMetrics, silentLogger } from '@quorate/core'
 import type {
   Clock,
@@ -112,9 +112,9 @@ export interface CrashRunOptions {
 export class CrashRun {
   /** States that were made. */
   states = 0
-  /** Different ones among those, recovered and compared with the model, but for `nested`. */
+  /** Distinct states that were recovered and compared with the model, excluding `nested`. */
   distinct = 0
-  /** Different ones that crashes during recoveries left. */
+  /** Distinct states left by crashes during recovery. */
   nested = 0
   /** Attempts that a full disk refused, and that were made again. */
   refused = 0
@@ -143,7 +143,7 @@ export class CrashRun {
     this.#workload = new Workload(options.random)
   }
 
-  /** Runs one life, then ends it in one of the ways in which lives end. */
+  /** Runs one life, and ends it with a close, a kill, a failed sync or a power failure. */
   async life(): Promise<void> {
     await this.#open()
     for (let step = 0; step < this.#options.steps; step++) await this.#step()
@@ -187,7 +187,7 @@ export class CrashRun {
     }
   }
 
-  /** Nothing, unless the disk is full for a while: then writes come back short or find no room. */
+  /** While the disk is full, makes a write short or fails it with `ENOSPC`. */
   #room(): number | undefined {
     if (this.#fullFor === 0) return undefined
     this.#fullFor--
@@ -195,7 +195,7 @@ export class CrashRun {
     throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' })
   }
 
-  /** Waits for something that may wait for room, which is looked for when a timer says so. */
+  /** Awaits a call, and fires timers so that it can retry on a full disk. */
   async #patiently<T>(work: Promise<T>): Promise<T> {
     let settled = false
     const settle = (): void => void (settled = true)
@@ -207,7 +207,7 @@ export class CrashRun {
     return work
   }
 
-  /** Does something that a full disk refuses, until it is taken. */
+  /** Retries a call until it no longer fails with `NO_SPACE`. */
   async #untilTaken(attempt: () => Promise<unknown>): Promise<void> {
     for (;;) {
       const refused = await this.#patiently(attempt()).then(

@@ -17,7 +17,7 @@ export function forEachCrashState(
     count++
     visit(fs.afterCrash(survived, garbage))
   }
-  // Where a size can survive without its data, zeros that were written are not nothing.
+  // A file's size can survive a crash without its data, so written zeros count as an effect.
   const draws = effects.length < all.length ? 16 : 0
   for (let draw = 0; draw < draws; draw++) {
     const share = random.fraction()

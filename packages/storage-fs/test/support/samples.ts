@@ -1,4 +1,4 @@
-// What tests of the storage write, and how they open one: small enough to be made by the thousand.
+// Small entries, snapshots and storages, cheap enough for tests that create thousands.
 import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage, SnapshotMeta } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
@@ -17,7 +17,7 @@ export const MEMBERSHIP = {
   learnersNext: [],
 }
 
-/** An entry whose bytes say which it is. */
+/** An entry whose payload is filled with its index. */
 export function entry(index: number, bytes = 900): Entry {
   return { index, epoch: 1, kind: 'command', payload: new Uint8Array(bytes).fill(index) }
 }
@@ -33,14 +33,14 @@ export async function opened(
   return storage
 }
 
-/** Takes a snapshot that is not in force yet. */
+/** Finishes a snapshot without recording it in the log. */
 export async function snapshotAt(log: LogStorage, index: number, bytes = 1): Promise<SnapshotMeta> {
   const writer = await log.snapshotWriter({ index, epoch: 1, membership: MEMBERSHIP })
   await writer.write(new Uint8Array(bytes).fill(index))
   return writer.finish()
 }
 
-/** Writes entries from 1 on, and compacts so often that next to nothing is needed at any time. */
+/** Writes entries from 1 on, and compacts so often that almost all records are garbage. */
 export async function workOn(log: LogStorage, entries: number): Promise<void> {
   let seq = 0
   for (let index = 1; index <= entries; index++) {
@@ -56,7 +56,7 @@ export function segmentCount(fs: CrashFs): number {
   return fs.readdir('/data/log').filter((name) => name.endsWith('.seg')).length
 }
 
-/** Lets everything that waits for nothing but its turn happen. */
+/** Lets pending promises settle. */
 export function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }

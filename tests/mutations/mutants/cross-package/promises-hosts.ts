@@ -162,7 +162,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/scrub/scrub.test.ts',
-        name: 'finished segments again and again, as many bytes a second as it may',
+        name: 'at the configured rate',
       },
     ],
   },
@@ -203,7 +203,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
-        name: 'gives up a damaged spare, and the next snapshot has a sound one again',
+        name: 'drops a damaged fallback',
       },
     ],
   },

@@ -225,7 +225,7 @@ export const mutants: readonly Mutant[] = [
     find: '      isDropped: (group) => this.#dropping.has(group),\n',
     replace: '      isDropped: () => false,\n',
     breaks: 'No record of a group follows the one that drops it.',
-    killedBy: [{ file: dropped, name: 'writes nothing of a group' }],
+    killedBy: [{ file: dropped, name: 'writes no record of a group' }],
   },
   {
     id: 'storage-faults-snapshot-header-without-reserve',
@@ -249,7 +249,7 @@ export const mutants: readonly Mutant[] = [
     find: '    } finally {\n      closeQuietly(this.#file)\n    }\n',
     replace: '      return\n    }\n    closeQuietly(this.#file)\n',
     breaks: 'A transfer that is put aside on a full disk leaves no file open.',
-    killedBy: [{ file: snapshots, name: 'a transfer that is put aside' }],
+    killedBy: [{ file: snapshots, name: 'a suspended transfer' }],
   },
   {
     id: 'storage-faults-checksum-ahead-of-offset',
@@ -321,7 +321,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!lock || !isUsed)',
     replace: 'if (!isUsed)',
     breaks: 'A store can be checked where no lock can be taken.',
-    killedBy: [{ file: `${tests}/repair/inspect.test.ts`, name: 'locks nothing' }],
+    killedBy: [{ file: `${tests}/repair/inspect.test.ts`, name: 'takes no lock' }],
   },
   {
     id: 'storage-faults-salvage-tells-state-once',
@@ -345,7 +345,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#tryRemove(() => removeSnapshots(this.#platform.fs, this.directory, image.number))',
     replace: 'removeSnapshots(this.#platform.fs, this.directory, image.number)',
     breaks: 'A group is dropped though the file of an old snapshot cannot be removed.',
-    killedBy: [{ file: snapshots, name: 'holds up no write' }],
+    killedBy: [{ file: snapshots, name: 'blocks no write' }],
   },
   {
     id: 'storage-faults-stuck-file-keeps-others',
@@ -353,7 +353,7 @@ export const mutants: readonly Mutant[] = [
     find: '      failures.push(error)\n',
     replace: '      throw error\n',
     breaks: 'Files of old snapshots are removed though one of them cannot be.',
-    killedBy: [{ file: snapshots, name: 'holds up no write' }],
+    killedBy: [{ file: snapshots, name: 'blocks no write' }],
   },
   {
     id: 'storage-faults-unnamed-segment-stays',
@@ -361,7 +361,7 @@ export const mutants: readonly Mutant[] = [
     find: 'discard(fs, `${path}.tmp`, file)',
     replace: 'file.close()',
     breaks: 'A start that has no room for the name of a segment tries again without the reserve.',
-    killedBy: [{ file: `${tests}/space/unclean-starts.test.ts`, name: 'the name of a segment' }],
+    killedBy: [{ file: `${tests}/space/unclean-starts.test.ts`, name: 'to rename a segment' }],
   },
   {
     id: 'storage-faults-failed-close-of-the-reserve',
@@ -369,7 +369,7 @@ export const mutants: readonly Mutant[] = [
     find: '      closeQuietly(file)',
     replace: '      file?.close()',
     breaks: 'A reserve that cannot be closed does not end the process.',
-    killedBy: [{ file: `${tests}/space/unfinished-files.test.ts`, name: 'for the reserve' }],
+    killedBy: [{ file: `${tests}/space/unfinished-files.test.ts`, name: 'if the file is the ballast' }],
   },
   {
     id: 'storage-faults-unknown-reserve',
@@ -378,7 +378,7 @@ export const mutants: readonly Mutant[] = [
     replace: '[unfinished]',
     breaks: 'A reserve on the disk is given up when the disk is full.',
     killedBy: [
-      { file: `${tests}/space/unfinished-files.test.ts`, name: 'leaves no reserve behind' },
+      { file: `${tests}/space/unfinished-files.test.ts`, name: 'leaves no ballast behind' },
     ],
   },
   {
@@ -459,7 +459,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'fs.rename(sound, path)',
     breaks: 'A host with a snapshot that was set aside starts on a full disk, with its reserve.',
     killedBy: [
-      { file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'no room for its name' },
+      { file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'no space for the rename' },
     ],
   },
   {

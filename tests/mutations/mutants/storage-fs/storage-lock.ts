@@ -36,7 +36,7 @@ export const mutants: readonly Mutant[] = [
     find: '    if (!isRefused(error)) throw error\n',
     replace: '    throw error\n',
     breaks: 'A data directory may be below one that only lets pass.',
-    killedBy: [{ file: platforms, name: 'only lets pass' }],
+    killedBy: [{ file: platforms, name: 'only search permission' }],
   },
   {
     id: 'storage-lock-parents-without-sync',
@@ -60,7 +60,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && mayBeSocket(path)',
     replace: '',
     breaks: 'A directory that another user has closed can be opened.',
-    killedBy: [{ file: lock, name: 'takes a file for no living process' }],
+    killedBy: [{ file: lock, name: 'a plain file as a dead socket' }],
   },
   {
     id: 'storage-lock-socket-of-root',
@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
     find: '0o666',
     replace: '0o600',
     breaks: 'A directory that root used can be opened after a kill.',
-    killedBy: [{ file: lock, name: 'that this user can open' }],
+    killedBy: [{ file: lock, name: 'that the owner can open' }],
   },
   {
     id: 'storage-lock-file-of-root',
@@ -76,7 +76,7 @@ export const mutants: readonly Mutant[] = [
     find: '  giveToOwner(fd, path)\n  const status',
     replace: '  const status',
     breaks: 'A directory that root used can be opened by its owner.',
-    killedBy: [{ file: lock, name: 'that this user can open' }],
+    killedBy: [{ file: lock, name: 'that the owner can open' }],
   },
   {
     id: 'storage-lock-after-recovery',
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A store that root repaired can be opened by the user of its host.',
     killedBy: [
-      { file: 'packages/storage-fs/test/lifecycle/platforms.test.ts', name: 'that root repairs' },
+      { file: 'packages/storage-fs/test/lifecycle/platforms.test.ts', name: 'a repair by root' },
     ],
   },
   {

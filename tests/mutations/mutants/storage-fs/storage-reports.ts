@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
     find: '!this.#closed && this.#home.alive()',
     replace: 'this.#home.alive()',
     breaks: 'A group gets no part of a snapshot from a dropped one of the same id.',
-    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'gets no part' }],
+    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'keeps no partial snapshot' }],
   },
   {
     id: 'storage-reports-capacity-without-pending',
@@ -132,7 +132,7 @@ export const mutants: readonly Mutant[] = [
     replace: '!isNewest',
     breaks: 'The last snapshot of a group is never set aside.',
     killedBy: [
-      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'keeps the spare of a damaged one' },
+      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'keeps the unreadable fallback' },
     ],
   },
   {
@@ -561,7 +561,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.#givenUp.add(meta)\n',
     replace: '',
     breaks: 'A disk that fails for a while does not cost a group both of its snapshots.',
-    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'loss of its spare' }],
+    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'loss of its fallback' }],
   },
   {
     id: 'storage-reports-refused-read-as-damage',

@@ -335,7 +335,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.spaceLow ? Number.POSITIVE_INFINITY : ',
     replace: '',
     breaks: 'An abandoned part of a snapshot gives way in a full quota.',
-    killedBy: test('snapshots/snapshot-files', 'to the log in a full quota'),
+    killedBy: test('snapshots/snapshot-files', 'if the log needs its space'),
   },
   {
     id: 'storage-upkeep-part-prevents-start',
@@ -343,7 +343,7 @@ export const mutants: readonly Mutant[] = [
     find: '= recoverWithRoom(recovery)',
     replace: '= sparingly(fs, directory, () => recoverLog(recovery))',
     breaks: 'A host starts in a quota that the part of a snapshot has filled.',
-    killedBy: test('snapshots/snapshot-files', 'to a start in a full quota'),
+    killedBy: test('snapshots/snapshot-files', 'if a start needs its space'),
   },
   {
     id: 'storage-upkeep-unreadable-snapshot-ends-salvage',
@@ -463,7 +463,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#isDoubtful = !this.#mayFit()',
     replace: '',
     breaks: 'A burst does not use the last segment while the next is attempted.',
-    killedBy: test('space/reserve', 'entries that wait while it is begun'),
+    killedBy: test('space/reserve', 'queued during the change'),
   },
   {
     id: 'storage-upkeep-reserve-not-urgent',

@@ -182,7 +182,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (!restIsZero) proven = Math.max(proven, evidenceBeyond(segment, walk.offset))\n',
     replace: '',
     breaks: 'Zeros in the middle of the log are not its end.',
-    killedBy: [{ file: damage, name: 'takes a later frame' }],
+    killedBy: [{ file: damage, name: 'uses a later frame' }],
   },
   {
     id: 'storage-second-evidence-ignored',
@@ -261,7 +261,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A segment of which nothing is needed any more goes.',
-    killedBy: [{ file: `${tests}/lifecycle/fs-storage.test.ts`, name: 'gives segments back' }],
+    killedBy: [{ file: `${tests}/lifecycle/fs-storage.test.ts`, name: 'frees old segments' }],
   },
   {
     id: 'storage-drop-not-replayed',
@@ -454,7 +454,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'const fd = openSync(path, flags | (O_NONBLOCK ?? 0), 0o600)',
     breaks: 'A link in the place of a file of the store is refused.',
     killedBy: [
-      { file: `${tests}/lifecycle/fs-storage.test.ts`, name: 'is refused, and not waited for' },
+      { file: `${tests}/lifecycle/fs-storage.test.ts`, name: 'is refused without blocking' },
     ],
   },
   {
