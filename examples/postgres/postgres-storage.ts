@@ -35,7 +35,10 @@ function postgresBackend({ connection, schema }: PostgresStorageOptions): LogBac
       await db.connect()
       const lock = 'SELECT 1 WHERE pg_try_advisory_lock(hashtextextended($1::name::text, 0))'
       if ((await db.query(lock, [schema])).rowCount === 0)
-        throw new QuorateError('STORAGE_LOCKED', `another host is using the schema ${schema}. If a restart overlaps the old process, as with pm2 reload, see docs/operate/deployment.md#pm2-and-overlapping-restarts`)
+        throw new QuorateError(
+          'STORAGE_LOCKED',
+          `another host is using the schema ${schema}. If a restart overlaps the old process, as with pm2 reload, see docs/operate/deployment.md#pm2-and-overlapping-restarts`,
+        )
       // Even with IF NOT EXISTS, creating a schema needs the CREATE privilege on the database.
       const find = 'SELECT 1 FROM pg_namespace WHERE nspname = $1::name'
       if ((await db.query(find, [schema])).rowCount === 0)

@@ -171,7 +171,11 @@ class InMemoryStorage implements MemoryStorage {
         { details: { expected: { cluster, host }, found: identity } },
       )
     }
-    if (this.#disk.inUse) throw new QuorateError('STORAGE_LOCKED', 'another storage uses this disk: close it first, or call disk.crash()')
+    if (this.#disk.inUse)
+      throw new QuorateError(
+        'STORAGE_LOCKED',
+        'another storage uses this disk: close it first, or call disk.crash()',
+      )
     this.#opened = true
     this.#disk.identity = { cluster, host }
     const queue = new SyncQueue(clock, this.#options.syncMs ?? (() => 0), () =>

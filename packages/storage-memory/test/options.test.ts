@@ -239,13 +239,16 @@ describe('the disk', () => {
     expect(disk.usedBytes).toBe(200)
   })
 
-  it.each([1, 2])('keeps a finished snapshot at index %i while a batch records another at index 1', async (at) => {
-    const { log } = await opened()
-    const [older, newer] = [await snapshotAt(log, 1), await snapshotAt(log, at, 50)]
-    await log.write({ seq: 1, append: [], snapshot: older })
-    expect(await firstChunk(log, newer.id)).toBe('ok')
-    await log.write({ seq: 2, append: [], snapshot: newer })
-  })
+  it.each([1, 2])(
+    'keeps a finished snapshot at index %i while a batch records another at index 1',
+    async (at) => {
+      const { log } = await opened()
+      const [older, newer] = [await snapshotAt(log, 1), await snapshotAt(log, at, 50)]
+      await log.write({ seq: 1, append: [], snapshot: older })
+      expect(await firstChunk(log, newer.id)).toBe('ok')
+      await log.write({ seq: 2, append: [], snapshot: newer })
+    },
+  )
 
   it('keeps two of the snapshots that replace each other at one index', async () => {
     const { log, disk } = await opened({ capacityBytes: 350 })
@@ -375,17 +378,20 @@ it('a group is in use until its log is closed, and while it is dropped', async (
 })
 
 describe('a close', () => {
-  it.each(['before', 'during'])('rejects pending writes if its signal is aborted %s the close', async (when) => {
-    const { storage, log, clock, disk } = await opened({ syncMs: () => 1 })
-    const written = [outcome(append(log, 1)), outcome(append(log, 2))]
-    const controller = new AbortController()
-    if (when === 'before') controller.abort()
-    void storage.close({ signal: controller.signal })
-    controller.abort()
-    expect(await fire(clock)).toEqual([])
-    expect(await Promise.all(written)).toEqual(['ABORTED', 'ABORTED'])
-    expect([storage.status, await lastIndexOn(disk)]).toEqual(['closed', 0])
-  })
+  it.each(['before', 'during'])(
+    'rejects pending writes if its signal is aborted %s the close',
+    async (when) => {
+      const { storage, log, clock, disk } = await opened({ syncMs: () => 1 })
+      const written = [outcome(append(log, 1)), outcome(append(log, 2))]
+      const controller = new AbortController()
+      if (when === 'before') controller.abort()
+      void storage.close({ signal: controller.signal })
+      controller.abort()
+      expect(await fire(clock)).toEqual([])
+      expect(await Promise.all(written)).toEqual(['ABORTED', 'ABORTED'])
+      expect([storage.status, await lastIndexOn(disk)]).toEqual(['closed', 0])
+    },
+  )
 
   it('keeps the disk until a pending drop is durable, and removes its listener', async () => {
     const { storage, clock, disk } = await opened({ syncMs: () => 1 })

@@ -79,7 +79,12 @@ export const REPLACE_DATA = "move this host's data away and rejoin the cluster, 
 
 /** `node:sqlite` reports result codes by number, and `better-sqlite3` by name. */
 const ERRORS: readonly (readonly [number, RegExp, ErrorCode, remedy: string])[] = [
-  [5, /^SQLITE_BUSY/, 'STORAGE_LOCKED', 'stop the process that uses it, or use another directory. If a restart overlaps the old process, as with pm2 reload, see docs/operate/deployment.md#pm2-and-overlapping-restarts'],
+  [
+    5,
+    /^SQLITE_BUSY/,
+    'STORAGE_LOCKED',
+    'stop the process that uses it, or use another directory. If a restart overlaps the old process, as with pm2 reload, see docs/operate/deployment.md#pm2-and-overlapping-restarts',
+  ],
   [11, /^SQLITE_CORRUPT/, 'STORAGE_CORRUPT', REPLACE_DATA],
   [13, /^(SQLITE_FULL|ENOSPC|EDQUOT)/, 'NO_SPACE', 'free space or enlarge the volume'],
   [26, /^SQLITE_NOTADB/, 'STORAGE_CORRUPT', REPLACE_DATA],

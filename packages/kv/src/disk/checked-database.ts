@@ -53,7 +53,8 @@ export class CheckedDatabase {
     } catch (error) {
       const { cause } = error as { readonly cause?: { readonly code?: unknown } }
       if (cause?.code !== 'LEVEL_LOCKED') throw failed('open', error)
-      const message = 'the database is in use: stop the other process, or choose another directory. If a restart overlaps the old process, as with pm2 reload, see docs/operate/deployment.md#pm2-and-overlapping-restarts'
+      const message =
+        'the database is in use: stop the other process, or choose another directory. If a restart overlaps the old process, as with pm2 reload, see docs/operate/deployment.md#pm2-and-overlapping-restarts'
       throw new QuorateError('STORAGE_LOCKED', message, { cause: error })
     }
     if (this.#database.once === undefined) failures.delete(this.#database)

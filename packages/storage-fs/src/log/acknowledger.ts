@@ -80,7 +80,10 @@ export class Acknowledger {
     const last = writes[count - 1]
     if (last === undefined) return
     const vote = writes.findLast((write, at) => at < count && needsCopy(write))
-    this.#journal.assert(last.position < this.#journal.applied(), 'an acknowledged write is durable')
+    this.#journal.assert(
+      last.position < this.#journal.applied(),
+      'an acknowledged write is durable',
+    )
     this.#journal.assert(
       vote === undefined || vote.position < this.#meta.durable,
       'a vote is acknowledged only after `meta` was written',

@@ -216,7 +216,10 @@ export class SegmentChain {
   /** Returns whether the segment was deleted. If not, all later segments must stay too, because a log has no gaps. */
   async removeOldest(): Promise<boolean> {
     assert(this.#segments.length > 1, 'the current segment is never removed')
-    assert(this.position === this.#writer.durable, 'copies are durable before their segment is removed')
+    assert(
+      this.position === this.#writer.durable,
+      'copies are durable before their segment is removed',
+    )
     const isUnlinked = this.removing !== undefined
     this.removing = defined(this.#segments[0], 'a segment is there to be removed')
     const { file, path } = this.removing

@@ -173,23 +173,26 @@ function failure(code: string): Error {
 }
 
 describe('a call that fails with EIO', () => {
-  it.each(KINDS)('loses no acknowledged write, for any %s call, failing once or permanently', async (kind) => {
-    const calls = await callsOf(script, kind)
-    for (let k = 1; k <= calls; k++) {
-      for (const lasting of k % 3 === 0 ? [false, true] : [false]) {
-        const fs = crashFs()
-        let seen = 0
-        fs.hook = ({ name }) => {
-          if (name === kind && (++seen === k || (lasting && seen > k))) throw failure('EIO')
-          return undefined
+  it.each(KINDS)(
+    'loses no acknowledged write, for any %s call, failing once or permanently',
+    async (kind) => {
+      const calls = await callsOf(script, kind)
+      for (let k = 1; k <= calls; k++) {
+        for (const lasting of k % 3 === 0 ? [false, true] : [false]) {
+          const fs = crashFs()
+          let seen = 0
+          fs.hook = ({ name }) => {
+            if (name === kind && (++seen === k || (lasting && seen > k))) throw failure('EIO')
+            return undefined
+          }
+          const { acked, code } = await script(fs)
+          const where = `${kind} ${k}${lasting ? ' and later' : ''}`
+          expect([undefined, 'STORAGE_FAILED', 'STORAGE_CORRUPT'], `${where}`).toContain(code)
+          await expectKept(fs, acked, where)
         }
-        const { acked, code } = await script(fs)
-        const where = `${kind} ${k}${lasting ? ' and later' : ''}`
-        expect([undefined, 'STORAGE_FAILED', 'STORAGE_CORRUPT'], `${where}`).toContain(code)
-        await expectKept(fs, acked, where)
       }
-    }
-  })
+    },
+  )
 })
 
 describe('a call that finds the disk full', () => {
@@ -198,51 +201,57 @@ describe('a call that finds the disk full', () => {
     await storage.open(contextWith(new ManualClock(queueMicrotask)))
   }
 
-  it.each(KINDS)('loses no acknowledged write, for any %s call, failing once or five times', async (kind) => {
-    const [calls, atOpen] = [await callsOf(script, kind), await callsOf(opening, kind)]
-    let refused = 0
-    for (let k = 1; k <= calls; k++) {
-      for (const times of [1, 5]) {
-        const fs = crashFs()
-        let seen = 0
-        fs.hook = ({ name }) => {
-          if (name === kind && ++seen >= k && seen < k + times) throw failure('ENOSPC')
-          return undefined
+  it.each(KINDS)(
+    'loses no acknowledged write, for any %s call, failing once or five times',
+    async (kind) => {
+      const [calls, atOpen] = [await callsOf(script, kind), await callsOf(opening, kind)]
+      let refused = 0
+      for (let k = 1; k <= calls; k++) {
+        for (const times of [1, 5]) {
+          const fs = crashFs()
+          let seen = 0
+          fs.hook = ({ name }) => {
+            if (name === kind && ++seen >= k && seen < k + times) throw failure('ENOSPC')
+            return undefined
+          }
+          const outcome = await script(fs)
+          const where = `${kind} ${k}, ${times} times: ${JSON.stringify(outcome)}`
+          refused += outcome.refused
+          // A failed sync stops the storage, whatever its error. Other calls are retried.
+          const ends = k <= atOpen || ['datasync', 'sync', 'syncDir'].includes(kind)
+          if (!ends && kind !== 'read' && outcome.acked < ENTRIES) throw new Error(where)
+          if (kind === 'datasync' && k > atOpen && outcome.code !== 'STORAGE_FAILED')
+            throw new Error(where)
+          await expectKept(fs, outcome.acked, where)
         }
-        const outcome = await script(fs)
-        const where = `${kind} ${k}, ${times} times: ${JSON.stringify(outcome)}`
-        refused += outcome.refused
-        // A failed sync stops the storage, whatever its error. Other calls are retried.
-        const ends = k <= atOpen || ['datasync', 'sync', 'syncDir'].includes(kind)
-        if (!ends && kind !== 'read' && outcome.acked < ENTRIES) throw new Error(where)
-        if (kind === 'datasync' && k > atOpen && outcome.code !== 'STORAGE_FAILED')
-          throw new Error(where)
-        await expectKept(fs, outcome.acked, where)
       }
-    }
-    expect(refused, 'writes that were refused').toBeGreaterThanOrEqual(kind === 'writev' ? 20 : 0)
-  })
+      expect(refused, 'writes that were refused').toBeGreaterThanOrEqual(kind === 'writev' ? 20 : 0)
+    },
+  )
 })
 
 describe('a write that comes back short', () => {
-  it.each(['EIO', 'ENOSPC', undefined] as const)('loses no acknowledged write if the next call gives %s', async (then) => {
-    const calls = await callsOf(script, 'writev')
-    for (let k = 1; k <= calls; k++) {
-      for (const bytes of [5, 2000]) {
-        const fs = crashFs()
-        let seen = 0
-        fs.hook = ({ name }) => {
-          if (name !== 'writev' || ++seen < k) return undefined
-          if (seen === k) return bytes
-          if (seen === k + 1 && then !== undefined) throw failure(then)
-          return undefined
+  it.each(['EIO', 'ENOSPC', undefined] as const)(
+    'loses no acknowledged write if the next call gives %s',
+    async (then) => {
+      const calls = await callsOf(script, 'writev')
+      for (let k = 1; k <= calls; k++) {
+        for (const bytes of [5, 2000]) {
+          const fs = crashFs()
+          let seen = 0
+          fs.hook = ({ name }) => {
+            if (name !== 'writev' || ++seen < k) return undefined
+            if (seen === k) return bytes
+            if (seen === k + 1 && then !== undefined) throw failure(then)
+            return undefined
+          }
+          const { acked } = await script(fs)
+          if (then === undefined && acked < ENTRIES) throw new Error(`writev ${k}: ${acked}`)
+          await expectKept(fs, acked, `writev ${k}, ${bytes} bytes`)
         }
-        const { acked } = await script(fs)
-        if (then === undefined && acked < ENTRIES) throw new Error(`writev ${k}: ${acked}`)
-        await expectKept(fs, acked, `writev ${k}, ${bytes} bytes`)
       }
-    }
-  })
+    },
+  )
 })
 
 it('leaves no file open where a segment cannot be sealed', async () => {

@@ -343,20 +343,23 @@ describe('a close', () => {
     expect([storage.recovery?.tail, (await log.load()).lastIndex]).toEqual(['closed', 2])
   })
 
-  it.each(['before', 'during'])('does not wait for writes if its signal is aborted %s the close', async (when) => {
-    const one = await storeWith(1)
-    one.stall()
-    const written = one.append(2, 2).catch((error: unknown) => error)
-    const controller = new AbortController()
-    if (when === 'before') controller.abort()
-    const closed = one.storage.close({ signal: controller.signal })
-    await settled()
-    controller.abort()
-    await settled()
-    await expectReleased(one)
-    expect(await written).toMatchObject({ code: 'STORAGE_FAILED', cause: { code: 'ABORTED' } })
-    await closed
-  })
+  it.each(['before', 'during'])(
+    'does not wait for writes if its signal is aborted %s the close',
+    async (when) => {
+      const one = await storeWith(1)
+      one.stall()
+      const written = one.append(2, 2).catch((error: unknown) => error)
+      const controller = new AbortController()
+      if (when === 'before') controller.abort()
+      const closed = one.storage.close({ signal: controller.signal })
+      await settled()
+      controller.abort()
+      await settled()
+      await expectReleased(one)
+      expect(await written).toMatchObject({ code: 'STORAGE_FAILED', cause: { code: 'ABORTED' } })
+      await closed
+    },
+  )
 
   it('that is aborted without pending writes is clean', async () => {
     const one = await storeWith(1)

@@ -95,46 +95,46 @@ describe('the directory of a storage', () => {
   })
 
   // Only root can make a directory of another user, and then has to become one that may not list it.
-  it.skipIf(process.getuid?.() !== 0)('may be below a directory of mode 0711 on the real file system', () => {
-    const nobody = 65_534
-    const home = mkdtempSync(join(tmpdir(), 'quorate-home-'))
-    const own = join(home, 'me')
-    mkdirSync(own)
-    chownSync(own, nobody, nobody)
-    chmodSync(home, 0o711)
-    process.seteuid?.(nobody)
-    try {
-      expect(() => readdirSync(home)).toThrow('EACCES')
-      makeDirectories(nodeFs, join(own, 'data'))
-      expect(readdirSync(own)).toEqual(['data'])
-    } finally {
-      process.seteuid?.(0)
-      rmSync(home, { recursive: true })
-    }
-  })
+  it.skipIf(process.getuid?.() !== 0)(
+    'may be below a directory of mode 0711 on the real file system',
+    () => {
+      const nobody = 65_534
+      const home = mkdtempSync(join(tmpdir(), 'quorate-home-'))
+      const own = join(home, 'me')
+      mkdirSync(own)
+      chownSync(own, nobody, nobody)
+      chmodSync(home, 0o711)
+      process.seteuid?.(nobody)
+      try {
+        expect(() => readdirSync(home)).toThrow('EACCES')
+        makeDirectories(nodeFs, join(own, 'data'))
+        expect(readdirSync(own)).toEqual(['data'])
+      } finally {
+        process.seteuid?.(0)
+        rmSync(home, { recursive: true })
+      }
+    },
+  )
 })
 
 // Only root can leave files that another user cannot open.
-it.skipIf(process.getuid?.() !== 0)(
-  'a store keeps its owner after a repair by root',
-  async () => {
-    const nobody = 65_534
-    const directory = mkdtempSync(join(tmpdir(), 'quorate-owner-'))
-    chownSync(directory, nobody, nobody)
-    try {
-      const storage = fsStorage(directory, { segmentBytes: 16_384, ballastBytes: 0 })
-      const context = { cluster: 'test', host: 'a', clock: systemClock() }
-      await storage.open({ ...context, logger: silentLogger, metrics: noMetrics })
-      await storage.close()
-      await salvageStore(directory, { dryRun: false })
-      const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
-      expect(files).toContain(join('log.broken', '0000000001.seg'))
-      expect(files.filter((name) => lstatSync(join(directory, name)).uid !== nobody)).toEqual([])
-    } finally {
-      rmSync(directory, { recursive: true })
-    }
-  },
-)
+it.skipIf(process.getuid?.() !== 0)('a store keeps its owner after a repair by root', async () => {
+  const nobody = 65_534
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-owner-'))
+  chownSync(directory, nobody, nobody)
+  try {
+    const storage = fsStorage(directory, { segmentBytes: 16_384, ballastBytes: 0 })
+    const context = { cluster: 'test', host: 'a', clock: systemClock() }
+    await storage.open({ ...context, logger: silentLogger, metrics: noMetrics })
+    await storage.close()
+    await salvageStore(directory, { dryRun: false })
+    const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
+    expect(files).toContain(join('log.broken', '0000000001.seg'))
+    expect(files.filter((name) => lstatSync(join(directory, name)).uid !== nobody)).toEqual([])
+  } finally {
+    rmSync(directory, { recursive: true })
+  }
+})
 
 describe('the free space of a disk', () => {
   it('is less than its total size', () => {

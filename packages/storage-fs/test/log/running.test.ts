@@ -356,15 +356,18 @@ describe('old segments', () => {
     expect(one.watch.sum('quorate_storage_written_bytes_total')).toBe(48 + 60 * FRAME_BYTES)
   })
 
-  it.each(['a compaction', 'a drop'])('are removed after %s without a further write', async (what) => {
-    const one = await storeWith(40)
-    if (what === 'a drop') await one.log.close().then(() => one.storage.drop('g'))
-    else await one.write({ snapshot: await snapshotAt(one.log, 40), compactTo: 40 })
-    const { openFiles } = one.fs
-    await one.clock.pass(50)
-    await settled()
-    expect([segmentCount(one.crashed()), one.fs.openFiles]).toEqual([1, openFiles - 3])
-  })
+  it.each(['a compaction', 'a drop'])(
+    'are removed after %s without a further write',
+    async (what) => {
+      const one = await storeWith(40)
+      if (what === 'a drop') await one.log.close().then(() => one.storage.drop('g'))
+      else await one.write({ snapshot: await snapshotAt(one.log, 40), compactTo: 40 })
+      const { openFiles } = one.fs
+      await one.clock.pass(50)
+      await settled()
+      expect([segmentCount(one.crashed()), one.fs.openFiles]).toEqual([1, openFiles - 3])
+    },
+  )
 
   it('stay from a damaged entry on, until its group has replaced it', async () => {
     const one = await store()
@@ -431,20 +434,23 @@ describe('free space', () => {
     expect(one.logged('warn', /cannot be measured/)[0]).toMatchObject({ error: { code: 'EIO' } })
   })
 
-  it.each(['ENOSPC', 'EDQUOT', 'EFBIG'])('%s is logged once, and writes continue later', async (code) => {
-    const one = await storeWith(1)
-    failing(one.fs, 'writev', code, /spare/)
-    const large = { seq: 2, append: [entry(2, 20_000)] }
-    for (let attempt = 0; attempt < 2; attempt++)
-      await expect(one.log.write(large)).rejects.toMatchObject({ code: 'NO_SPACE' })
-    expect([one.storage.spaceLow, one.logged('error', /disk is full/)]).toEqual([true, [{}]])
-    const refused = one.log.read({ first: 2, last: 2, bytesMax: 0 })
-    await expect(refused).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
-    one.fs.hook = undefined
-    await one.clock.pass(1000)
-    expect(one.storage.spaceLow).toBe(false)
-    await one.log.write(large)
-  })
+  it.each(['ENOSPC', 'EDQUOT', 'EFBIG'])(
+    '%s is logged once, and writes continue later',
+    async (code) => {
+      const one = await storeWith(1)
+      failing(one.fs, 'writev', code, /spare/)
+      const large = { seq: 2, append: [entry(2, 20_000)] }
+      for (let attempt = 0; attempt < 2; attempt++)
+        await expect(one.log.write(large)).rejects.toMatchObject({ code: 'NO_SPACE' })
+      expect([one.storage.spaceLow, one.logged('error', /disk is full/)]).toEqual([true, [{}]])
+      const refused = one.log.read({ first: 2, last: 2, bytesMax: 0 })
+      await expect(refused).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+      one.fs.hook = undefined
+      await one.clock.pass(1000)
+      expect(one.storage.spaceLow).toBe(false)
+      await one.log.write(large)
+    },
+  )
 
   it('in a quota is known by the number of its error', async () => {
     const one = await storeWith(1)

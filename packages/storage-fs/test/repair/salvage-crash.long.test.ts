@@ -114,19 +114,22 @@ it('can be made again however often it is interrupted', async () => {
 it.each([
   ['a salvage', (fs: CrashFs) => void salvageStoreOn(fs, '/data', SALVAGE)],
   ['a cut', (fs: CrashFs) => void repairStoreOn(fs, '/data', 1e6)],
-])('gives a store that peers accept as a later start of the same disk: %s', async (_what, repair) => {
-  const { fs, identity: before } = await used()
-  spoilMeta(fs)
-  repair(fs)
-  const storage = await opened(fs)
-  const now = storage.identity()
-  const [then, again] = [
-    { ...before, rejoin: false, run: 'before' },
-    { ...now, rejoin: false, run: 'after' },
-  ]
-  expect(storageFault(then, again)).toBeUndefined()
-  await storage.close()
-})
+])(
+  'gives a store that peers accept as a later start of the same disk: %s',
+  async (_what, repair) => {
+    const { fs, identity: before } = await used()
+    spoilMeta(fs)
+    repair(fs)
+    const storage = await opened(fs)
+    const now = storage.identity()
+    const [then, again] = [
+      { ...before, rejoin: false, run: 'before' },
+      { ...now, rejoin: false, run: 'after' },
+    ]
+    expect(storageFault(then, again)).toBeUndefined()
+    await storage.close()
+  },
+)
 
 it('leaves nothing that takes room where it was interrupted early, and the log opens', async () => {
   const { fs } = await used()

@@ -204,7 +204,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'const told = image.stateAt',
     breaks:
       'The epoch before the first entry of a log is forgotten with the segment that told it (the simulator found this one).',
-    killedBy: [{ file: 'packages/storage-fs/test/log/base-epoch.test.ts', name: 'is removed only after' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/log/base-epoch.test.ts', name: 'is removed only after' },
+    ],
   },
 ]
 

@@ -369,7 +369,9 @@ export const mutants: readonly Mutant[] = [
     find: '      closeQuietly(file)',
     replace: '      file?.close()',
     breaks: 'A reserve that cannot be closed does not end the process.',
-    killedBy: [{ file: `${tests}/space/unfinished-files.test.ts`, name: 'if the file is the ballast' }],
+    killedBy: [
+      { file: `${tests}/space/unfinished-files.test.ts`, name: 'if the file is the ballast' },
+    ],
   },
   {
     id: 'storage-faults-unknown-reserve',

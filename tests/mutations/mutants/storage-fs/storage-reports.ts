@@ -75,7 +75,9 @@ export const mutants: readonly Mutant[] = [
     find: '!this.#closed && this.#home.alive()',
     replace: 'this.#home.alive()',
     breaks: 'A group gets no part of a snapshot from a dropped one of the same id.',
-    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'keeps no partial snapshot' }],
+    killedBy: [
+      { file: 'packages/storage-memory/test/options.test.ts', name: 'keeps no partial snapshot' },
+    ],
   },
   {
     id: 'storage-reports-capacity-without-pending',
