@@ -174,7 +174,7 @@ function failure(code: string): Error {
 
 describe('a call that fails with EIO', () => {
   it.each(KINDS)(
-    'loses no acknowledged write, for any %s call, failing once or permanently',
+    '%s: loses no acknowledged write, whichever call fails, once or permanently',
     async (kind) => {
       const calls = await callsOf(script, kind)
       for (let k = 1; k <= calls; k++) {
@@ -202,7 +202,7 @@ describe('a call that finds the disk full', () => {
   }
 
   it.each(KINDS)(
-    'loses no acknowledged write, for any %s call, failing once or five times',
+    '%s: loses no acknowledged write, whichever call fails, once or five times',
     async (kind) => {
       const [calls, atOpen] = [await callsOf(script, kind), await callsOf(opening, kind)]
       let refused = 0

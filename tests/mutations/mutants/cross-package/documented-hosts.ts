@@ -148,7 +148,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/space/collection.test.ts',
-        name: 'collection keeps what lags and brings nothing back, whenever the power goes',
+        name: 'restores no dropped group',
       },
     ],
   },
@@ -200,7 +200,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/space/collection.test.ts',
-        name: 'collection rewrites what lags, and gives the segments back',
+        name: 'copies the records of idle groups',
       },
     ],
   },

@@ -189,7 +189,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/storage-fs/test/scrub/scrub.test.ts',
-        name: 'scrubber notices damage of the payload of an entry, and tells it once',
+        name: 'scrubber notices damage of the payload of an entry, and logs it once',
       },
     ],
   },
