@@ -555,9 +555,15 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-assertion-on-full-disk',
     file: `${src}/log/segment-chain.ts`,
-    find: '    this.#isRewound = false\n    this.#size',
-    replace: '    this.#size',
+    find: '    const old = this.current\n',
+    replace: "    assert(seal, 'a segment is sealed')\n    const old = this.current\n",
     breaks: 'No assertion fails on a full disk, even if a restart would hide that.',
-    killedBy: [{ file: `${tests}/faults/failing-calls.test.ts`, name: 'ENOSPC' }],
+    killedBy: [
+      {
+        file: `${tests}/faults/failing-calls.test.ts`,
+        name: 'ENOSPC.*, 1 in',
+        env: { FAILING_EVERY: '4' },
+      },
+    ],
   },
 ]
