@@ -311,7 +311,7 @@ export class Listening {
       })
     }
     if (this.#gate.authenticate === undefined) return upgrade(undefined)
-    if (this.#gate.refusesTokenProbes === true && request.url?.split(/[?&]/).includes(TOKEN_PROBE))
+    if (this.#gate.refusesTokenProbes === true && isTokenProbe(request))
       return this.#reject(request, stream, 401, undefined)
     stream.on('error', () => {})
     this.#identify(request, stream, upgrade).catch((error: unknown) => {
@@ -384,6 +384,11 @@ const STATUS: Readonly<Record<number, string>> = {
   403: 'Forbidden',
   404: 'Not Found',
   503: 'Service Unavailable',
+}
+
+/** Clients of 0.6.0 put the mark in the query string. */
+function isTokenProbe({ headers, url = '' }: IncomingMessage): boolean {
+  return TOKEN_PROBE in headers || url.split(/[?&]/).includes(TOKEN_PROBE)
 }
 
 /** Why a request's origin is not allowed; requests of programs have no Origin. */

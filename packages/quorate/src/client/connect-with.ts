@@ -80,10 +80,16 @@ const OPTIONS: OptionNames<Omit<ConnectStoreOptions, 'strictHelpers'>> = {
   timeoutMs: true,
 }
 
-/** Makes the default dialer for an `Authorization` header. */
+/**
+ * Makes the default dialer for an `Authorization` header.
+ *
+ * With `isProbe`, the client is holding back its token, and Node says so in a header. A page cannot: its only means is a
+ * subprotocol, and a browser drops the connection if a proxy does not echo the subprotocol.
+ */
 export type DialerOf = (
   authorization: string | undefined,
   options: ConnectStoreOptions,
+  isProbe?: boolean,
 ) => ClientDialer
 
 type Addresses = string | readonly string[]
@@ -113,7 +119,7 @@ export async function connectWith<Commands, Queries>(
     typeof token === 'function' ? renewing(token, fixed, dialerOf) : { token: token?.trim() }
   const parts = { ...prepared, ...credentials, partitioner }
   if (typeof token === 'string' && !CLUSTER_TOKEN.test(token.trim()))
-    parts.dialer = withHeaderFallback(dialerOf(undefined, fixed), parts.dialer)
+    parts.dialer = withHeaderFallback(dialerOf(undefined, fixed, true), parts.dialer)
   const dialer = withProxyPath(parts.dialer, addresses, STORES_PATH)
   const store = definition as StoreDefinition<Commands, Queries>
   return connectStore(store, addresses.map(storesAddress), { ...parts, dialer }).catch(

@@ -2,7 +2,6 @@
 // for the `authenticate` of a composed listener, which reads a header. Only the port can tell which.
 import { isTokenRequest } from '@quorate/cluster/internal'
 import type { ClientDialer, Connection } from '@quorate/core'
-import { TOKEN_PROBE } from '@quorate/core/internal'
 
 /** Dials without the header first, and with the header if that fails or the port does not ask for a token. */
 export function withHeaderFallback(bare: ClientDialer, withHeader: ClientDialer): ClientDialer {
@@ -11,7 +10,7 @@ export function withHeaderFallback(bare: ClientDialer, withHeader: ClientDialer)
     async dial(address, handlers, options) {
       const chosen = known.get(address)
       if (chosen !== undefined) return chosen.dial(address, handlers, options)
-      const attempt = async (dialer: ClientDialer, url: string): Promise<Connection> => {
+      const attempt = async (dialer: ClientDialer): Promise<Connection> => {
         let needed: ClientDialer | undefined
         const onClose = (reason: string): void => handlers.onClose(reason)
         const onFrame = (frame: Uint8Array): void => {
@@ -23,12 +22,10 @@ export function withHeaderFallback(bare: ClientDialer, withHeader: ClientDialer)
           onClose('the port needs the token in a header')
           opening.then((connection) => connection.close('signing in with a header')).catch(() => {})
         }
-        const opening = dialer.dial(url, { onFrame, onClose }, options)
+        const opening = dialer.dial(address, { onFrame, onClose }, options)
         return opening
       }
-      // The mark is in the URL, because a page cannot set headers.
-      const probe = `${address}${address.includes('?') ? '&' : '?'}${TOKEN_PROBE}`
-      return attempt(bare, probe).catch(() => attempt(withHeader, address))
+      return attempt(bare).catch(() => attempt(withHeader))
     },
   }
 }

@@ -117,8 +117,8 @@ it.each([
   const seen: (string | undefined)[] = []
   const listener = webSocketListener({
     path: '/stores',
-    authenticate({ headers }) {
-      seen.push(headers.authorization)
+    authenticate({ url, headers }) {
+      seen.push(url, headers.authorization)
       return 'ada'
     },
   })
@@ -129,7 +129,19 @@ it.each([
     : serveEndUsers({ ...parts, authenticate: (user) => ({ user }) }))
   onTestFinished(() => server.close())
   expect(await ring(`ws://127.0.0.1:${listener.port}`, { token: 'ada' })).toBe('ada')
-  expect(seen).toEqual([header])
+  expect(seen).toEqual(['/stores', header])
+})
+
+it('a listener refuses the token probe of a 0.6.0 client without calling authenticate', async () => {
+  const store = await openStore({ storage: memoryStorage(), shards: 1 })
+  onTestFinished(() => store.close())
+  const listener = webSocketListener({ path: '/stores', authenticate: () => 'guest' })
+  const { cluster } = store.kv
+  const server = await serveStores({ cluster, stores: [hostStore(cluster, doors)], listener })
+  onTestFinished(() => server.close())
+  const address = `ws://127.0.0.1:${listener.port}/stores?quorate-token-probe`
+  const dialling = webSocketDialer().dial(address, { onFrame() {}, onClose() {} })
+  expect(await outcome(dialling)).toBe('UNAUTHORIZED')
 })
 
 it('HTTP refuses an internal command, and a client by name needs a custom partitioner', async () => {
