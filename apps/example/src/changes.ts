@@ -4,9 +4,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { ShardMap } from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
 import { hostIds, joinHost, pathOf, record, save, startHost } from './deployment.ts'
-import { untilAllCaughtUp, usesMemory } from './deployment.ts'
-import { fail } from './options.ts'
+import { mayUseMemory, untilAllCaughtUp } from './deployment.ts'
+import { fail, oneOf } from './options.ts'
 import { addresses, call, callAny, kill, stop } from './processes.ts'
+import { queue, type Queue } from './queue.ts'
 import type { Choice, StorageName } from './setup.ts'
 import { survey, type GroupState, type Survey } from './survey.ts'
 
@@ -17,6 +18,17 @@ export const refusal = (message: string): Error => new QuorateError('CONFLICT', 
 export const placement = (): Promise<ShardMap> => callAny('placement', { timeoutMs: 20_000 })
 const groupsOf = ({ shards, idle, map }: Survey): GroupState[] => [...shards, ...idle, map]
 const hasQuorums = (state: Survey): boolean => groupsOf(state).every((group) => group.hasQuorum)
+
+// Kill and Restart do not wait for the running change, so two locks keep them from harming it.
+/** Makes one step of checking that a host can be lost, and taking it down. */
+const takingDown = queue()
+const hostLocks = new Map<string, Queue>()
+
+/** Keeps a restart away from a host that is being started, emptied or removed. */
+function withHost<T>(id: string, work: () => Promise<T>): Promise<T> {
+  if (!hostLocks.has(id)) hostLocks.set(id, queue())
+  return hostLocks.get(id)!(work)
+}
 
 export async function until(goal: string, isReached: () => Promise<boolean>): Promise<void> {
   for (const deadline = Date.now() + WAIT_MS; !(await isReached()); await sleep(200))
@@ -55,12 +67,13 @@ async function swapConsensus(algorithm: string): Promise<void> {
 /** The host restarts empty, and copies its shards from the other hosts. */
 async function swapStorage(id: string, storage: StorageName): Promise<void> {
   await untilAllCaughtUp()
-  await until(`the other replicas of host ${id}`, () => canLose(id))
-  await stop(id)
-  await deleteData(id)
-  record.hosts[id] = storage
-  await save().catch(fail)
-  await restartHost(id)
+  await withHost(id, async () => {
+    await takeDown(id, stop, requireAllUp)
+    await deleteData(id)
+    record.hosts[id] = storage
+    await save().catch(fail)
+    await startAgain(id)
+  })
   await call(id, 'untilCaughtUp')
 }
 
@@ -81,21 +94,34 @@ async function canLose(id: string): Promise<boolean> {
   })
 }
 
+/** Ends a host as soon as every group can lose it. Until then, `check` can give up by throwing. */
+async function takeDown(id: string, end: typeof kill, check: () => void): Promise<void> {
+  let ending: Promise<void> | undefined
+  await until(`the other replicas of host ${id}`, () =>
+    takingDown(async () => {
+      // The host counts as down from this call on, so the lock need not wait for its exit.
+      if (await canLose(id)) ending = end(id)
+      else check()
+      return ending !== undefined
+    }),
+  )
+  await ending
+}
+
+/** A host on disk can always be killed. A host in memory may have the only copy of a write. */
 export async function killHost(id: string): Promise<void> {
-  if (usesMemory()) {
-    if (hostIds().every((each) => addresses.has(each))) await until('copies', hasNoCopies)
-    if (!(await canLose(id)))
-      throw refusal('in memory, this loses data unless each shard keeps a quorum; restart a host')
-  }
-  await kill(id)
+  if (!mayUseMemory()) return kill(id)
+  await takeDown(id, kill, () => {
+    if (hostIds().every((each) => addresses.has(each))) return // the copies will end soon
+    throw refusal('in memory, this loses data unless each shard keeps a quorum, and a host is down; retry once it is up')
+  })
 }
 
-async function hasNoCopies(): Promise<boolean> {
-  const groups = groupsOf(await survey(await placement()))
-  return groups.every(({ roles }) => !Object.values(roles).includes('copying'))
+export function restartHost(id: string): Promise<void> {
+  return withHost(id, () => startAgain(oneOf('the host', id, hostIds())))
 }
 
-export async function restartHost(id: string): Promise<void> {
+async function startAgain(id: string): Promise<void> {
   if (addresses.has(id)) return
   await startHost(id)
   // The cluster stores the address of an added host, which has a new port now.
@@ -110,8 +136,7 @@ export async function addHost(): Promise<string> {
   const id = 'abcdefghijklmnopqrstuvwxyz'[record.hostsNamed] ?? `h${record.hostsNamed + 1}`
   record.hostsNamed++
   record.hosts[id] = record.choice.storage
-  await save()
-  await startHost(id)
+  await withHost(id, () => save().then(() => startHost(id)))
   await joinHost(id)
   return id
 }
@@ -123,9 +148,13 @@ export async function removeHost(id: string): Promise<void> {
   if (others.length < map.replicas!)
     throw refusal(`${map.replicas} other hosts must be up; add or restart a host first`)
   if (!hasQuorums(await survey(map))) throw refusal('a shard has no quorum; restart a host first')
-  await call(others[0]!, 'remove', id)
-  await stop(id)
-  delete record.hosts[id]
+  await withHost(id, async () => {
+    await call(others[0]!, 'remove', id)
+    await stop(id)
+    delete record.hosts[id]
+  })
   await save()
   await deleteData(id)
+  // Otherwise the hosts would keep dialling the address that `start` has given them.
+  await Promise.allSettled(hostIds().map((other) => call(other, 'forgetPeer', id)))
 }

@@ -40,4 +40,8 @@ export async function read(names: string[], timeoutMs = TIMEOUT_MS): Promise<Lin
   return links
 }
 
+/** Like `click`, but counts nothing. */
+export const targetOf = async (name: string): Promise<string | undefined> =>
+  (await read([name]))[0]?.url
+
 export const list = async (): Promise<Link[]> => read(await keys())

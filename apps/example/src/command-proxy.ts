@@ -9,6 +9,7 @@ export async function forwardToHost(request: IncomingMessage, socket: Duplex): P
   socket.on('error', () => {})
   const port = await callAny('commandPort').catch(() => undefined)
   if (port === undefined) return void socket.end('HTTP/1.1 503 Service Unavailable\r\n\r\n')
+  if (socket.destroyed) return
   const headers = Object.entries(request.headers).map(
     ([name, value]) => `${name}: ${String(value)}`,
   )

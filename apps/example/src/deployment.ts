@@ -21,7 +21,9 @@ export const record: ClusterRecord = {
 
 export const hostIds = (): string[] => Object.keys(record.hosts)
 export const pathOf = (id: string): string => `${data}/hosts/${id}`
-export const usesMemory = (): boolean => Object.values(record.hosts).includes('memory')
+const usesMemory = (): boolean => Object.values(record.hosts).includes('memory')
+/** Also true from the beginning of a swap to memory. */
+export const mayUseMemory = (): boolean => usesMemory() || record.choice.storage === 'memory'
 
 export function startHost(id: string): Promise<void> {
   return start({

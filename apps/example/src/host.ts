@@ -54,6 +54,7 @@ const api = {
     return `ws://127.0.0.1:${self.transport.port}`
   },
   setPeer: async (id: string, address: string) => self.host.setPeer(id, address),
+  forgetPeer: async (id: string) => self.host.setPeer(id, undefined),
   untilCaughtUp: () => untilCaughtUp(self.cluster, PATIENT),
   async status() {
     const replicas = self.host.replicas().map((replica) => {

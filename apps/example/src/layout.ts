@@ -7,6 +7,8 @@ import { partitioner } from './compose.ts'
 export interface Shard extends ShardPlacement {
   /** The ID of the shard's consensus group. */
   group: string
+  /** The shard's number in its set. During a reshard, an old and a new shard can have the same number. */
+  number: number
   /** The shard's part of the ring, in shares of the full circle. */
   arc: [from: number, to: number]
   /** Whether the running reshard has created the shard. */
@@ -14,7 +16,7 @@ export interface Shard extends ShardPlacement {
 }
 
 export interface Layout {
-  /** The shards that serve, in the order of the ring. The app numbers a shard by its position here. */
+  /** The shards that serve, in the order of the ring. `shardOf` returns a position in this list. */
   shards: Shard[]
   /** Shards that a reshard has yet to fill, or has replaced. The cluster deletes the latter after ten minutes. */
   idle: Shard[]
@@ -65,6 +67,7 @@ function shardsOf(set: PlacedSet | undefined, isNew = false): Shard[] {
   return set.shards.map((placement, at, { length }) => ({
     ...placement,
     group: set.group.replace('{shard}', String(at)),
+    number: at,
     arc: [at / length, (at + 1) / length],
     isNew,
   }))

@@ -3,14 +3,17 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { atOnce, inTurn, schedule } from './actions.ts'
 import { addHost, killHost, removeHost, restartHost, swap } from './changes.ts'
-import { add, click, list } from './client.ts'
+import { add, click, list, targetOf } from './client.ts'
 import { forwardToHost } from './command-proxy.ts'
-import { hostIds, open, record, save, usesMemory } from './deployment.ts'
+import { hostIds, mayUseMemory, open, save } from './deployment.ts'
+import { labFile } from './lab.ts'
 import { isName, newLink } from './links.ts'
 import { choiceOf, fail, oneOf, port } from './options.ts'
-import { noteLink, openPicture, picture, runAction } from './picture.ts'
+import { noteAction, noteLink, openPicture, picture } from './picture.ts'
 import { call } from './processes.ts'
+import type { Queue } from './queue.ts'
 import { reshard, shardCountOf } from './reshard.ts'
 
 type Reply = [status: number, body?: string, headers?: Record<string, string>]
@@ -26,25 +29,26 @@ const ok = (type: string, body: string): Reply => [200, body, { 'content-type': 
 const json = (value: unknown): Reply => ok('application/json', JSON.stringify(value))
 const source = read('../src/compose.ts')
 
-// Changes of the cluster run one at a time. Other requests never wait for them.
-let lastChange: Promise<unknown> = Promise.resolve()
-
-function inTurn<T>(work: () => Promise<T>): Promise<T> {
-  const result = lastChange.then(work, work)
-  lastChange = result
-  return result
+function change<T>(when: Queue, label: string, text: string, work: () => Promise<T>): Promise<T> {
+  return schedule(when, { label, text }, () => {
+    noteAction(label)
+    return work()
+  })
 }
 
-function change<T>(label: string, work: () => Promise<T>): Promise<T> {
-  return inTurn(() => runAction(label, work))
+const HOST_ACTIONS = {
+  kill: { when: atOnce, doing: 'Killing', work: killHost },
+  restart: { when: atOnce, doing: 'Restarting', work: restartHost },
+  remove: { when: inTurn, doing: 'Removing', work: removeHost },
 }
 
-async function changeHost(
-  verb: string,
-  id: string,
-  work: (id: string) => Promise<void>,
-): Promise<Reply> {
-  await inTurn(() => runAction(`${verb} ${oneOf('the host', id, hostIds())}`, () => work(id)))
+async function changeHost(verb: keyof typeof HOST_ACTIONS, id: string): Promise<Reply> {
+  const { when, doing, work } = HOST_ACTIONS[verb]
+  oneOf('the host', id, hostIds())
+  // The host may have been removed by the time of the action's turn.
+  await change(when, `${verb} ${id}`, `${doing} host ${id}`, async () =>
+    work(oneOf('the host', id, hostIds())),
+  )
   return [204]
 }
 
@@ -53,13 +57,16 @@ async function route(request: IncomingMessage): Promise<Reply> {
   const { host = '', origin = `http://${host}` } = request.headers
   if (!/^(127\.0\.0\.1|localhost)(:\d+)?$/.test(host) || origin !== `http://${host}`)
     return [403, 'requests must come from this page, at 127.0.0.1 or localhost']
+  if (!request.url?.startsWith('/') || !URL.canParse(origin + request.url))
+    return [400, 'the request must have a valid port, and a path that begins with /']
   const { pathname, search, searchParams } = new URL(origin + request.url)
   const query = Object.fromEntries(searchParams)
   const [, action, name = '', probe = ''] = pathname.split('/')
+  const isHead = request.method === 'HEAD'
 
-  switch (`${request.method} /${action}`) {
+  switch (`${isHead ? 'GET' : request.method} /${action}`) {
     case 'GET /go': {
-      const location = isName(name) && (await click(name))
+      const location = isName(name) && (await (isHead ? targetOf(name) : click(name)))
       return location ? [302, '', { location }] : [404, 'no such link']
     }
     case 'POST /links': {
@@ -72,27 +79,33 @@ async function route(request: IncomingMessage): Promise<Reply> {
       return json(await list())
     case 'POST /swap': {
       const choice = choiceOf(query)
-      await change(Object.values(choice).join(' and '), () => swap(choice))
+      const parts = Object.values(choice).join(' and ') || 'the chosen parts'
+      await change(inTurn, parts, `Swapping to ${parts}`, () => swap(choice))
       return [204]
     }
     case 'POST /reshard': {
       const shards = shardCountOf(query.shards)
-      await change(`${shards} shards`, () => reshard(shards))
+      await change(inTurn, `${shards} shards`, `Resharding to ${shards} shards`, () => reshard(shards))
       return [204]
     }
     case 'POST /kill':
-      return changeHost('kill', name, killHost)
+      return changeHost('kill', name)
     case 'POST /restart':
-      return changeHost('restart', name, restartHost)
+      return changeHost('restart', name)
     case 'POST /remove':
-      return changeHost('remove', name, removeHost)
+      return changeHost('remove', name)
     case 'POST /add':
-      return [201, await change('add host', addHost)]
+      return [201, await change(inTurn, 'add host', 'Adding a host', addHost)]
     case 'GET /hosts': {
       const reply = await call(oneOf('the host', name, hostIds()), 'probe', `/${probe}${search}`)
       return reply
         ? [reply.status, reply.body, { 'content-type': reply.type }]
         : [404, 'no such page']
+    }
+    case 'GET /lab': {
+      if (name === '') return [302, '', { location: '/lab/index.html' }]
+      const file = await labFile(name)
+      return file ? ok(file.type, file.text) : [404, 'no such page']
     }
     case 'GET /picture':
       return json(await picture())
@@ -115,14 +128,18 @@ await openPicture().catch(fail)
 const server = createServer((request, response) => {
   const send = ([status, body, headers]: Reply) =>
     response.writeHead(status, { ...HEADERS, ...headers }).end(body)
-  route(request).then(send, (error) => send([STATUS[error.code] ?? 503, error.message]))
+  route(request)
+    .then(send)
+    .catch((error) => send([STATUS[error.code] ?? 503, error.message]))
 })
-server.on('upgrade', (request, socket) => void forwardToHost(request, socket))
+server.on('upgrade', (request, socket) => {
+  forwardToHost(request, socket).catch(() => socket.destroy())
+})
 await once(server.listen(port, '127.0.0.1'), 'listening').catch(fail)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   process.on(signal, () => {
     server.close().closeAllConnections() // so that no write is acknowledged after the links are saved
-    if (!usesMemory() && record.choice.storage !== 'memory') process.exit()
+    if (!mayUseMemory()) process.exit()
     inTurn(() => save().then(() => process.exit())).catch(fail)
   })
 console.log(`Short links: http://127.0.0.1:${(server.address() as AddressInfo).port}`)

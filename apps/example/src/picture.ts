@@ -1,6 +1,7 @@
 // Collects what the page shows. A shard without a quorum delays nothing: its last known links stay.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ReshardProgress, ShardMap } from '@quorate/cluster'
+import { actions, type Action } from './actions.ts'
 import { keys, read } from './client.ts'
 import { storages } from './compose.ts'
 import { record } from './deployment.ts'
@@ -13,6 +14,7 @@ import type { Choice, StorageName } from './setup.ts'
 import { survey, type Survey } from './survey.ts'
 import { markAction, watchWriter, type WriterReport } from './writer.ts'
 
+/** `shard` is a position in the picture's `shards`. */
 export type PlacedLink = Link & { shard: number }
 
 export interface Picture extends Survey {
@@ -23,7 +25,9 @@ export interface Picture extends Survey {
   /** The voters of each shard before the user's last action. */
   votersBefore: (readonly string[])[]
   writer: WriterReport
-  /** The action that is running. */
+  /** The actions that are running or waiting. */
+  actions: Action[]
+  /** The label of the oldest running action. */
   action: string | undefined
   /** Present while a reshard runs. */
   reshard: ReshardProgress | undefined
@@ -39,7 +43,6 @@ const names = new Set<string>()
 const links = new Map<string, Link>()
 const reading = new Set<string>()
 let placement: ShardMap
-let action: string | undefined
 /** By group. A shard that was created since the last action has no entry. */
 let votersBefore = new Map<string, readonly string[]>()
 
@@ -55,12 +58,10 @@ export async function openPicture(): Promise<void> {
   await refresh()
 }
 
-/** Shows the action while it runs, marks the moment in the chart, and counts moved replicas from now on. */
-export async function runAction<T>(text: string, work: () => Promise<T>): Promise<T> {
-  markAction(text)
+/** Marks the moment in the chart, and counts moved replicas from now on. */
+export function noteAction(label: string): void {
+  markAction(label)
   noteVoters()
-  action = text
-  return work().finally(() => (action = undefined))
 }
 
 /** Shows a new link even while the keys cannot be listed, because another shard has no quorum. */
@@ -83,7 +84,8 @@ export async function picture(): Promise<Picture> {
       .sort((a, b) => a.name.localeCompare(b.name)),
     votersBefore: state.shards.map(({ group, voters }) => votersBefore.get(group) ?? voters),
     writer: watchWriter(layout, state.shards),
-    action,
+    actions: [...actions],
+    action: [...actions].find(({ isWaiting }) => !isWaiting)?.label,
     reshard: layout.reshard,
     reshardObstacle,
   }

@@ -75,7 +75,7 @@ export async function start(setup: Omit<Setup, 'listen' | 'peers'>): Promise<voi
     addresses.set(id, address)
     for (const [peer, peerAddress] of peers) {
       await call(id, 'setPeer', peer, peerAddress)
-      await call(peer, 'setPeer', id, address)
+      await call(peer, 'setPeer', id, address).catch(() => {}) // the peer may have been killed
     }
   } catch (error) {
     await kill(id)
@@ -91,7 +91,6 @@ export async function kill(id: string): Promise<void> {
 
 /** Lets a host finish its requests and hand over the shards that it leads. */
 export async function stop(id: string): Promise<void> {
-  if (!addresses.delete(id)) return
-  await call(id, 'close')
+  if (addresses.delete(id)) await call(id, 'close').catch(() => {}) // it may be killed meanwhile
   await kill(id)
 }

@@ -23,7 +23,7 @@ export interface GroupState {
   hasQuorum: boolean
 }
 
-export type ShardState = GroupState & Pick<Shard, 'group' | 'arc' | 'isNew'>
+export type ShardState = GroupState & Pick<Shard, 'group' | 'number' | 'arc' | 'isNew'>
 
 export interface Survey {
   hosts: HostState[]
@@ -50,8 +50,9 @@ export async function survey(placement: ShardMap, without?: string): Promise<Sur
     if (placement.hosts[id] === 'draining') return 'draining'
     return report.isJoining || !placement.hosts[id] ? 'joining' : 'up'
   }
-  const shardState = ({ group, arc, isNew, voters, move }: Shard): ShardState => ({
+  const shardState = ({ group, number, arc, isNew, voters, move }: Shard): ShardState => ({
     group,
+    number,
     arc,
     isNew,
     ...groupState(reports, group, voters, move?.to),

@@ -14,6 +14,7 @@ export function WriterChart({ writer }: { writer: WriterReport }): JSX.Element {
     <section class="card">
       <div class="bar">
         <h2>A writer uses every shard</h2>
+        <p class="soft">The slowest write of each second. Red lines mark failed writes.</p>
         <span id="writer" class={`badge ${failed > 0 ? 'bad' : 'good'}`}>
           {succeeded} succeeded, {failed} failed
         </span>
@@ -26,7 +27,6 @@ export function WriterChart({ writer }: { writer: WriterReport }): JSX.Element {
         labels={actions}
         monitor={{ span: [now - SPAN_SECONDS, now], format, isBytes: false }}
       />
-      <p class="soft">The slowest write of each second. Red lines mark failed writes.</p>
     </section>
   )
 }

@@ -2,9 +2,10 @@
 import type { JSX } from 'preact'
 import type { Picture, PlacedLink } from '../picture.ts'
 import type { HostState, Role } from '../survey.ts'
-import { colourOf, hasMoved, type Act } from './view.ts'
+import { colourOf, hasMoved, nameOf, type Act } from './view.ts'
 
 const TONES = { up: 'good', joining: 'warn', draining: 'warn', down: 'bad' }
+const LESSONS = { raft: 'Raft', paxos: 'Multi-Paxos' }
 const ROLES: Role[] = ['leader', 'follower', 'copying', 'down']
 
 interface GridProps {
@@ -14,7 +15,7 @@ interface GridProps {
 }
 
 export function Grid({ picture, link, act }: GridProps): JSX.Element {
-  const { hosts, shards } = picture
+  const { choice, hosts, shards } = picture
   const moves = shards.flatMap(({ voters }, shard) =>
     voters.map((id) => hasMoved(picture, shard, id)),
   )
@@ -32,17 +33,19 @@ export function Grid({ picture, link, act }: GridProps): JSX.Element {
         )}
       </div>
       <div class="scroller" tabIndex={0} role="group" aria-label="Hosts and shards">
-        <table class="grid">
+        <table class="grid" style={{ '--shards': String(shards.length) }}>
           <thead>
             <tr>
-              <th scope="col">Host</th>
-              {shards.map(({ algorithms, hasQuorum }, shard) => (
-                <th key={shard} scope="col" class={classOf(shard)}>
-                  <b class={hasQuorum ? undefined : 'danger'}>{shard}</b>
-                  <small>{algorithms.length > 1 ? '…' : (algorithms[0] ?? '–')}</small>
+              <th scope="col" rowSpan={2}>
+                Host
+              </th>
+              {shards.map((each, shard) => (
+                <th key={each.group} scope="col" class={classOf(shard)}>
+                  <b class={each.hasQuorum ? undefined : 'danger'}>{nameOf(each)}</b>
                 </th>
               ))}
             </tr>
+            <Algorithms shards={shards} />
           </thead>
           <tbody>
             {hosts.map((host) => (
@@ -58,23 +61,28 @@ export function Grid({ picture, link, act }: GridProps): JSX.Element {
           </tbody>
         </table>
       </div>
-      <ul class="legend soft" aria-hidden="true">
-        {ROLES.map((role) => (
-          <li key={role}>
-            <Replica role={role} /> {role}
+      <div class="bar">
+        <ul class="legend soft" aria-hidden="true">
+          {ROLES.map((role) => (
+            <li key={role}>
+              <Replica role={role} /> {role}
+            </li>
+          ))}
+          <li>
+            <Replica role="follower" isMoved /> moved
           </li>
-        ))}
-        <li>
-          <Replica role="follower" isMoved /> moved
-        </li>
-      </ul>
+        </ul>
+        <a href={`/lab/${choice.consensus}.html`} target="_blank">
+          Lesson: {LESSONS[choice.consensus]}, step by step
+        </a>
+      </div>
     </section>
   )
 }
 
 function HostHeading({ host, act }: { host: HostState; act: Act }): JSX.Element {
   const { id, state, storage } = host
-  const [verb, progress] = state === 'down' ? ['Restart', 'Restarting'] : ['Kill', 'Killing']
+  const verb = state === 'down' ? 'Restart' : 'Kill'
   return (
     <th scope="row">
       <div class="host">
@@ -85,14 +93,14 @@ function HostHeading({ host, act }: { host: HostState; act: Act }): JSX.Element 
           <button
             class="link"
             aria-label={`${verb} host ${id}`}
-            onClick={() => void act(`/${verb.toLowerCase()}/${id}`, `${progress} host ${id}`)}
+            onClick={() => act(`/${verb.toLowerCase()}/${id}`)}
           >
             {verb}
           </button>
           <button
             class="link"
             aria-label={`Remove host ${id}`}
-            onClick={() => void act(`/remove/${id}`, `Draining host ${id}`)}
+            onClick={() => act(`/remove/${id}`)}
           >
             Remove
           </button>
@@ -116,14 +124,21 @@ function Replica(props: { role: Role | undefined; isMoved?: boolean }): JSX.Elem
   )
 }
 
-/** Names the shards that cannot serve. */
-export function QuorumWarning({ picture }: { picture: Picture }): JSX.Element | null {
-  const names = picture.shards.flatMap(({ hasQuorum }, at) => (hasQuorum ? [] : `shard ${at}`))
-  if (!picture.map.hasQuorum) names.push('the shard map')
-  if (names.length === 0) return null
+/** One heading for each run of neighbouring shards with the same algorithm, so that columns can be narrow. */
+function Algorithms({ shards }: Pick<Picture, 'shards'>): JSX.Element {
+  const runs: { name: string; length: number }[] = []
+  for (const { algorithms } of shards) {
+    const name = algorithms.length > 1 ? '…' : (algorithms[0] ?? '–')
+    if (runs.at(-1)?.name !== name) runs.push({ name, length: 0 })
+    runs.at(-1)!.length++
+  }
   return (
-    <p class="callout bad" role="alert">
-      <b>No quorum:</b> {names.join(', ')}. Restart a host.
-    </p>
+    <tr class="algorithms">
+      {runs.map(({ name, length }, at) => (
+        <td key={at} colSpan={length}>
+          <small>{name}</small>
+        </td>
+      ))}
+    </tr>
   )
 }

@@ -1,16 +1,23 @@
 // The links: a form that adds one, their list, and the way from a link to its hosts.
 import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
 import type { Picture, PlacedLink } from '../picture.ts'
-import { colourOf, leaderOf, type Act, type Pointer } from './view.ts'
+import { colourOf, leaderOf, nameOf, post, type Pointer } from './view.ts'
 
-export function LinkList(props: { picture: Picture; act: Act } & Pointer): JSX.Element {
-  const { picture, act, link, select, hover } = props
+export function LinkList(props: { picture: Picture } & Pointer): JSX.Element {
+  const { picture, link, select, hover } = props
+  const [isAdding, setAdding] = useState(false)
+  const [failure, setFailure] = useState<string>()
 
   async function shorten(form: HTMLFormElement): Promise<void> {
     const fields = Object.fromEntries(new FormData(form)) as { name: string; url: string }
     const name = fields.name || crypto.randomUUID().slice(0, 8)
     const query = new URLSearchParams({ name, url: fields.url })
-    if (!(await act(`/links?${query}`, 'Adding the link'))) return
+    setAdding(true)
+    const reason = await post(`/links?${query}`)
+    setAdding(false)
+    setFailure(reason)
+    if (reason) return
     form.reset()
     select(name)
   }
@@ -27,8 +34,13 @@ export function LinkList(props: { picture: Picture; act: Act } & Pointer): JSX.E
       >
         <input name="url" type="url" aria-label="URL" placeholder="https://…" required />
         <input name="name" aria-label="Name" placeholder="Name (optional)" />
-        <button class="primary">Shorten</button>
+        <button class="primary">{isAdding ? 'Adding…' : 'Shorten'}</button>
       </form>
+      {failure && (
+        <p class="callout bad" role="alert">
+          {failure}
+        </p>
+      )}
       <table class="rows">
         <thead>
           <tr>
@@ -54,7 +66,7 @@ export function LinkList(props: { picture: Picture; act: Act } & Pointer): JSX.E
                 <p>{each.url}</p>
               </td>
               <td class="number">
-                {each.shard} → <Hosts picture={picture} shard={each.shard} />
+                {nameOf(picture.shards[each.shard]!)} → <Hosts picture={picture} shard={each.shard} />
               </td>
               <td class="number">{each.clicks}</td>
             </tr>
@@ -71,7 +83,7 @@ export function Way(props: { picture: Picture; link: PlacedLink | undefined }): 
   if (!link) return <p class="way soft">Point at a link to see its shard and hosts.</p>
   return (
     <p class="way">
-      key <code>{link.name}</code> → <b>shard {link.shard}</b> → hosts{' '}
+      key <code>{link.name}</code> → <b>shard {nameOf(picture.shards[link.shard]!)}</b> → hosts{' '}
       <Hosts picture={picture} shard={link.shard} />
     </p>
   )

@@ -3,17 +3,17 @@ import { render, type JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import type { Picture } from '../picture.ts'
 import { WriterChart } from './chart.tsx'
-import { Grid, QuorumWarning } from './grid.tsx'
+import { Grid } from './grid.tsx'
 import { LinkList, Way } from './link-list.tsx'
-import { Ring } from './ring.tsx'
+import { Messages } from './messages.tsx'
+import { Ring, RingLegend } from './ring.tsx'
 import { Source } from './source.tsx'
 import { ThingsToTry } from './things-to-try.tsx'
-import type { Act } from './view.ts'
+import { OFFLINE, post, type Act } from './view.ts'
 
 const POLL_MS = 400
 /** The steps of a reshard are brief. */
 const RESHARD_POLL_MS = 150
-const OFFLINE = 'The app is not running. Start it with npm run example.'
 const MANUAL = 'http://127.0.0.1:7200/'
 
 function usePicture(): { picture: Picture | undefined; isOffline: boolean } {
@@ -38,57 +38,51 @@ function usePicture(): { picture: Picture | undefined; isOffline: boolean } {
 
 function Page(): JSX.Element {
   const { picture, isOffline } = usePicture()
-  const [working, setWorking] = useState<string[]>([])
-  const [failure, setFailure] = useState('')
+  const [failure, setFailure] = useState<string>()
   const [selected, select] = useState('ring')
   const [hovered, hover] = useState<string>()
 
-  const act: Act = async (path, progress) => {
-    setFailure('')
-    setWorking((all) => [...all, progress])
-    const reply = await fetch(path, { method: 'POST' }).catch(() => undefined)
-    if (!reply?.ok) setFailure(reply ? `Failed: ${await reply.text()}` : OFFLINE)
-    setWorking((all) => all.toSpliced(all.indexOf(progress), 1))
-    return reply?.ok === true
+  const act: Act = (path) => {
+    setFailure(undefined)
+    post(path).then((reason) => reason && setFailure(reason), reportError)
   }
-  const problem = isOffline ? OFFLINE : failure
   const link = picture?.links.find(({ name }) => name === (hovered ?? selected))
   const pointer = { link, select, hover }
 
   return (
     <main class="page stack">
       <Masthead />
+      {isOffline && (
+        <p class="callout bad" role="alert">
+          {OFFLINE}
+        </p>
+      )}
       {picture && (
         <>
-          <ThingsToTry picture={picture} act={act} />
-          <QuorumWarning picture={picture} />
-          <div class="cluster">
-            <section class="card">
-              <h2>The ring gives each link a shard</h2>
-              <Ring picture={picture} {...pointer} />
-              <Way picture={picture} link={link} />
-            </section>
-            <div class="stack">
-              <Grid picture={picture} link={link} act={act} />
-              <WriterChart writer={picture.writer} />
-            </div>
+          <div class="controls stack">
+            <ThingsToTry picture={picture} act={act} />
+            <Messages picture={picture} failure={failure} dismiss={() => setFailure(undefined)} />
           </div>
-          <div class="halves">
-            <LinkList picture={picture} act={act} {...pointer} />
-            <Source choice={picture.choice} />
+          <div class="picture stack">
+            <div class="cluster">
+              <section class="card ring-card">
+                <h2>The ring gives each link a shard</h2>
+                <Ring picture={picture} {...pointer} />
+                <RingLegend isResharding={picture.reshard !== undefined} />
+                <Way picture={picture} link={link} />
+              </section>
+              <div class="stack">
+                <Grid picture={picture} link={link} act={act} />
+                <WriterChart writer={picture.writer} />
+              </div>
+            </div>
+            <div class="halves">
+              <LinkList picture={picture} {...pointer} />
+              <Source choice={picture.choice} />
+            </div>
           </div>
         </>
       )}
-      <output>
-        {problem ? (
-          <span class="toast callout bad">
-            {problem}
-            {!isOffline && <button onClick={() => setFailure('')}>Close</button>}
-          </span>
-        ) : (
-          working.length > 0 && <span class="toast callout info working">{working[0]}…</span>
-        )}
-      </output>
     </main>
   )
 }

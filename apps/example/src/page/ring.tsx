@@ -3,7 +3,7 @@
 import type { JSX } from 'preact'
 import type { Picture, PlacedLink } from '../picture.ts'
 import type { ShardState } from '../survey.ts'
-import { colourOf, leaderOf, type Pointer } from './view.ts'
+import { colourOf, leaderOf, nameOf, type Pointer } from './view.ts'
 
 const RADIUS = { links: 148, leader: 120, followers: 97 }
 /** The gap between two arcs, as a share of an arc. */
@@ -50,6 +50,31 @@ export function Ring({ picture, ...pointer }: { picture: Picture } & Pointer): J
   )
 }
 
+export function RingLegend({ isResharding }: { isResharding: boolean }): JSX.Element {
+  return (
+    <ul class="legend soft" aria-label="Legend of the ring">
+      <li>
+        <i class="swatch shard" /> shard, in its leader’s colour
+      </li>
+      <li>
+        <i class="swatch track" /> its followers
+      </li>
+      <li>
+        <i class="swatch point" /> link
+      </li>
+      <li class={isResharding ? undefined : 'unused'}>
+        <i class="swatch step" /> links being copied
+      </li>
+      <li class={isResharding ? undefined : 'unused'}>
+        <i class="swatch point moved" /> moved link
+      </li>
+      <li class={isResharding ? undefined : 'unused'}>
+        <b>0′</b> new shard
+      </li>
+    </ul>
+  )
+}
+
 /** Marks the links that are being copied. */
 function RunningStep({ steps, stepsDone }: NonNullable<Picture['reshard']>): JSX.Element {
   const d = arc((stepsDone + GAP) / steps, (stepsDone + 1 - GAP) / steps, RADIUS.links)
@@ -69,7 +94,7 @@ function Segment(props: { group: ShardState; shard: number; link: Pointer['link'
         d={arc(from, to, RADIUS.leader)}
       />
       <text class={leader ? 'number' : undefined} {...pointAt(turnOf(group, 0.5), RADIUS.leader)}>
-        {shard}
+        {nameOf(group)}
       </text>
       {others.map((id, at) => (
         <path

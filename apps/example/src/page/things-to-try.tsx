@@ -4,6 +4,8 @@ import type { Picture } from '../picture.ts'
 import { ALGORITHMS, SHARDS } from '../setup.ts'
 import type { Act } from './view.ts'
 
+const NO_DRIVER = 'SQLite needs npm run setup:sqlite.'
+
 export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): JSX.Element {
   const { choice, storages, hosts } = picture
   const down = hosts.find(({ state }) => state === 'down')?.id
@@ -17,7 +19,7 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
       aria-pressed={name === choice[part]}
       disabled={Boolean(obstacle ?? swapObstacle)}
       title={obstacle ?? swapObstacle}
-      onClick={() => void act(`/swap?${part}=${name}`, `Swapping to ${name}`)}
+      onClick={() => act(`/swap?${part}=${name}`)}
     >
       {name}
     </button>
@@ -34,8 +36,10 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
       </Thing>
       <Thing
         title="Swap the storage"
-        watch="One host at a time restarts empty, and copies its shards back."
-        obstacle={swapObstacle ?? storages.find(({ obstacle }) => obstacle)?.obstacle}
+        watch={`Each host in turn restarts empty. ${
+          storages.some(({ obstacle }) => obstacle) ? NO_DRIVER : 'It then copies its shards back from the other hosts.'
+        }`}
+        obstacle={swapObstacle}
       >
         <div class="segments">
           {storages.map(({ name, obstacle }) => option('storage', name, obstacle))}
@@ -46,11 +50,7 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
         watch="Followers take over, and after eight seconds other hosts rebuild its replicas."
       >
         <button
-          onClick={() =>
-            void (down
-              ? act(`/restart/${victim}`, `Restarting host ${victim}`)
-              : act(`/kill/${victim}`, `Killing host ${victim}`))
-          }
+          onClick={() => act(`/${down ? 'restart' : 'kill'}/${victim}`)}
         >
           {down ? 'Restart' : 'Kill'} {victim}
         </button>
@@ -59,10 +59,10 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
         title="Add or remove a host"
         watch="Only the necessary replicas move, and every link keeps its shard."
       >
-        <button class="primary" onClick={() => void act('/add', 'Starting a host')}>
+        <button class="primary" onClick={() => act('/add')}>
           Add a host
         </button>
-        <button onClick={() => void act(`/remove/${last}`, `Draining host ${last}`)}>
+        <button onClick={() => act(`/remove/${last}`)}>
           Remove {last}
         </button>
       </Thing>
@@ -86,25 +86,24 @@ function Resharding(props: {
     (isBusy ? 'Wait until the running change is complete.' : undefined)
   const tooMany = length * 2 > SHARDS.max ? `The app runs at most ${SHARDS.max} shards.` : undefined
   const tooFew = length / 2 < SHARDS.min ? `The app runs at least ${SHARDS.min} shards.` : undefined
-  // The note or the progress replaces the hint, so that the page does not jump.
   const note = reshard ? undefined : (obstacle ?? tooMany ?? tooFew)
 
   const button = (verb: string, shards: number, bound: string | undefined): JSX.Element => (
     <button
       disabled={Boolean(obstacle ?? bound)}
       title={obstacle ?? bound}
-      onClick={() => void act(`/reshard?shards=${shards}`, `Resharding to ${shards} shards`)}
+      aria-label={`${verb} the shards`}
+      onClick={() => act(`/reshard?shards=${shards}`)}
     >
-      {verb} the shards
+      {verb}
+      <span class="on-phones"> shards</span>
     </button>
   )
 
   return (
     <Thing
       title="Reshard"
-      watch={
-        note || reshard ? undefined : 'Links move to new shards, one part of the ring at a time.'
-      }
+      watch={reshard ? undefined : 'Links move to new shards, one part of the ring at a time.'}
       obstacle={note}
     >
       {button('Double', length * 2, tooMany)}
@@ -121,6 +120,7 @@ interface ThingProps {
   children: ComponentChildren
 }
 
+/** An obstacle replaces the hint, so that the page does not jump. */
 function Thing({ title, watch, obstacle, children }: ThingProps): JSX.Element {
   return (
     <li class="card">
@@ -128,8 +128,7 @@ function Thing({ title, watch, obstacle, children }: ThingProps): JSX.Element {
       <div class="buttons" role="group" aria-label={title}>
         {children}
       </div>
-      {watch && <p class="soft">{watch}</p>}
-      {obstacle && <p class="obstacle">{obstacle}</p>}
+      <p class={obstacle ? 'soft obstacle' : 'soft'}>{obstacle ?? watch}</p>
     </li>
   )
 }

@@ -1,9 +1,21 @@
 // The types, host colours and derived facts that several components of the page need.
 import type { Picture, PlacedLink } from '../picture.ts'
-import type { GroupState } from '../survey.ts'
+import type { GroupState, ShardState } from '../survey.ts'
 
-/** Posts an action, shows `progress` meanwhile, and resolves with whether it succeeded. */
-export type Act = (path: string, progress: string) => Promise<boolean>
+export const OFFLINE = 'The app is not running. Start it with npm run example.'
+
+/** Posts an action. The page shows its progress and its failure. */
+export type Act = (path: string) => void
+
+/** Resolves with the reason if the request fails. */
+export async function post(path: string): Promise<string | undefined> {
+  try {
+    const reply = await fetch(path, { method: 'POST' })
+    return reply.ok ? undefined : `Failed: ${await reply.text()}`
+  } catch {
+    return OFFLINE
+  }
+}
 
 /** The link whose way is shown, and how to change it. */
 export interface Pointer {
@@ -19,6 +31,11 @@ const COLOURS = 7
 export function colourOf(id: string | undefined): Record<string, string> {
   if (id === undefined) return { '--host': 'var(--line)' }
   return { '--host': `var(--h${(parseInt(id, 36) - 10) % COLOURS})` }
+}
+
+/** While a reshard runs, a prime tells a new shard from the old shard of the same number. */
+export function nameOf({ number, isNew }: ShardState): string {
+  return isNew ? `${number}′` : `${number}`
 }
 
 export function leaderOf({ roles, hasQuorum }: GroupState): string | undefined {
