@@ -5,9 +5,11 @@ import { once } from 'node:events'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
-import { chromium } from 'playwright-core'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { chromium, type Page } from 'playwright-core'
 import { hashRing } from '@quorate/ring'
 import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
+import { sendBadRequests } from '@quorate/test-support/system/bad-requests'
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { CHROMIUM_TEST_FLAGS } from '../../../scripts/system/chromium-flags.mjs'
 import type { Link } from '../src/links.ts'
@@ -17,6 +19,8 @@ import { start, stop, withPartitioner } from './support/app.ts'
 import { writeEarlierRelease } from './support/earlier-release.ts'
 
 const TARGET = 'http://127.0.0.1/target'
+const LAPTOP = { width: 1366, height: 768 }
+const PHONE = { width: 390, height: 664 }
 const source = readFileSync(new URL('../src/compose.ts', import.meta.url), 'utf8')
 const executablePath = spawnSync('which', ['chromium'], { encoding: 'utf8' }).stdout.trim()
 const lacksBrowser = executablePath === '' && process.env.QUORATE_REQUIRE_TOOLS !== '1'
@@ -79,6 +83,29 @@ async function expectNoLoss(): Promise<void> {
   expect(new Map(own.map(({ name, clicks }) => [name, clicks]))).toEqual(acknowledged)
 }
 
+/** Writes until `work` has ended. */
+async function whileWriting<T>(work: Promise<T>): Promise<T> {
+  const state = { isDone: false }
+  const writer = async (): Promise<void> => {
+    while (!state.isDone) await write().then(() => sleep(100))
+  }
+  return (await Promise.all([work.finally(() => (state.isDone = true)), writer()]))[0]
+}
+
+/** Expects each element to be inside the window, neither covered nor cut off. */
+async function expectInView(page: Page, ...selectors: string[]): Promise<void> {
+  const hidden = await page.locator(selectors.join()).evaluateAll((elements) =>
+    elements.filter((element) => {
+      const { left, right, top, bottom } = element.getBoundingClientRect()
+      const [x, y] = [(left + right) / 2, (top + bottom) / 2]
+      const points = [[x, top + 1], [x, bottom - 1], [left + 1, y], [right - 1, y]] as const
+      return !points.every((point) => element.contains(document.elementFromPoint(point[0], point[1])))
+    }).map((element) => element.outerHTML.slice(0, 60)),
+  )
+  expect(hidden).toEqual([])
+  for (const selector of selectors) expect(await page.locator(selector).count()).toBeGreaterThan(0)
+}
+
 /** Kills the whole app while a request is paused at a call to a host. */
 async function crashDuring(path: string, call: string): Promise<void> {
   const request = () => post(path).catch(() => 'crashed')
@@ -129,6 +156,15 @@ it('refuses other origins, other host names, invalid input and a second copy', a
   await expect(start(BUILT)).rejects.toThrow(join(app.data, 'lock'))
 })
 
+it('no bad request ends the app or a host, and HEAD counts no click', async () => {
+  const paths = ['/', '/go/', '/links', '/links?name=', '/swap?storage=', '/reshard?shards=', '/kill/', '/restart/', '/remove/', '/hosts/', '/hosts/a/', '/hosts/a/metrics', '/lab/', '/picture', '/stores']
+  expect(await sendBadRequests(Number(new URL(app.origin).port), paths)).toEqual([])
+  expect((await picture()).hosts.map(({ state }) => state)).toEqual(['up', 'up', 'up', 'up'])
+  await write('head')
+  const reply = await fetch(`${app.origin}/go/head`, { method: 'HEAD', redirect: 'manual' })
+  expect([reply.status, reply.headers.get('location')]).toEqual([302, TARGET])
+})
+
 it('a click counts once if its host is killed before it responds, and an emptied host catches up', async () => {
   await write('retried')
   await halfway(
@@ -150,7 +186,7 @@ it('a click counts once if its host is killed before it responds, and an emptied
 it.skipIf(lacksBrowser)('the page does all five things, and no write fails', async () => {
   const browser = await chromium.launch({ executablePath, args: CHROMIUM_TEST_FLAGS })
   onTestFinished(() => browser.close())
-  const page = await browser.newPage({ reducedMotion: 'reduce' })
+  const page = await browser.newPage({ reducedMotion: 'reduce', viewport: LAPTOP })
   page.setDefaultTimeout(PATIENT.timeout)
   await page.goto(app.origin)
   await page.getByLabel('URL').fill(`${TARGET}?&lt;b&gt;`)
@@ -163,18 +199,11 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
 
   /** Presses a button with the keyboard, and writes until its request has ended. */
   async function press(name: string): Promise<void> {
-    const request = { isDone: false }
-    const reply = page.waitForResponse((each) => each.request().method() === 'POST')
-    const writer = async (): Promise<void> => {
-      while (!request.isDone) await write().then(() => page.waitForTimeout(100))
-    }
+    const request = page.waitForRequest((each) => each.method() === 'POST')
+    const reply = request.then((sent) => sent.response())
     const button = page.getByRole('button', { name, exact: true, disabled: false })
-    await Promise.all([
-      button.press('Enter'),
-      writer(),
-      reply.finally(() => (request.isDone = true)),
-    ])
-    expect((await reply).ok()).toBe(true)
+    await Promise.all([button.press('Enter'), whileWriting(reply)])
+    expect((await reply)?.ok()).toBe(true)
   }
   const row = (id: string) =>
     page.locator('.grid tr', { has: page.getByLabel(`Remove host ${id}`) })
@@ -182,8 +211,16 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
   await press('paxos')
   await page.locator('mark').getByText('paxos()').waitFor()
   expect(await page.locator(':focus').textContent()).toBe('paxos')
+  await page.getByLabel('Legend of the ring').getByText('its followers').waitFor()
+  const opening = page.waitForEvent('popup')
+  await page.getByRole('link', { name: /^Lesson/ }).press('Enter')
+  const lesson = await opening
+  await lesson.getByRole('heading', { name: 'Multi-Paxos, step by step' }).waitFor(PATIENT)
+  await lesson.locator('#lesson button').first().waitFor(PATIENT)
+  await lesson.close()
   await press('raft')
 
+  let queued: Promise<string> | undefined
   // A request that waited for the swap would never complete here.
   await halfway(
     await secondHost(),
@@ -192,8 +229,17 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
       await page.locator('.grid', { hasText: /aupmemory.*bdown.*cupfs/ }).waitFor()
       expect(await page.getByRole('button', { name: 'Double the shards' }).isDisabled()).toBe(true)
       await Promise.all(Array.from({ length: 30 }, () => write()))
+
+      await page.getByRole('button', { name: 'Kill host a' }).click()
+      await page.getByRole('status').getByText('Failed: in memory, this loses data').waitFor()
+      await page.getByRole('button', { name: 'Close' }).click()
+      queued = post('/swap?consensus=raft')
+      await page.locator('.messages', { hasText: 'Swapping to memory…Waiting: Swapping to raft' }).waitFor()
+      await page.evaluate(() => scrollTo(0, 0))
+      await expectInView(page, '.messages p', '.uplot')
     },
   )
+  expect(await queued).toBe('204')
   await expectParts('raft', 'memory')
 
   await expectSpread()
@@ -222,6 +268,11 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
     await press(`${verb} the shards`)
     await page.locator('.ring').getByText(`${shards} shards`, { exact: true }).waitFor()
     expect(await page.locator('.ring .shard').count()).toBe(shards)
+    await page.evaluate(() => scrollTo(0, 0))
+    await expectInView(page, '.things button', '.ring', '.grid td', '.uplot')
+    await page.setViewportSize(PHONE)
+    await expectInView(page, '.things button', '.messages p', '.ring', '.grid thead th')
+    await page.setViewportSize(LAPTOP)
     const ring = hashRing({ members: [], shards })
     expect(
       (await picture()).links.filter((link) => link.shard !== ring.shardOf(link.name)),
@@ -237,10 +288,54 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
 
   await page.route('**/picture', async (route) => {
     const json = await picture()
-    json.shards[5]!.hasQuorum = false
+    // As during a reshard, when a shard's number differs from its position.
+    Object.assign(json.shards[2]!, { hasQuorum: false, number: 5 })
+    Object.assign(json.shards[0]!, { isNew: true })
     await route.fulfill({ json }).catch(() => {})
   })
   await page.getByRole('alert').getByText('shard 5').waitFor()
+  for (const names of ['.ring g text', '.grid thead b'])
+    expect((await page.locator(names).allTextContents()).slice(0, 3)).toEqual(['0′', '1', '5'])
+})
+
+it.each([
+  [16, 'memory'],
+  [8, 'fs'],
+])('a kill during a reshard to %i shards in %s loses no link', async (shards, storage) => {
+  expect(await post(`/swap?storage=${storage}`)).toBe('204')
+  const [victim] = await hostIds()
+  const numbers = new Map<string, number>()
+  const killMidway = async (): Promise<void> => {
+    const stepsDone = async (): Promise<number> => {
+      const now = await picture()
+      for (const { group, number } of now.shards) {
+        expect(number).toBe(numbers.get(group) ?? number)
+        numbers.set(group, number)
+      }
+      return now.reshard?.stepsDone ?? 0
+    }
+    while ((await stepsDone()) === 0) await sleep(20)
+    expect(await post(`/kill/${victim}`)).toBe('204')
+    expect((await picture()).action).toBe(`${shards} shards`)
+    await write()
+    expect(await post(`/restart/${victim}`)).toBe('204')
+  }
+  const [reply] = await whileWriting(Promise.all([post(`/reshard?shards=${shards}`), killMidway()]))
+  expect(reply).toBe('204')
+})
+
+it('a kill during a swap to memory ends the swap, which a second request completes', async () => {
+  const [first, second] = await hostIds()
+  let reply = ''
+  await halfway(
+    '"consensus",[]',
+    async () => (reply = await whileWriting(post('/swap?storage=memory'))),
+    async () => expect(await post(`/kill/${second}`)).toBe('204'),
+  )
+  expect(reply).toContain(`host ${second}`)
+  expect((await picture()).hosts.find(({ id }) => id === first)?.storage).toBe('fs')
+  expect(await post(`/restart/${second}`)).toBe('204')
+  expect(await whileWriting(post('/swap?storage=memory'))).toBe('204')
 })
 
 it('hosts in memory cannot be killed below a quorum', async () => {

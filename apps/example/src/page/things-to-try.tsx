@@ -4,7 +4,7 @@ import type { Picture } from '../picture.ts'
 import { ALGORITHMS, SHARDS } from '../setup.ts'
 import type { Act } from './view.ts'
 
-const NO_DRIVER = 'SQLite needs npm run setup:sqlite.'
+const NO_DRIVER = 'SQLite has no driver: run npm run setup:sqlite.'
 
 export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): JSX.Element {
   const { choice, storages, hosts } = picture

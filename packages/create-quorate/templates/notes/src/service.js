@@ -36,6 +36,7 @@ async function answer(kv, request) {
   const [path] = (request.url ?? '/').split('?')
   const key = `note${path}`
   switch (request.method) {
+    case 'HEAD':
     case 'GET': {
       const entry = await kv.get(key)
       return entry === undefined ? { status: 404 } : { status: 200, body: entry.value }
