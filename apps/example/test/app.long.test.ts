@@ -298,46 +298,6 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
     expect((await page.locator(names).allTextContents()).slice(0, 3)).toEqual(['0′', '1', '5'])
 })
 
-it.each([
-  [16, 'memory'],
-  [8, 'fs'],
-])('a kill during a reshard to %i shards in %s loses no link', async (shards, storage) => {
-  expect(await post(`/swap?storage=${storage}`)).toBe('204')
-  const [victim] = await hostIds()
-  const numbers = new Map<string, number>()
-  const killMidway = async (): Promise<void> => {
-    const stepsDone = async (): Promise<number> => {
-      const now = await picture()
-      for (const { group, number } of now.shards) {
-        expect(number).toBe(numbers.get(group) ?? number)
-        numbers.set(group, number)
-      }
-      return now.reshard?.stepsDone ?? 0
-    }
-    while ((await stepsDone()) === 0) await sleep(20)
-    expect(await post(`/kill/${victim}`)).toBe('204')
-    expect((await picture()).action).toBe(`${shards} shards`)
-    await write()
-    expect(await post(`/restart/${victim}`)).toBe('204')
-  }
-  const [reply] = await whileWriting(Promise.all([post(`/reshard?shards=${shards}`), killMidway()]))
-  expect(reply).toBe('204')
-})
-
-it('a kill during a swap to memory ends the swap, which a second request completes', async () => {
-  const [first, second] = await hostIds()
-  let reply = ''
-  await halfway(
-    '"consensus",[]',
-    async () => (reply = await whileWriting(post('/swap?storage=memory'))),
-    async () => expect(await post(`/kill/${second}`)).toBe('204'),
-  )
-  expect(reply).toContain(`host ${second}`)
-  expect((await picture()).hosts.find(({ id }) => id === first)?.storage).toBe('fs')
-  expect(await post(`/restart/${second}`)).toBe('204')
-  expect(await whileWriting(post('/swap?storage=memory'))).toBe('204')
-})
-
 it('hosts in memory cannot be killed below a quorum', async () => {
   expect(await post('/swap?storage=memory')).toBe('204')
   const ids = await hostIds()
@@ -435,6 +395,41 @@ it('the number of shards survives a restart that copies the links to another sto
   await start(BUILT, '--storage=memory')
   await expect.poll(async () => (await picture()).shards.length, PATIENT).toBe(2)
 })
+
+/** Kills and restarts a host during a reshard, and checks that no shard changes its number. */
+async function reshardWithKill(shards: number): Promise<void> {
+  const numbers = new Map<string, number>()
+  async function hasReached(isReached: (now: Picture) => boolean): Promise<boolean> {
+    const now = await picture()
+    for (const { group, number } of now.shards) {
+      expect(number).toBe(numbers.get(group) ?? number)
+      numbers.set(group, number)
+    }
+    return now.shards.length === shards || isReached(now)
+  }
+  async function killMidway(): Promise<void> {
+    while (!(await hasReached(({ reshard }) => reshard !== undefined))) await sleep(20)
+    expect(await post('/kill/a')).toBe('204')
+    await write()
+    expect(await post('/restart/a')).toBe('204')
+    while (!(await hasReached(() => false))) await sleep(20)
+  }
+  const [reply] = await whileWriting(Promise.all([post(`/reshard?shards=${shards}`), killMidway()]))
+  expect(reply).toBe('204')
+}
+
+it('a kill during a reshard in memory loses no link', () => reshardWithKill(4))
+
+it('a kill during a swap acts at once, and a second request completes the swap', async () => {
+  const swap = () => whileWriting(post('/swap?consensus=raft&storage=fs'))
+  const kill = async () => expect(await post('/kill/c')).toBe('204')
+  expect(await halfway('"setConsensus"', swap, kill)).toMatch(/^503 host c is down/)
+  expect(await post('/restart/c')).toBe('204')
+  expect(await swap()).toBe('204')
+  await expectParts('raft', 'fs')
+})
+
+it('a kill during a reshard on disk loses no link', () => reshardWithKill(8))
 
 it('refuses a ninth host', async () => {
   const replies = await Promise.all(Array.from({ length: 5 }, () => post('/add')))

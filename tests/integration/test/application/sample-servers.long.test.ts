@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { sendBadRequests } from '@quorate/test-support/system/bad-requests'
 import { freePort } from '@quorate/test-support/system/free-port'
 import { expect, it, onTestFinished } from 'vitest'
-import { root } from '../../../scripts/setup.mjs'
+import { root } from '../../../../scripts/setup.mjs'
 
 const SERVERS = [
   { name: 'notes', command: 'packages/create-quorate/templates/notes/src/host.js', paths: ['/'] },
