@@ -113,7 +113,9 @@ export async function killHost(id: string): Promise<void> {
   if (!mayUseMemory()) return kill(id)
   await takeDown(id, kill, () => {
     if (hostIds().every((each) => addresses.has(each))) return // the copies will end soon
-    throw refusal('in memory, this loses data unless each shard keeps a quorum, and a host is down; retry once it is up')
+    throw refusal(
+      'in memory, this loses data unless each shard keeps a quorum, and a host is down; retry once it is up',
+    )
   })
 }
 

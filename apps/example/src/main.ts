@@ -85,7 +85,9 @@ async function route(request: IncomingMessage): Promise<Reply> {
     }
     case 'POST /reshard': {
       const shards = shardCountOf(query.shards)
-      await change(inTurn, `${shards} shards`, `Resharding to ${shards} shards`, () => reshard(shards))
+      await change(inTurn, `${shards} shards`, `Resharding to ${shards} shards`, () =>
+        reshard(shards),
+      )
       return [204]
     }
     case 'POST /kill':

@@ -95,12 +95,21 @@ async function whileWriting<T>(work: Promise<T>): Promise<T> {
 /** Expects each element to be inside the window, neither covered nor cut off. */
 async function expectInView(page: Page, ...selectors: string[]): Promise<void> {
   const hidden = await page.locator(selectors.join()).evaluateAll((elements) =>
-    elements.filter((element) => {
-      const { left, right, top, bottom } = element.getBoundingClientRect()
-      const [x, y] = [(left + right) / 2, (top + bottom) / 2]
-      const points = [[x, top + 1], [x, bottom - 1], [left + 1, y], [right - 1, y]] as const
-      return !points.every((point) => element.contains(document.elementFromPoint(point[0], point[1])))
-    }).map((element) => element.outerHTML.slice(0, 60)),
+    elements
+      .filter((element) => {
+        const { left, right, top, bottom } = element.getBoundingClientRect()
+        const [x, y] = [(left + right) / 2, (top + bottom) / 2]
+        const points = [
+          [x, top + 1],
+          [x, bottom - 1],
+          [left + 1, y],
+          [right - 1, y],
+        ] as const
+        return !points.every((point) =>
+          element.contains(document.elementFromPoint(point[0], point[1])),
+        )
+      })
+      .map((element) => element.outerHTML.slice(0, 60)),
   )
   expect(hidden).toEqual([])
   for (const selector of selectors) expect(await page.locator(selector).count()).toBeGreaterThan(0)
@@ -157,7 +166,23 @@ it('refuses other origins, other host names, invalid input and a second copy', a
 })
 
 it('no bad request ends the app or a host, and HEAD counts no click', async () => {
-  const paths = ['/', '/go/', '/links', '/links?name=', '/swap?storage=', '/reshard?shards=', '/kill/', '/restart/', '/remove/', '/hosts/', '/hosts/a/', '/hosts/a/metrics', '/lab/', '/picture', '/stores']
+  const paths = [
+    '/',
+    '/go/',
+    '/links',
+    '/links?name=',
+    '/swap?storage=',
+    '/reshard?shards=',
+    '/kill/',
+    '/restart/',
+    '/remove/',
+    '/hosts/',
+    '/hosts/a/',
+    '/hosts/a/metrics',
+    '/lab/',
+    '/picture',
+    '/stores',
+  ]
   expect(await sendBadRequests(Number(new URL(app.origin).port), paths)).toEqual([])
   expect((await picture()).hosts.map(({ state }) => state)).toEqual(['up', 'up', 'up', 'up'])
   await write('head')
@@ -234,7 +259,9 @@ it.skipIf(lacksBrowser)('the page does all five things, and no write fails', asy
       await page.getByRole('status').getByText('Failed: in memory, this loses data').waitFor()
       await page.getByRole('button', { name: 'Close' }).click()
       queued = post('/swap?consensus=raft')
-      await page.locator('.messages', { hasText: 'Swapping to memory…Waiting: Swapping to raft' }).waitFor()
+      await page
+        .locator('.messages', { hasText: 'Swapping to memory…Waiting: Swapping to raft' })
+        .waitFor()
       await page.evaluate(() => scrollTo(0, 0))
       await expectInView(page, '.messages p', '.uplot')
     },

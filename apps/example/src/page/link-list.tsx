@@ -66,7 +66,8 @@ export function LinkList(props: { picture: Picture } & Pointer): JSX.Element {
                 <p>{each.url}</p>
               </td>
               <td class="number">
-                {nameOf(picture.shards[each.shard]!)} → <Hosts picture={picture} shard={each.shard} />
+                {nameOf(picture.shards[each.shard]!)} →{' '}
+                <Hosts picture={picture} shard={each.shard} />
               </td>
               <td class="number">{each.clicks}</td>
             </tr>

@@ -17,7 +17,7 @@ export function Messages({ picture, failure, dismiss }: MessagesProps): JSX.Elem
   if (!map.hasQuorum) lost.push('the shard map')
   return (
     <div class="messages" role="status">
-      {actions.length === 0 && <p class="soft">No change is running.</p>}
+      {actions.length === 0 && <p class="soft">No action is running.</p>}
       {running.map(({ text }, at) => (
         <p key={at} class="callout info working">
           {text}…

@@ -62,11 +62,14 @@ export function RingLegend({ isResharding }: { isResharding: boolean }): JSX.Ele
       <li>
         <i class="swatch point" /> link
       </li>
-      <li class={isResharding ? undefined : 'unused'}>
-        <i class="swatch step" /> links being copied
+      <li>
+        <i class="swatch track down" /> down
       </li>
       <li class={isResharding ? undefined : 'unused'}>
-        <i class="swatch point moved" /> moved link
+        <i class="swatch step" /> being copied
+      </li>
+      <li class={isResharding ? undefined : 'unused'}>
+        <i class="swatch point moved" /> moved
       </li>
       <li class={isResharding ? undefined : 'unused'}>
         <b>0′</b> new shard

@@ -37,7 +37,9 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
       <Thing
         title="Swap the storage"
         watch={`Each host in turn restarts empty. ${
-          storages.some(({ obstacle }) => obstacle) ? NO_DRIVER : 'It then copies its shards back from the other hosts.'
+          storages.some(({ obstacle }) => obstacle)
+            ? NO_DRIVER
+            : 'It then copies its shards back from the other hosts.'
         }`}
         obstacle={swapObstacle}
       >
@@ -49,9 +51,7 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
         title="Kill a host"
         watch="Followers take over, and after eight seconds other hosts rebuild its replicas."
       >
-        <button
-          onClick={() => act(`/${down ? 'restart' : 'kill'}/${victim}`)}
-        >
+        <button onClick={() => act(`/${down ? 'restart' : 'kill'}/${victim}`)}>
           {down ? 'Restart' : 'Kill'} {victim}
         </button>
       </Thing>
@@ -62,9 +62,7 @@ export function ThingsToTry({ picture, act }: { picture: Picture; act: Act }): J
         <button class="primary" onClick={() => act('/add')}>
           Add a host
         </button>
-        <button onClick={() => act(`/remove/${last}`)}>
-          Remove {last}
-        </button>
+        <button onClick={() => act(`/remove/${last}`)}>Remove {last}</button>
       </Thing>
       <Resharding picture={picture} act={act} hostObstacle={swapObstacle} />
     </ol>

@@ -9,7 +9,10 @@ export { connectKeysWith, connectWith } from './connect-with.ts'
 /** The dialer for custom stores. */
 export const dialerOf: DialerOf = (authorization, { tls }, isProbe = false) => {
   if (isProbe) return webSocketDialer({ tls, headers: { [TOKEN_PROBE]: '1' } })
-  return webSocketDialer({ tls, headers: authorization === undefined ? undefined : { authorization } })
+  return webSocketDialer({
+    tls,
+    headers: authorization === undefined ? undefined : { authorization },
+  })
 }
 
 /** The dialer for the key-value store. */
