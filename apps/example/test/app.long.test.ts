@@ -144,27 +144,6 @@ it('serves probes, metrics and quorate status, and refuses changes by the comman
   expect(quorate('drain', 'a').stderr).toContain('allowCluster')
 })
 
-it('refuses other origins, other host names, invalid input and a second copy', async () => {
-  for (const other of ['http://127.0.0.1:1', 'null'])
-    expect(await post('/kill/a', { origin: other })).toMatch(/^403/)
-  const [rebound] = await once(get(app.origin, { headers: { host: 'a.test' } }), 'response')
-  expect(rebound.resume().statusCode).toBe(403)
-  expect((await fetch(`${app.origin}/kill/a`)).status).toBe(404)
-  expect(await post('/restart/e')).toBe('400 the host must be a|b|c|d, got "e"')
-  expect(await post('/swap?storage=constructor')).toMatch(/^400 storage must be fs/)
-  for (const shards of ['1', '33', '2.5', ''])
-    expect(await post(`/reshard?shards=${shards}`)).toMatch(/^400 shards must be 2 to 32/)
-  expect((await fetch(`${app.origin}/go/${'x'.repeat(9_000)}`)).status).toBe(404)
-  expect(await post('/links?url=javascript:1')).toMatch(/^400 the URL/)
-  expect(await post(`/links?url=${TARGET}${'x'.repeat(2_000)}`)).toMatch(/^400 the URL/)
-  expect(await post(`/links?url=${TARGET}&name=<b>`)).toMatch(/^400 the name/)
-  for (const name of ['__proto__', 'constructor']) {
-    await write(name)
-    expect(await post(`/links?url=${TARGET}&name=${name}`)).toMatch(/^409/)
-  }
-  await expect(start(BUILT)).rejects.toThrow(join(app.data, 'lock'))
-})
-
 it('no bad request ends the app or a host, and HEAD counts no click', async () => {
   const paths = [
     '/',
@@ -188,6 +167,27 @@ it('no bad request ends the app or a host, and HEAD counts no click', async () =
   await write('head')
   const reply = await fetch(`${app.origin}/go/head`, { method: 'HEAD', redirect: 'manual' })
   expect([reply.status, reply.headers.get('location')]).toEqual([302, TARGET])
+})
+
+it('refuses other origins, other host names, invalid input and a second copy', async () => {
+  for (const other of ['http://127.0.0.1:1', 'null'])
+    expect(await post('/kill/a', { origin: other })).toMatch(/^403/)
+  const [rebound] = await once(get(app.origin, { headers: { host: 'a.test' } }), 'response')
+  expect(rebound.resume().statusCode).toBe(403)
+  expect((await fetch(`${app.origin}/kill/a`)).status).toBe(404)
+  expect(await post('/restart/e')).toBe('400 the host must be a|b|c|d, got "e"')
+  expect(await post('/swap?storage=constructor')).toMatch(/^400 storage must be fs/)
+  for (const shards of ['1', '33', '2.5', ''])
+    expect(await post(`/reshard?shards=${shards}`)).toMatch(/^400 shards must be 2 to 32/)
+  expect((await fetch(`${app.origin}/go/${'x'.repeat(9_000)}`)).status).toBe(404)
+  expect(await post('/links?url=javascript:1')).toMatch(/^400 the URL/)
+  expect(await post(`/links?url=${TARGET}${'x'.repeat(2_000)}`)).toMatch(/^400 the URL/)
+  expect(await post(`/links?url=${TARGET}&name=<b>`)).toMatch(/^400 the name/)
+  for (const name of ['__proto__', 'constructor']) {
+    await write(name)
+    expect(await post(`/links?url=${TARGET}&name=${name}`)).toMatch(/^409/)
+  }
+  await expect(start(BUILT)).rejects.toThrow(join(app.data, 'lock'))
 })
 
 it('a click counts once if its host is killed before it responds, and an emptied host catches up', async () => {
