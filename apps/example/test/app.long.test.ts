@@ -424,7 +424,7 @@ it('the number of shards survives a restart that copies the links to another sto
 })
 
 /** Kills and restarts a host during a reshard, and checks that no shard changes its number. */
-async function reshardWithKill(shards: number): Promise<void> {
+async function expectReshardToSurviveKill(shards: number): Promise<void> {
   const numbers = new Map<string, number>()
   async function hasReached(isReached: (now: Picture) => boolean): Promise<boolean> {
     const now = await picture()
@@ -445,7 +445,7 @@ async function reshardWithKill(shards: number): Promise<void> {
   expect(reply).toBe('204')
 }
 
-it('a kill during a reshard in memory loses no link', () => reshardWithKill(4))
+it('a kill during a reshard in memory loses no link', () => expectReshardToSurviveKill(4))
 
 it('a kill during a swap acts at once, and a second request completes the swap', async () => {
   const swap = () => whileWriting(post('/swap?consensus=raft&storage=fs'))
@@ -456,7 +456,7 @@ it('a kill during a swap acts at once, and a second request completes the swap',
   await expectParts('raft', 'fs')
 })
 
-it('a kill during a reshard on disk loses no link', () => reshardWithKill(8))
+it('a kill during a reshard on disk loses no link', () => expectReshardToSurviveKill(8))
 
 it('refuses a ninth host', async () => {
   const replies = await Promise.all(Array.from({ length: 5 }, () => post('/add')))

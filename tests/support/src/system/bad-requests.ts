@@ -13,6 +13,7 @@ const NAMES = [
   'é',
   '?url=%ff&user=%&shards=1e999&__proto__=1',
 ]
+const SILENCE_MS = 3_000
 const UPGRADE = 'connection: upgrade\r\nupgrade: websocket\r\n'
 
 /**
@@ -55,6 +56,7 @@ function statusOf(port: number, request: string): Promise<number | undefined> {
   return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1').on('error', () => {})
     socket.on('close', () => resolve(undefined)).write(request)
+    socket.setTimeout(SILENCE_MS, () => socket.destroy())
     socket.once('data', (bytes) => {
       resolve(Number(String(bytes).split(' ')[1]))
       socket.destroy()
