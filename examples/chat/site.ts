@@ -30,7 +30,7 @@ export async function startSite(port: number) {
   await once(server, 'listening')
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const key = crypto.getRandomValues(new Uint8Array(32))
-  const host = await openChat(0, [origin], key, { storage: memoryStorage(), shards: 1 })
+  const opening = openChat(0, [origin], key, { storage: memoryStorage(), shards: 1 })
   const sign = (sub: string): Promise<string> =>
     new SignJWT({ sub }).setProtectedHeader({ alg: 'HS256' }).setExpirationTime('5m').sign(key)
 
@@ -40,8 +40,10 @@ export async function startSite(port: number) {
     if (!/^\w{1,64}$/.test(user)) throw new Error('user must have 1 to 64 letters or digits')
     if (pathname === '/app.js') return ['text/javascript', outputFiles[0]!.text]
     if (pathname === '/token') return ['text/plain', await sign(user)]
-    return ['text/html', html.replace('{user}', user).replace('{hosts}', host.endUsersAddress!)]
+    const { endUsersAddress } = await opening
+    return ['text/html', html.replace('{user}', user).replace('{hosts}', endUsersAddress!)]
   }
+  // Before the host is open, because a request without a listener never gets a response.
   server.on('request', (request, response) => {
     contentOf(request.url).then(
       ([type, body]) => response.writeHead(200, { 'content-type': type }).end(body),
@@ -49,6 +51,7 @@ export async function startSite(port: number) {
     )
   })
 
+  const host = await opening
   async function close(): Promise<void> {
     server.close().closeAllConnections()
     await host.close()

@@ -13,7 +13,7 @@ const NAMES = [
   'é',
   '?url=%ff&user=%&shards=1e999&__proto__=1',
 ]
-const SILENCE_MS = 3_000
+const SILENCE_MS = 20_000
 const UPGRADE = 'connection: upgrade\r\nupgrade: websocket\r\n'
 
 /**
