@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { get } from 'node:http'
 import { join } from 'node:path'
+// The pauses only pace the writer and the polls, since the app runs in other processes on the real clock.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { chromium, type Page } from 'playwright-core'
 import { hashRing } from '@quorate/ring'
