@@ -1,9 +1,11 @@
 // A close that is aborted while the segment is being changed: the change goes on for a while, and each file must
 // still be closed exactly once. A second close of a descriptor would close whichever file has its number by then.
+import type { Histogram } from '@quorate/core'
 import { crashFs } from '@quorate/sim'
 import { beforeEach, expect, it } from 'vitest'
 import type { LogPipe } from '../../src/pipe/log-pipe.ts'
 import { forbidAssertions } from '../support/assertions.ts'
+import { contextWith } from '../support/crash-run.ts'
 import { entry, settled } from '../support/samples.ts'
 import { Store, codeOf, store } from '../support/stores.ts'
 
@@ -103,4 +105,25 @@ it('does not apply a rejected write that is larger than the ring, once the disk 
   resume()
   await closed
   expect((await (await store({}, one.crashed())).log.load()).lastIndex).toBe(1)
+})
+
+it('answers a synced vote if a metrics callback aborts the close', async () => {
+  const one = new Store()
+  const controller = new AbortController()
+  const { logger, metrics } = one.watch
+  const histogram = (): Histogram => ({ record: () => controller.abort() })
+  await one.storage.open({ ...contextWith(one.clock), logger, metrics: { ...metrics, histogram } })
+  await settled()
+  const resume = one.stall()
+  const answers: string[] = []
+  const write = (batch: Parameters<Store['write']>[0]): void =>
+    void codeOf(one.write(batch)).then((code) => answers.push(code))
+  write({ hardState: Uint8Array.of(1) })
+  await settled()
+  write({ append: [entry(1)] })
+  const closed = one.storage.close({ signal: controller.signal })
+  await settled()
+  resume()
+  await closed
+  expect(answers).toEqual(['STORAGE_FAILED', 'STORAGE_FAILED'])
 })
