@@ -77,15 +77,19 @@ function run(command, cwd) {
 }
 
 /**
- * Makes the hints of the command and the console name the published package. It can run from npx's cache, and
- * `npx quorate` would then fetch another project's program.
- * @param {string} dist
+ * Makes the command's hints name the published package. It can run from npx's cache, where `npx --no quorate` does not find it.
+ * @param {string} code
  */
+export function withRegistryHints(code) {
+  return code.replaceAll('npx --no quorate ', `npx ${registryName('quorate')} `)
+}
+
+/** @param {string} dist */
 function renameInHints(dist) {
   for (const file of readdirSync(dist, { recursive: true, encoding: 'utf8' })) {
     if (!file.endsWith('.js')) continue
     const code = readFileSync(join(dist, file), 'utf8')
-    const renamed = code.replaceAll('npx quorate ', `npx ${registryName('quorate')} `)
+    const renamed = withRegistryHints(code)
     if (renamed !== code) writeFileSync(join(dist, file), renamed)
   }
 }

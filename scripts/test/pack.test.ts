@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
-import { installCommands, quoted } from '../packaging/pack.mjs'
+import { installCommands, quoted, withRegistryHints } from '../packaging/pack.mjs'
 import { packedManual } from '../packaging/packed-manual.mjs'
 import { registryPage } from '../packaging/registry-pages.mjs'
 import { versionCheck } from '../build/version-check.mjs'
@@ -135,6 +135,12 @@ describe('packing for a registry', () => {
     expect(files.get('manual/docs/get-started/install.md')).toContain(
       `npm install quorate@npm:${registryName('quorate')} `,
     )
+  })
+
+  it.each(['host/demo.ts', 'tools/sim.ts'])('the hints of %s name the published bundle', (file) => {
+    const source = new URL(`../../packages/quorate/src/cli/${file}`, import.meta.url)
+    const hints = withRegistryHints(readFileSync(source, 'utf8')).match(/npx \S+/g)
+    expect(new Set(hints)).toEqual(new Set([`npx ${registryName('quorate')}`]))
   })
 
   it('refuses a page that would still install from a clone', () => {
