@@ -2,7 +2,8 @@
 FROM node:24-trixie-slim AS install
 WORKDIR /app
 COPY packed/quorate.tgz .
-RUN npm install --omit=dev --ignore-scripts ./quorate.tgz && rm quorate.tgz && mkdir /data
+# The alias gives the package the same path if it was packed for a registry, under another name.
+RUN npm install --omit=dev --ignore-scripts quorate@file:quorate.tgz && rm quorate.tgz && mkdir /data
 
 FROM gcr.io/distroless/nodejs24-debian13:nonroot
 COPY --from=install /app /app
