@@ -111,6 +111,8 @@ async function takeDown(id: string, end: typeof kill, check: () => void): Promis
 /** A host on disk can always be killed. A host in memory may have the only copy of a write. */
 export async function killHost(id: string): Promise<void> {
   if (!mayUseMemory()) return kill(id)
+  if ((await placement()).replicas! < 3)
+    throw refusal('in memory, this loses data unless each shard has three replicas')
   await takeDown(id, kill, () => {
     if (hostIds().every((each) => addresses.has(each))) return // the copies will end soon
     throw refusal(

@@ -16,7 +16,7 @@ import { CHROMIUM_TEST_FLAGS } from '../../../scripts/system/chromium-flags.mjs'
 import type { Link } from '../src/links.ts'
 import type { Picture } from '../src/picture.ts'
 import { BUILT, PATIENT, app, halfway, noDriver, scratch } from './support/app.ts'
-import { start, stop, withPartitioner } from './support/app.ts'
+import { start, stop, withEdit, withPartitioner } from './support/app.ts'
 import { writeEarlierRelease } from './support/earlier-release.ts'
 
 const TARGET = 'http://127.0.0.1/target'
@@ -463,4 +463,13 @@ it('refuses a ninth host', async () => {
   const replies = await Promise.all(Array.from({ length: 5 }, () => post('/add')))
   expect(replies.toSorted().at(-1)).toBe('409 the app runs at most 8 hosts')
   expect(await hostIds()).toHaveLength(8)
+})
+
+it('refuses to kill a host in memory if shards have fewer than three replicas', async () => {
+  await stop('SIGKILL')
+  app.data = join(scratch, 'two-replicas')
+  acknowledged.clear()
+  await start(withEdit(/replicas: 3/, 'replicas: 2'), '--storage=memory')
+  await write()
+  expect(await post('/kill/a')).toMatch(/^409 .* three replicas/)
 })

@@ -70,8 +70,10 @@ export async function stop(signal: NodeJS.Signals): Promise<void> {
   if (child?.kill(signal)) await once(child, 'close')
 }
 
-/** Copies the app, replaces the partitioner in its `compose.ts`, and returns the program. */
-export function withPartitioner(call: string): string {
+export const withPartitioner = (call: string): string => withEdit(/hashRing\(.*\)/, call)
+
+/** Copies the app, edits its `compose.ts`, and returns the program. */
+export function withEdit(pattern: RegExp, replacement: string): string {
   const root = join(import.meta.dirname, '../../../..')
   const copy = mkdtempSync(join(scratch, 'copy-'))
   for (const path of ['apps/example/src', 'apps/example/run.mjs', 'apps/example/package.json'])
@@ -80,6 +82,6 @@ export function withPartitioner(call: string): string {
     symlinkSync(join(root, path), join(copy, path))
   const file = join(copy, 'apps/example/src/compose.ts')
   const source = readFileSync(file, 'utf8').replace('{ hashRing }', '{ hashRing, rangeTable }')
-  writeFileSync(file, source.replace(/hashRing\(.*\)/, call))
+  writeFileSync(file, source.replace(pattern, replacement))
   return join(copy, 'apps/example/run.mjs')
 }
