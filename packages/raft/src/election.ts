@@ -41,7 +41,7 @@ export function handleElectionTimeout(r: RaftState): void {
   // the same disk, and its higher term would depose any leader that the others elect meanwhile.
   if (r.role === 'candidate' && r.durableSeq < r.voteSeq) resetElectionDeadline(r)
   else if (mayCampaign(r)) campaign(r, false)
-  // Priorities: in plain Raft only a replica without a vote gets here, and it keeps waiting.
+  // Priorities: in plain Raft only a non-voter gets here, and it keeps waiting.
   else waitForLeader(r)
 }
 
@@ -174,7 +174,7 @@ function becomeLeader(r: RaftState): void {
  * Handles a vote or pre-vote request of this or a later term. The request is granted if:
  *
  * 1. no live leader needs protection ({@link protectsLeader});
- * 2. this replica has not voted for another candidate in that term;
+ * 2. this replica has voted for this candidate in that term, or has neither voted nor seen a leader;
  * 3. the candidate's log is up to date ({@link acceptsLog}).
  *
  * A replica that has lost its state (`amnesiac`, never in plain Raft) cannot check rules 2 and 3,
@@ -217,9 +217,9 @@ export function handleVote(r: RaftState, from: NodeId, m: VoteRequest): void {
  * would elect C in term 5, while A is healthy and still serves reads by its lease. But B has heard
  * from A within the last election timeout, so B refuses.
  *
- * A restarted replica has forgotten its last contact, and refuses for one election timeout.
- * Otherwise the leader itself may campaign again. The target of a transfer always may, because the
- * leader has given up its lease.
+ * A follower does not protect a leader from that leader's own campaign. A restarted replica has
+ * forgotten its last contact, so it refuses every candidate for one election timeout. The target of
+ * a transfer is exempt from all of this, because the leader has given up its lease.
  */
 function protectsLeader(r: RaftState, m: VoteRequest): boolean {
   if (m.transfer || m.term < r.term) return false

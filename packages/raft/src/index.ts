@@ -33,9 +33,9 @@
 //
 // "Raft, section N" cites the extended paper by Ongaro and Ousterhout (2014), and "Ongaro, section
 // N" the dissertation (2014). In the code, `r` is the replica, `m` a message and `p` the leader's
-// record of a peer. Types shared with Paxos call a term an `epoch`. Examples use the default
-// options and the voters A, B and C unless they say otherwise, and draw a log as the terms of its
-// entries.
+// record of a peer. `r.mark` and `r.event` only trace. Types shared with Paxos call a term an
+// `epoch`. Examples use the default options and the voters A, B and C unless they say otherwise,
+// and draw a log as the terms of its entries.
 /**
  * Raft as a pure, synchronous state machine.
  *

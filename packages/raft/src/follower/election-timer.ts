@@ -16,7 +16,7 @@ export const FAILED_ELECTIONS_MAX = 5
 export function resetElectionDeadline(r: RaftState): void {
   const timeout = r.options.electionTimeoutMs
   r.electionTimeout = timeout * (1 + r.random.fraction())
-  // In plain Raft, the timer runs on every voter and on no other replica.
+  // In plain Raft, the timer runs only on voters, and on a voter whose removal is not committed yet.
   r.electionDeadline =
     promotable(r) || mustSeekLeader(r) ? nextDeadline(r) : Number.POSITIVE_INFINITY
 }

@@ -47,7 +47,7 @@ export function handleAppendReply(r: RaftState, p: Progress, m: AppendReply): vo
 
 /** Advances `match` and `next`, commits what a quorum now has, and sends further entries. */
 function handleAccepted(r: RaftState, p: Progress, m: AppendReply): void {
-  // The follower has lost entries since it sent this acknowledgement.
+  // The follower may have lost entries since it sent this acknowledgement.
   if (m.id <= p.staleUpTo) {
     r.mark('raft/replication/stale-ack')
     return

@@ -18,6 +18,7 @@ export function tickLeader(r: RaftState): void {
   if (r.now < r.heartbeatAt || r.hibernating) return
   if (r.options.checkQuorum && !isQuorumActive(r)) {
     r.mark('raft/check-quorum/step-down')
+    // Not in plain Raft: asks an up-to-date peer to campaign at once, as it may still reach a quorum.
     nominateSuccessor(r)
     becomeFollower(r, r.term, undefined)
     return

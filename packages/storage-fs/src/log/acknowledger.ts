@@ -1,9 +1,9 @@
 // Acknowledges durable writes, and decides when the file `meta` is written. That file holds what the end of the log
 // cannot prove by itself, because a damaged last frame looks like a torn write:
 //
-// - A second copy of each hard state. A replica that lost a vote could vote twice in one epoch, so a vote is
-//   acknowledged only after its copy is durable. A hint is a hard state with the same vote as the previous one, such as
-//   a new commit index. It is acknowledged at once, and copied shortly afterwards.
+// - A second copy of the newest hard states, as many as fit in a slot. A replica that lost a vote could vote twice in
+//   one epoch, so a vote is acknowledged only after `meta` was written. A hint is a hard state with the same vote as the
+//   previous one, such as a new commit index. It is acknowledged at once, and copied shortly afterwards.
 // - How far the log is durable. Each frame records that too, but the last write of an idle log has no later frame.
 import type { Timer } from '@quorate/core'
 import { isFullJob } from '../pipe/log-pipe.ts'
