@@ -16,6 +16,7 @@ test.each([false, true])(
       allocate(request) {
         request.positions.fill(7)
         request.owners.reverse()
+        ;(request.members as unknown[]).reverse()
         return randomTokens.allocate(request)
       },
     }
