@@ -42,6 +42,20 @@ it('creates a project that depends on this version, and refuses to overwrite it'
   expect(again.stderr).toContain('is not empty')
 })
 
+it('writes the settings of pnpm only outside an existing workspace', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-create-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  const program = join(root, 'packages/create-quorate/bin/create-quorate.mjs')
+  const env = { ...process.env, npm_config_user_agent: 'pnpm/10.0.0' }
+  const filesOf = (directory: string): string[] => {
+    spawnSync(process.execPath, [program, directory], { cwd, env })
+    return readdirSync(join(cwd, directory))
+  }
+
+  expect(filesOf('alone')).toContain('pnpm-workspace.yaml')
+  expect(filesOf('alone/apps/member')).not.toContain('pnpm-workspace.yaml')
+})
+
 it('requires --quorate when it runs from a packed file, and quotes the directory that it prints', () => {
   const cwd = mkdtempSync(join(tmpdir(), 'quorate-create-'))
   onTestFinished(() => rmSync(cwd, { recursive: true }))

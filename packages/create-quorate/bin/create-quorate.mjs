@@ -2,7 +2,7 @@
 // `npm create quorate NAME`: copies a template to a new directory. It installs nothing, so that any
 // package manager can.
 import { cpSync, existsSync, readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
-import { basename, join, resolve } from 'node:path'
+import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 
@@ -19,6 +19,16 @@ const usage = `usage: npm create quorate DIRECTORY [-- OPTIONS]
 function quoted(path) {
   if (/^[\w/.-]+$/.test(path)) return path
   return process.platform === 'win32' ? `"${path}"` : `'${path.replaceAll("'", String.raw`'\''`)}'`
+}
+
+/**
+ * Whether a directory is, or is inside, a pnpm workspace.
+ * @param {string} directory an absolute path
+ * @returns {boolean}
+ */
+function isInWorkspace(directory) {
+  if (existsSync(join(directory, 'pnpm-workspace.yaml'))) return true
+  return dirname(directory) !== directory && isInWorkspace(dirname(directory))
 }
 
 /**
@@ -51,7 +61,8 @@ function create(directory, { quorate, template = 'notes' }) {
   writeFileSync(path, `${JSON.stringify(manifest, null, 2)}\n`)
   const manager = process.env.npm_config_user_agent?.startsWith('pnpm/') ? 'pnpm' : 'npm'
   // pnpm fails if a dependency has an install script that the project has not decided on.
-  if (manager === 'pnpm')
+  // Inside a workspace, this file would detach the project from it.
+  if (manager === 'pnpm' && !isInWorkspace(target))
     writeFileSync(join(target, 'pnpm-workspace.yaml'), 'allowBuilds:\n  classic-level: true\n')
   const steps = ['install', 'test', 'start'].map((step) => `  ${manager} ${step}`)
   console.log(`Made ${target}.\n\n  cd ${quoted(directory)}\n${steps.join('\n')}`)
