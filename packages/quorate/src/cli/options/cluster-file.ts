@@ -108,7 +108,7 @@ export async function clientAddresses(
   if (file === undefined) {
     throw new CommandEnd(
       'unavailable',
-      `there is no cluster in ${resolve(data)}: run "quorate demo", or use --connect`,
+      `there is no cluster in ${resolve(data)}: run "quorate demo", or reach a host of "quorate serve" with --connect ADDRESS`,
     )
   }
   return file.hosts.map((host) => host.client)
