@@ -13,7 +13,8 @@ const PATIENT = { timeoutMs: 120_000 }
 
 async function temporaryDirectory(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'quorate-single-'))
-  onTestFinished(() => rm(path, { recursive: true, force: true }))
+  // The watchdog's thread may still be noting that a slow function has returned.
+  onTestFinished(() => rm(path, { recursive: true, force: true, maxRetries: 5 }))
   return path
 }
 

@@ -77,11 +77,16 @@ it('the first openStore asks for a restart if the package was upgraded since its
 it('calls ignore changes of their options while the code loads', async () => {
   const output = await runWithUpgrade(`
     import { recoverStore, recoveryReport } from 'quorate'
+    // Recovery refuses a store that was closed before its shards stored anything, so a scan waits for all of them.
+    const finish = async (store) => {
+      for await (const entry of store.kv?.scan() ?? []) console.log(entry)
+      await store.close?.()
+    }
     for (const call of [openStore, recoveryReport, recoverStore]) {
       const options = { data: 'data' }
       const result = call(options)
       options.data = 7
-      console.log(await result.then((store) => store.close?.()).then(() => 'done', String))
+      console.log(await result.then(finish).then(() => 'done', String))
     }`)
   expect(output.split('\n')).toEqual(['done', 'done', 'done'])
 })
