@@ -10,6 +10,7 @@ import { BaseSequencer, parseCLI } from 'vitest/node'
 import type { TestSpecification } from 'vitest/node'
 import { root } from './scripts/setup.mjs'
 import { sampleSizes, seedVariables, selectTests } from './scripts/tiers.mjs'
+import { PATIENCE_MS } from './tests/support/src/time/patience.ts'
 
 const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
   allowUnknownOptions: true,
@@ -115,6 +116,7 @@ export default defineConfig({
       fsModuleCache: mutant === undefined,
       fsModuleCachePath: join(root, 'node_modules/.experimental-vitest-cache', installation),
     },
+    expect: { poll: { timeout: PATIENCE_MS } },
     // Ends a test that hangs; no test may depend on the speed of the machine.
     testTimeout: 600_000,
     hookTimeout: 600_000,

@@ -1,9 +1,8 @@
-// Polls until a cluster on the real clock meets a condition. How long that takes proves nothing, so the only limit
-// is one for tests that hang.
+// Polls until something on the real clock meets a condition, for at most `PATIENCE_MS`.
+import { inspect } from 'node:util'
 import { isQuorateError } from '../../../../packages/core/src/index.ts'
 import { vi } from 'vitest'
-
-const HANGS_MS = 500_000
+import { PATIENCE_MS } from './patience.ts'
 
 /**
  * Polls `look`, and resolves with its result once `isEnough` accepts it: by default, once it is anything but
@@ -27,9 +26,18 @@ export async function eventually<T>(
     return isEnough(seen)
   }
   try {
-    await vi.waitUntil(isSo, { timeout: HANGS_MS, interval: intervalMs })
+    await vi.waitUntil(isSo, { timeout: PATIENCE_MS, interval: intervalMs })
   } catch (cause) {
-    throw new Error(`the last look gave ${JSON.stringify(seen)}`, { cause })
+    throw new Error(`the last look gave ${inspect(seen, { depth: 6 })}`, { cause })
   }
   return seen as T
+}
+
+/**
+ * Calls `attempt` until it does not throw, and resolves with its result. At the limit, rejects with its last error.
+ *
+ * @param intervalMs - the delay between attempts
+ */
+export function eventuallyPasses<T>(attempt: () => T | Promise<T>, intervalMs = 50): Promise<T> {
+  return vi.waitFor(attempt, { timeout: PATIENCE_MS, interval: intervalMs })
 }
