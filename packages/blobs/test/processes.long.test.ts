@@ -6,14 +6,14 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
+import { eventually, eventuallyPasses } from '../../../tests/support/src/time/eventually.ts'
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import type { Commands } from './process/host.ts'
 import { digestOf, mebibytes } from './support/content.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'quorate-blobs-'))
 const program = join(root, 'host.mjs')
 const running = new Map<string, { child: ChildProcess; port: number }>()
-const patiently = { timeout: 200_000, interval: 20 }
 let lastCall = 0
 
 beforeAll(async () => {
@@ -88,15 +88,15 @@ it(
     )
 
     // A receiver dies; the upload waits for it. On a stalled machine the short lease may expire, so it is repeated.
-    const put = vi.waitFor(() => ask('a', 'put', 'f', 'first', 8), patiently)
-    await vi.waitUntil(() => countFiles('b') > 1, patiently)
+    const put = eventuallyPasses(() => ask('a', 'put', 'f', 'first', 8), 20)
+    await eventually(() => countFiles('b') > 1, Boolean, 20)
     await kill('b')
     await start('b')
     await put
 
     // All die during an endless replacement.
     ask('c', 'put', 'f', 'second', 1e6).catch(() => {})
-    await vi.waitUntil(() => countFiles('a') > 10, patiently)
+    await eventually(() => countFiles('a') > 10, Boolean, 20)
     await Promise.all(ids.map(kill))
     await Promise.all(ids.map((id) => start(id)))
     const digest = await digestOf(mebibytes('first', 8))
@@ -106,15 +106,12 @@ it(
       await kill(id)
       rmSync(join(root, id), { recursive: true })
       await start(id, 'rejoin')
-      await vi.waitFor(async () => expect(await ask(id, 'isWhole')).toBe(true), {
-        ...patiently,
-        interval: 200,
-      })
+      await eventuallyPasses(async () => expect(await ask(id, 'isWhole')).toBe(true), 200)
     }
     for (const id of ids) {
-      await vi.waitFor(
+      await eventuallyPasses(
         () => ask(id, 'maintain').then(() => expect(countFiles(id)).toBe(8)),
-        patiently,
+        20,
       )
       expect(await ask(id, 'read', 'f')).toBe(digest)
     }

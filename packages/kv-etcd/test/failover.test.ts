@@ -1,6 +1,7 @@
 // A client leaves a member that fails, however its calls end there.
 import type { ServerHttp2Stream } from 'node:http2'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../src/index.ts'
 import { member } from './support/member.ts'
 
@@ -18,7 +19,7 @@ async function cluster() {
     calls,
     store,
     disconnect: () => held[0]?.session?.destroy(),
-    untilCalls: (...counts: number[]) => vi.waitFor(() => expect(calls()).toEqual(counts), 4_000),
+    untilCalls: (...counts: number[]) => eventuallyPasses(() => expect(calls()).toEqual(counts)),
   }
 }
 

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { raft } from '@quorate/raft'
 import { createHost, prometheusMetrics } from '@quorate/runtime'
@@ -49,18 +50,18 @@ it('a voter that missed less than its partition catches up from the log', async 
   await hosts[0]!.log.append('t', [{ value: new Uint8Array(900_000) }], CALL)
   // Any other leader soon transfers leadership to the partition's first host.
   const leader = hosts.find(({ id }) => id === topic.hosts[0]![0])!
-  await vi.waitUntil(() => leader.partition()?.role === 'leader', CALL.timeoutMs)
+  await eventually(() => leader.partition()?.role === 'leader')
   const absent = hosts.find((host) => host !== leader)!
   const isCurrent = (): boolean =>
     absent.partition()?.appliedIndex === leader.partition()?.lastIndex
-  await vi.waitUntil(isCurrent, CALL.timeoutMs)
+  await eventually(isCurrent)
   // Its next acknowledgement also covers the large record.
   await leader.log.append('t', [{ value: 'x' }], CALL)
-  await vi.waitUntil(isCurrent, CALL.timeoutMs)
+  await eventually(isCurrent)
   await absent.log.close()
   for (let count = 0; count < 1_300; count++) await leader.log.append('t', [{ value: 'x' }], CALL)
   await absent.open()
-  await vi.waitUntil(isCurrent, CALL.timeoutMs)
+  await eventually(isCurrent)
   for (const { metrics } of hosts)
     expect(metrics.text()).not.toMatch(/^quorate_snapshot_bytes_total.* [1-9]/m)
 })
@@ -73,7 +74,7 @@ it('refuses appends with NO_SPACE while space is low, but applies retention and 
   const spaceLow = vi.spyOn(storage, 'spaceLow', 'get').mockReturnValue(true)
   await expect(append()).rejects.toMatchObject({ code: 'NO_SPACE' })
   await log.changeTopic('t', { retention: { bytes: 1_024 } })
-  await vi.waitUntil(async () => (await log.offsets('t'))[0]?.first === 4, CALL.timeoutMs)
+  await eventually(async () => (await log.offsets('t'))[0]?.first === 4)
   spaceLow.mockReturnValue(false)
   await append()
   spaceLow.mockReturnValue(true)

@@ -8,7 +8,8 @@ import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { expect, it, onTestFinished } from 'vitest'
 import { serveRedis } from '../src/index.ts'
 import { rawClient } from '@quorate/test-support/resp/raw-client'
 
@@ -36,7 +37,7 @@ it.each([['SET k changed'], ['GET k'], ['KEYS *']])('does not get %s through', a
   let asked = 0
   const isAccepted = async (): Promise<boolean> =>
     String(await other.send('INFO', 'stats')).includes(`total_commands_processed:${++asked + 1}\r`)
-  await vi.waitUntil(isAccepted, { timeout: 500_000 })
+  await eventually(isAccepted)
   network.heal('a')
   expect(await reply).toEqual(expect.stringMatching(/^-/) as string)
   expect((await first.get('k'))?.text()).toBe('secret')

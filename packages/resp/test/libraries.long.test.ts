@@ -15,7 +15,8 @@ import { RateLimiterRedis } from 'rate-limiter-flexible'
 import { Mutex } from 'redis-semaphore'
 import { createStorage } from 'unstorage'
 import redisDriver from 'unstorage/drivers/redis'
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { openServer } from './support/store.ts'
 import type { TestServer } from './support/store.ts'
 
@@ -88,7 +89,7 @@ it('redis-semaphore refreshes and releases a mutex', async () => {
   await mutex.acquire()
   const version = async () => (await store.kv.get('mutex:job'))?.version
   const first = await version()
-  await vi.waitUntil(async () => (await version()) !== first, { timeout: 60_000 })
+  await eventually(async () => (await version()) !== first)
   expect(await new Mutex(redis, 'job', options).tryAcquire()).toBe(false)
   await mutex.release()
   expect(await version()).toBeUndefined()

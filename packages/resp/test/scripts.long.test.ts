@@ -1,5 +1,6 @@
 // The limits and the isolation of Lua scripts. like-redis.long.test.ts compares their replies with those of Redis.
 import { systemClock } from '@quorate/core'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { serveRedis } from '../src/index.ts'
 import { LuaThreads } from '../src/scripts/lua-threads.ts'
@@ -27,7 +28,7 @@ it('ends an endless loop in pcall at the time limit, and serves other clients me
   using time = vi.spyOn(clock, 'wallNow')
   const reply = client.send('EVAL', loop, '0')
   // Once for the transaction, and once for TIME.
-  await vi.waitUntil(() => time.mock.calls.length >= 2, { timeout: timeoutMs })
+  await eventually(() => time.mock.calls.length >= 2)
   expect(await other.send('SET', 'meanwhile', '1')).toBe('+OK')
   await clock.fire()
   expect(await reply).toMatch(/^-ERR Nothing was written: .* time limit of 30000 ms/)

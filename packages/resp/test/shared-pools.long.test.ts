@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { Writable } from 'node:stream'
 import { createRandom, fairPool, systemClock } from '@quorate/core'
 import { serviceAccess } from '@quorate/kv'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ClientShares, clientPools } from '../src/client-shares.ts'
 import { cursors } from '../src/commands/cursors.ts'
@@ -15,7 +16,6 @@ import type { RawClient } from '@quorate/test-support/resp/raw-client'
 import { openStore } from './support/store.ts'
 
 const NO_MEMORY = expect.stringContaining('no memory left for responses') as string
-const WAIT = { timeout: 10_000 }
 
 async function serve(budgetBytes?: number, options: RedisOptions = {}) {
   const store = await openStore({ managed: {} }, undefined, budgetBytes)
@@ -91,11 +91,11 @@ test('a client that does not read is dropped when another user needs the memory'
   const keys = await fill(30, 1_000_000)
   const bob = await connect('bob')
   bob.socket.pause().write(encodeCommand(['MGET', ...keys]))
-  await vi.waitUntil(() => bob.socket.readableLength > 0, WAIT)
+  await eventually(() => bob.socket.readableLength > 0)
   for (const user of ['carl', 'dave']) budget.open(user).set(16_900_000)
   const ann = await connect('ann')
   expect(await ann.send('STRLEN', '0/')).toBe(':1000000')
-  await vi.waitUntil(() => server.connections === 1, WAIT)
+  await eventually(() => server.connections === 1)
 })
 
 test('the pipeline of a client that does not read holds little memory, and continues later', async () => {
@@ -105,7 +105,7 @@ test('the pipeline of a client that does not read holds little memory, and conti
   const [slow, other] = [await connect('ann'), await connect('ann')]
   slow.socket.pause()
   const replies = pipeline(slow, commands)
-  await vi.waitUntil(() => slow.socket.readableLength > 0, WAIT)
+  await eventually(() => slow.socket.readableLength > 0)
   // These keys are in several shards too, so the command waits in the same queue.
   expect(await other.send('EXISTS', ...'a b c d e f'.split(' '))).toBe(':0')
   slow.socket.resume()

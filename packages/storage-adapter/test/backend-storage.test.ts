@@ -9,7 +9,8 @@ import {
   snapshotLength,
   writeSnapshot,
 } from '@quorate/test-support/storage/samples'
-import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { snapshotFiles } from '../src/files.ts'
 import { backendStorage } from '../src/index.ts'
 import { MemoryDatabase } from './support/memory-database.ts'
@@ -73,7 +74,7 @@ describe('commits', () => {
     let resume: (() => void) | undefined
     database.beforeCommit = () => new Promise((resolve) => (resume = resolve))
     const write = storage.group('g', RAFT).write(firstBatch)
-    await vi.waitUntil(() => resume, { timeout: 60_000 })
+    await eventually(() => resume)
     const abort = new AbortController()
     const closing = storage.close({ signal: abort.signal })
     abort.abort()

@@ -1,4 +1,5 @@
 // A log entry with several commands has the effect of as many entries, in memory and on disk.
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { expect, test, vi } from 'vitest'
 import { checkKeyHash } from '../../src/compat/key-hash-check.ts'
 import { decodeBatchResults, encodeBatch } from '../../src/machine/command-batch.ts'
@@ -101,7 +102,7 @@ test('the key hash is checked until the last stored entry, although revisions ar
   const payloads = [1, 2].map((seq) => log.command(session, seq, [remove('a')]))
   log.raw(encodeBatch({ timeMs: 0, payloads }))
   log.raw(log.command(session, 3, [put('a', '')]))
-  await vi.waitFor(() => expect(refuse).toHaveBeenCalledOnce())
+  await eventuallyPasses(() => expect(refuse).toHaveBeenCalledOnce())
 })
 
 test('each command of a batch counts towards the next commit of a shard on disk', async () => {
@@ -109,5 +110,5 @@ test('each command of a batch counts towards the next commit of a shard on disk'
   const command = twins.log.command(1, 1, [put('a', '')])
   const batch = encodeBatch({ timeMs: 0, payloads: Array.from({ length: 256 }, () => command) })
   for (let entry = 0; entry < 17; entry++) await twins.apply(batch)
-  await vi.waitFor(() => expect(twins.records()).not.toEqual([]))
+  await eventuallyPasses(() => expect(twins.records()).not.toEqual([]))
 })

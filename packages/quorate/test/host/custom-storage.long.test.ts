@@ -3,7 +3,8 @@ import { cp, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { hasSqlite } from '@quorate/test-support/storage/sqlite-driver'
-import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { HostStorage } from '@quorate/core'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
@@ -83,10 +84,10 @@ it('joins, replaces a lost storage and recovers from quorum loss, with all servi
   const a = await start('a')
   await start('b', a.clientAddress)
   const c = await start('c', a.clientAddress)
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     const [shard] = (await a.kv.admin.placement()).shards
     expect([shard?.voters.length, shard?.move]).toEqual([3, undefined])
-  }, 120_000)
+  })
   await a.topics?.createTopic('events', { partitions: 1 })
   await a.topics?.append('events', [{ value: 'first' }])
   await a.blobs?.put('file', new Uint8Array(100_000))

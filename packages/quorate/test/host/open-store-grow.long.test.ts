@@ -7,7 +7,8 @@ import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePorts } from '@quorate/test-support/system/free-port'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { memoryStorage } from '@quorate/storage-memory'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
@@ -69,7 +70,7 @@ async function spread(store: Store, hosts: number): Promise<void> {
     expect(shards.filter(({ voters, move }) => voters.length !== hosts || move)).toEqual([])
     expect(states.filter(({ underReplicated }) => underReplicated)).toEqual([])
   }
-  await vi.waitFor(isSpread, { timeout: 300_000, interval: 100 })
+  await eventuallyPasses(isSpread, 100)
 }
 
 describe('a store that grows', () => {

@@ -13,12 +13,12 @@ import { join } from 'node:path'
 import { memoryStorage } from '@quorate/storage-memory'
 import { ClassicLevel } from 'classic-level'
 import { freePorts } from '@quorate/test-support/system/free-port'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
 
 const patient = { timeoutMs: 120_000 }
-const polling = { timeout: 60_000, interval: 50 }
 const snapshots = { everyEntries: 4, keepEntries: 1 }
 const open: Store[] = []
 let data: string
@@ -67,12 +67,12 @@ test(
         const [store] = await Promise.all([start({ id, peers, state }), write(other)])
         stores[at] = store
         expect(existsSync(join(data, id, 'state'))).toBe(state === 'disk')
-        await vi.waitFor(async () => {
+        await eventuallyPasses(async () => {
           const shards = await store.kv.admin.compareReplicas({ restore: false, ...patient })
           expect(
             shards.flatMap(({ replicas }) => replicas.filter(({ result }) => result === 'equal')),
           ).toHaveLength(6)
-        }, polling)
+        })
       }
     }
     for (const [key, value] of written)
@@ -126,7 +126,7 @@ test.each([
         keys.map((key) => ({ type: 'delete', key })),
         patient,
       )
-    await vi.waitFor(() => expect(bytesIn(join(data, 'a', 'state'))).toBeLessThan(6e6), polling)
+    await eventuallyPasses(() => expect(bytesIn(join(data, 'a', 'state'))).toBeLessThan(6e6))
   },
 )
 

@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { Command } from 'commander'
 import { defaultLogger } from '@quorate/runtime/internal'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
 import { webSocketDialer } from '@quorate/transport-ws'
 import type { RunningHost } from '../../src/cli/host/run-host.ts'
@@ -78,7 +79,7 @@ async function addToken(leftMs: number, ageMs = 90 * DAY_MS): Promise<string> {
   const token = { ...created.token, createdMs: Date.now() - ageMs }
   await host.kv.admin.changeUsers({ type: 'add-token', name: 'ada', token })
   // A new host judges no token until it knows the cluster time.
-  await vi.waitFor(() => host.kv.access.tokenOf(token.id), 20_000)
+  await eventuallyPasses(() => host.kv.access.tokenOf(token.id))
   return created.text
 }
 

@@ -7,7 +7,7 @@ import type { KeyHash } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
-import { vi } from 'vitest'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { serveRedis } from '../../src/index.ts'
 import type { RedisServer } from '../../src/index.ts'
 
@@ -49,7 +49,7 @@ export async function openCluster(
       const { hosts } = await kv.status()
       return hosts.every(({ services, suspect }) => services !== undefined && !suspect)
     }
-    await vi.waitUntil(knowsAll, { timeout: 500_000 })
+    await eventually(knowsAll)
   }
   return {
     hosts: opened,

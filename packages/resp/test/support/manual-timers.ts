@@ -2,7 +2,7 @@
 import { systemClock } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import { ManualClock } from '@quorate/test-support/time/manual-clock'
-import { vi } from 'vitest'
+import { eventually } from '@quorate/test-support/time/eventually'
 
 /** `fire` waits until a timer is set, and runs all that are. */
 export function manualTimers(): Clock & { fire(): Promise<void> } {
@@ -11,7 +11,7 @@ export function manualTimers(): Clock & { fire(): Promise<void> } {
     ...systemClock(),
     setTimer: timers.setTimer,
     async fire() {
-      await vi.waitUntil(() => timers.pending > 0, { timeout: 60_000 })
+      await eventually(() => timers.pending > 0)
       timers.fire()
     },
   }

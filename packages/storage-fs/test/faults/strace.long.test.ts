@@ -15,7 +15,8 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createRandom, noMetrics, silentLogger, systemClock } from '@quorate/core'
 import { build } from 'esbuild'
-import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
 import { fsStorage } from '@quorate/storage-fs'
 import { forbidAssertions } from '../support/assertions.ts'
 
@@ -180,7 +181,7 @@ async function untilStopped(pid: number): Promise<void> {
   const isStopped = (thread: string): boolean =>
     /^State:\s+[Tt]/m.test(readFileSync(`/proc/${pid}/task/${thread}/status`, 'utf8'))
   const isDone = (): boolean => readdirSync(`/proc/${pid}/task`).every(isStopped)
-  await vi.waitUntil(isDone, { timeout: 500_000, interval: 1 })
+  await eventually(isDone, Boolean, 1)
 }
 
 /**

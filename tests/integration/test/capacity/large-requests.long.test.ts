@@ -7,6 +7,7 @@ import { gzipSync } from 'node:zlib'
 import { requestBudget, responseBudget } from '@quorate/core/internal'
 import type { RequestBudget, RequestTurn } from '@quorate/core/internal'
 import { connect, openStore } from 'quorate'
+import { eventually } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { freePort, processCluster } from '../support/processes.ts'
 import { residentBytes, sizing } from '../support/sizing.ts'
@@ -95,7 +96,7 @@ test.each(Object.entries(PROTOCOLS))(
     const run = vi.spyOn(budget, 'run')
     onTestFinished(() => run.mockRestore())
     const large = send(LARGE)
-    await vi.waitUntil(() => turns.length > 0, WAIT)
+    await eventually(() => turns.length > 0)
     await send('small')
     expect(run).not.toHaveBeenCalled()
 
@@ -111,7 +112,7 @@ test.each(Object.entries(PROTOCOLS))(
 test('the timeout of an HTTP put does not limit the wait for its turn', async () => {
   const turns = holdTurns()
   const write = statusOf('/v1/kv/patient?timeoutMs=20', { body: LARGE })
-  await vi.waitUntil(() => turns.length === 1, WAIT)
+  await eventually(() => turns.length === 1)
   // Outlasts the timeout of the put. No event shows that it has passed without an effect.
   await new Promise((resolve) => setTimeout(resolve, 50))
   expect(turns).toMatchObject([{ state: 'waiting' }])
@@ -132,7 +133,7 @@ test.each([
   socket.write(head('PUT', 'content-encoding: gzip', body.length))
   socket.write(body)
   socket.write(head(method, 'connection: close', value.length) + value)
-  await vi.waitUntil(() => turns.length === 1, WAIT)
+  await eventually(() => turns.length === 1)
   await put('/v1/kv/other', { body: '' })
   turns[0]!.start()
   expect((await socket.toArray()).join('').match(/200 OK/g)).toHaveLength(2)
@@ -142,10 +143,10 @@ test.each([
 test('a slow HTTP upload continues after its turn has expired, and queues again to run', async () => {
   const turns = holdTurns()
   const large = put('/v1/kv/slow', { body: LARGE })
-  await vi.waitUntil(() => turns.length === 1, WAIT)
+  await eventually(() => turns.length === 1)
   turns[0]!.start()
   turns[0]!.close()
-  await vi.waitUntil(() => turns.length === 2, WAIT)
+  await eventually(() => turns.length === 2)
   expect(await store.kv.get('slow')).toBeUndefined()
   turns[1]!.start()
   await large

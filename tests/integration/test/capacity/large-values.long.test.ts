@@ -8,7 +8,8 @@ import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryNetwork } from '@quorate/transport-memory'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { expect, onTestFinished, test } from 'vitest'
 
 const MIB = 2 ** 20
 const CALL = { timeoutMs: 60_000 }
@@ -33,5 +34,5 @@ test.each([
       0,
     )
   // The garbage that a host tolerates, and four segments.
-  await vi.waitFor(() => expect(size()).toBeLessThan((64 + 16) * MIB), CALL.timeoutMs)
+  await eventuallyPasses(() => expect(size()).toBeLessThan((64 + 16) * MIB))
 })

@@ -4,7 +4,8 @@ import { isQuorateError } from '@quorate/core'
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { mountVolume, resizeVolume, usedMebibytes } from '@quorate/test-support/system/volumes'
-import { expect, test, vi } from 'vitest'
+import { eventually, eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { expect, test } from 'vitest'
 import { fillCycles } from '../support/fill-cycles.ts'
 import { processCluster } from '../support/processes.ts'
 import { directoryBytes, residentBytes, sizing } from '../support/sizing.ts'
@@ -63,7 +64,7 @@ test.for([
         return code === 6 && err.includes('delete data or enlarge the volumes')
       },
       async emptied() {
-        await vi.waitFor(() => expect(used()).toBeLessThan(VOLUME_MIB - 128), 240_000)
+        await eventuallyPasses(() => expect(used()).toBeLessThan(VOLUME_MIB - 128))
       },
     })
     expect(minimumMebibytes(peakBytes)).toBeLessThan(VOLUME_MIB + MARGIN_MIB)
@@ -112,7 +113,7 @@ test('a host fills its small volume only for a quorum, and catches up without a 
   const put = async (): Promise<void> => {
     const at = keys++
     // Puts are refused until the small host has transferred its leadership.
-    await vi.waitFor(() => kv.put(`k${at}`, new Uint8Array(30_000).fill(at), CALL), PATIENCE)
+    await eventuallyPasses(() => kv.put(`k${at}`, new Uint8Array(30_000).fill(at), CALL), 250)
   }
   await put()
   // Leaders stop writing to a host that reports low space, so the volume must fill while it has a backlog.
@@ -120,17 +121,18 @@ test('a host fills its small volume only for a quorum, and catches up without a 
   while (keys < 1_600) await Promise.all(Array.from({ length: 32 }, put))
   resizeVolume(volume, 128)
   await cluster.start('c', ['--state', 'disk', '--data', volume])
-  await vi.waitFor(() => expect(kv.put('more', '')).rejects.toThrow('host c is full'), PATIENCE)
+  await eventuallyPasses(() => expect(kv.put('more', '')).rejects.toThrow('host c is full'), 250)
   await kv.delete('more', CALL)
   expect(cluster.log('c')).not.toContain('the volume of the database is full')
   await cluster.stop('b')
-  await vi.waitUntil(
+  await eventually(
     () => cluster.log('c').includes('the volume of the database is full'),
-    PATIENCE,
+    Boolean,
+    250,
   )
   resizeVolume(volume, 1_024)
   await cluster.start('b')
-  for (const shard of [0, 1]) await vi.waitFor(() => kv.admin.transferLeader(shard, 'c'), PATIENCE)
+  for (const shard of [0, 1]) await eventuallyPasses(() => kv.admin.transferLeader(shard, 'c'), 250)
   await cluster.kill('a')
   await Promise.all(Array.from({ length: 32 }, put))
   const entries = await Promise.all(Array.from({ length: keys }, (_, at) => kv.get(`k${at}`, CALL)))
@@ -153,9 +155,9 @@ test(
     await expect.poll(holder, PATIENCE).toBe('c')
     const keys = 200
     for (let at = 0; at < keys; at++)
-      await vi.waitFor(() => kv.put(`k${at}`, new Uint8Array(200_000).fill(at), CALL), PATIENCE)
+      await eventuallyPasses(() => kv.put(`k${at}`, new Uint8Array(200_000).fill(at), CALL), 250)
     resizeVolume(volume, Math.ceil(usedMebibytes(volume)) + 16)
-    await vi.waitFor(() => expect(kv.put('more', '')).rejects.toThrow('host c is full'), PATIENCE)
+    await eventuallyPasses(() => expect(kv.put('more', '')).rejects.toThrow('host c is full'), 250)
     await kv.admin.drain('c')
     await expect.poll(holder, PATIENCE).not.toBe('c')
     await kv.put('more', '', CALL)
@@ -182,10 +184,14 @@ test('topic retention frees a full volume after SIGKILL, and appends resume', as
       throw error
     }
   }
-  await vi.waitUntil(async () => {
-    while (await append());
-    return count >= 128
-  }, PATIENCE)
+  await eventually(
+    async () => {
+      while (await append());
+      return count >= 128
+    },
+    Boolean,
+    250,
+  )
   // Beside the records, the ballast and two log segments, this leaves less than the low-water mark.
   resizeVolume(volume, Math.ceil(count / 2) + 192)
   await cluster.kill('a')
@@ -194,7 +200,7 @@ test('topic retention frees a full volume after SIGKILL, and appends resume', as
   const fullMebibytes = usedMebibytes(volume)
   await log.changeTopic('events', { retention: { bytes: MIB }, ...CALL })
   await expect.poll(() => usedMebibytes(volume), PATIENCE).toBeLessThan(fullMebibytes - 40)
-  await vi.waitUntil(append, PATIENCE)
+  await eventually(append, Boolean, 250)
   const { first = 0 } = (await log.offsets('events', CALL))[0] ?? {}
   expect(first).toBeGreaterThan(0)
   let next = first

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { gzipSync } from 'node:zlib'
+import { eventually, eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { beforeAll, expect, it, vi } from 'vitest'
 
 const HOME = new URL('../../../../packages/quorate/', import.meta.url)
@@ -49,7 +50,7 @@ beforeAll(async () => {
     await closed
     await rm(cwd, { recursive: true })
   }
-  const started = vi.waitUntil(() => log.includes('/client'), 50_000)
+  const started = eventually(() => log.includes('/client'))
   await started.catch((error: Error) => stop().then(() => Promise.reject(error)))
   url = `http://${/([\d.:]+)\/client/.exec(log)?.[1]}/v1`
   return stop
@@ -74,7 +75,7 @@ it('survives throwing schemas, stray rejections and any error code', async () =>
   expect(await post('stores/editor/link', [['x', 'y']])).toMatch(/^400 .*Invalid URL/)
   expect(log).not.toContain('unhandled rejection')
   expect(await post('stores/editor/lookUp', ['x'])).toMatch(/^422 .*must be synchronous/)
-  await vi.waitFor(() => expect(log).toContain('unhandled rejection'), 20_000)
+  await eventuallyPasses(() => expect(log).toContain('unhandled rejection'))
   const error = { name: 'QuorateError', code: 'constructor' }
   expect(await post('stores/editor/fail', [error])).toMatch(/^503 .*constructor/)
 }, 90_000)
@@ -128,6 +129,6 @@ it('refuses distinct subscriptions before their results exceed the heap', async 
   const responses = await Promise.all(Array.from({ length: 50 }, (_, at) => subscribe(at)))
   expect(new Set(responses.map(({ status }) => status))).toEqual(new Set([200, 413]))
   await Promise.allSettled(responses.map(async ({ body }) => body?.cancel()))
-  await vi.waitFor(async () => expect((await subscribe(50)).status).toBe(200), 20_000)
+  await eventuallyPasses(async () => expect((await subscribe(50)).status).toBe(200))
   ended.abort()
 }, 150_000)

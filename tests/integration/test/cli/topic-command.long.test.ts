@@ -5,7 +5,8 @@ import { once } from 'node:events'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { guideCertificates } from '../support/guide-certificates.ts'
 import type { CommandResult, ProcessCluster } from '../support/processes.ts'
 import {
@@ -17,7 +18,6 @@ import {
 } from '../support/processes.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
-const WAIT = { timeout: 60_000 }
 const guide = (name: string): Promise<string> =>
   readFile(new URL(`../../../../docs/${name}.md`, import.meta.url), 'utf8')
 const linesOf = (text: string): string[] => text.split('\n').slice(0, -1)
@@ -111,7 +111,7 @@ describe('three hosts', () => {
     expect(await once(writer, 'close')).toEqual([0, null])
 
     const sorted = (all: string[]): string[] => all.toSorted((a, b) => Number(a) - Number(b))
-    await vi.waitFor(() => expect(sorted(followed())).toEqual(values), WAIT)
+    await eventuallyPasses(() => expect(sorted(followed())).toEqual(values))
     const first = await topic('read events --group g --values --count 7')
     const rest = await topic('read events --group g --values')
     expect(linesOf(first.out)).toHaveLength(7)
@@ -145,6 +145,6 @@ it('topics need the certificates and rights of the store', async () => {
   const refused = ['topic append t x', 'topic read t --group g', 'topic delete t --yes']
   expect(await Promise.all(refused.map((line) => run(line, ada)))).toEqual([7, 7, 7])
   expect(await run('topic append t tea', operator)).toBe(0)
-  await vi.waitFor(() => expect(followed()).toEqual(['tea']), WAIT)
+  await eventuallyPasses(() => expect(followed()).toEqual(['tea']))
   expect(host.log()).toMatch(/"audit":"refused","user":"ada".*"operation":"topic-append"/)
 })

@@ -13,7 +13,8 @@ import { text } from 'node:stream/consumers'
 import { setInterval } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '@quorate/kv'
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
@@ -130,10 +131,10 @@ async function statusOf(path: string, tls: object, headers = {}): Promise<number
 /** Waits as a rolling restart does. Probes have neither a certificate nor a user. */
 async function allReady(): Promise<void> {
   const { ca } = await tlsOf('ada')
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     for (const at of IDS.keys())
       expect(await fetchFrom(at, '/readyz?strict', { ca })).toMatchObject({ status: 200 })
-  }, PATIENCE)
+  }, 250)
 }
 
 /** Changes files, and waits until all hosts have read them: on request, or by themselves before. */

@@ -2,11 +2,11 @@
 import { createCipheriv } from 'node:crypto'
 import { equalBytes, isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
-import { expect, vi } from 'vitest'
+import { eventually } from '@quorate/test-support/time/eventually'
+import { expect } from 'vitest'
 import type { ProcessCluster } from './processes.ts'
 
 const CALL = { timeoutMs: 60_000 }
-const PATIENCE = { timeout: 240_000, interval: 100 }
 /** One key in so many is never deleted. */
 const SURVIVOR_EVERY = 32
 
@@ -68,12 +68,16 @@ export async function fillCycles(cluster: ProcessCluster, options: FillOptions):
     })
   try {
     for (let cycle = 0; cycle < 3; cycle++) {
-      await vi.waitUntil(async () => {
-        await inParallel(async () => {
-          while (await put());
-        })
-        return options.isFull(client, live.size * valueBytes)
-      }, PATIENCE)
+      await eventually(
+        async () => {
+          await inParallel(async () => {
+            while (await put());
+          })
+          return options.isFull(client, live.size * valueBytes)
+        },
+        Boolean,
+        100,
+      )
       filled.push(live.size * valueBytes)
       await restart()
       await verify()
@@ -84,7 +88,7 @@ export async function fillCycles(cluster: ProcessCluster, options: FillOptions):
         absent.add(key)
       })
       await options.emptied?.()
-      await vi.waitUntil(put, PATIENCE)
+      await eventually(put, Boolean, 100)
     }
     await restart()
     await verify()

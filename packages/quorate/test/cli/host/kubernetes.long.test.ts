@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePorts } from '@quorate/test-support/system/free-port'
-import { expect, it, onTestFinished, vi } from 'vitest'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { expect, it, onTestFinished } from 'vitest'
 
 type Kubectl = (...args: string[]) => Promise<{ stdout: string; stderr: string }>
 
@@ -60,7 +61,7 @@ async function startApiServer(): Promise<Kubectl> {
   ]
   const kubectl: Kubectl = (...args) =>
     promisify(execFile)('kubectl', [...connection, ...args], options)
-  await vi.waitFor(() => kubectl('get', '--raw=/readyz'), { timeout: 120_000, interval: 1_000 })
+  await eventuallyPasses(() => kubectl('get', '--raw=/readyz'), 1_000)
   return kubectl
 }
 

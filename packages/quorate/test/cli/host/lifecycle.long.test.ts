@@ -4,7 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command } from 'commander'
 import { freePorts } from '@quorate/test-support/system/free-port'
-import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
+import { afterEach, beforeEach, expect, it } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { defined, silentLogger } from '@quorate/core'
 import type { Log } from '@quorate/log'
@@ -85,7 +86,7 @@ it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () =
   await kv.admin.setReplicas(1)
   for (const n of [1, 2, 3]) await kv.admin.drain(`quorate-${n}`)
   for (const n of [3, 2, 1]) {
-    await vi.waitFor(() => kv.admin.leave(`quorate-${n}`), PATIENCE)
+    await eventuallyPasses(() => kv.admin.leave(`quorate-${n}`), 200)
     await tellOfLeaving([clientAddress], `quorate-${n}`)
     await stop(n)
     await expect(start(n)).rejects.toThrow(/has left the cluster.*empty data directory/)
@@ -138,7 +139,7 @@ it('a removed host reports its removal in /readyz', async () => {
   const { kv, clientAddress } = pod(0)
   await start(1, '--join', clientAddress)
   await kv.admin.drain('quorate-1')
-  await vi.waitFor(() => kv.admin.leave('quorate-1'), PATIENCE)
+  await eventuallyPasses(() => kv.admin.leave('quorate-1'), 200)
   await tellOfLeaving([clientAddress], 'quorate-1')
   const response = await fetch(`${pod(1).dashboard}/readyz`)
   expect(response.status).toBe(503)
@@ -161,7 +162,7 @@ it('the only topic host cannot leave, running or not, until its topics are delet
   const flags = ['--topics', '--topic-hosts', 'quorate-3']
   await Promise.all([0, 1, 2].map((n) => start(n)))
   await start(3, ...flags)
-  await vi.waitFor(() => topics(3, (log) => log.createTopic('t')), PATIENCE)
+  await eventuallyPasses(() => topics(3, (log) => log.createTopic('t')), 200)
   const { admin } = pod(0).kv
   const leave = (): Promise<string> => admin.leave('quorate-3').then(() => 'left', String)
   await admin.drain('quorate-3')
@@ -177,7 +178,7 @@ it('a topic host whose volume is removed fails, and gets its topics back at the 
   await Promise.all([0, 1, 2].map((n) => start(n, '--topics')))
   await ready(0, 1, 2)
   await topics(0, (log) => log.createTopic('t'))
-  await vi.waitFor(() => wipe(2), PATIENCE)
+  await eventuallyPasses(() => wipe(2), 200)
   const write = (): Promise<unknown> => pod(0).kv.put('key', 'value')
   await expect
     .poll(() => Promise.race([pod(2).failed, write().catch(String)]), PATIENCE)

@@ -6,12 +6,12 @@ import type { Socket } from 'node:net'
 import type { FairPool } from '@quorate/core'
 import { responseBudget } from '@quorate/core/internal'
 import { serviceAccess } from '@quorate/kv'
+import { eventually, eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { newToken } from '../../../src/server/auth/tokens.ts'
 import type { Answer, Rig } from './rig.ts'
 import { blobRig } from './rig.ts'
 
-const WAIT = { timeout: 10_000 }
 const EXPECT = 'expect: 100-continue'
 const tokens = new Map<string, string>()
 const sockets: Socket[] = []
@@ -94,7 +94,7 @@ test.each([
 
 test('an unread watch is dropped when another user needs the memory', async () => {
   await begin(head('bob', 'GET /v1/watch?prefix=doc/&initial=true'))
-  await vi.waitUntil(() => budget.used > 1_400_000, WAIT)
+  await eventually(() => budget.used > 1_400_000)
   const release = occupy('bob', 0)
   expect((await ask('ann', 'GET', '/v1/kv/doc/1')).status).toBe(200)
   await once(sockets[0]!.resume(), 'close')
@@ -109,14 +109,14 @@ test('a blocked watch is charged for the pages that it holds, until it has read 
     await rig.store.kv.put(`big/${at}`, noise(at).repeat(3))
   }
   sockets[0]?.resume()
-  await vi.waitFor(() => expect(budget.used).toBe(0), WAIT)
+  await eventuallyPasses(() => expect(budget.used).toBe(0))
 })
 
 test('pipelined responses are charged until their connection ends', async () => {
   await begin(head('bob', 'GET /v1/watch?prefix=none') + head('bob', 'GET /v1/kv/doc/1').repeat(5))
-  await vi.waitUntil(() => budget.used > 500_000, WAIT)
+  await eventually(() => budget.used > 500_000)
   sockets[0]?.destroy()
-  await vi.waitFor(() => expect(budget.used).toBe(0), WAIT)
+  await eventuallyPasses(() => expect(budget.used).toBe(0))
 })
 
 test('a download waits for memory', async () => {
@@ -128,7 +128,7 @@ test('a download waits for memory', async () => {
   )
   onTestFinished(() => request.mockRestore())
   const download = ask('bob', 'GET', '/v1/blobs/file')
-  await vi.waitFor(() => expect(request).toHaveReturnedWith(false), WAIT)
+  await eventuallyPasses(() => expect(request).toHaveReturnedWith(false))
   release()
   expect((await download).body).toHaveLength(2_000)
 })
@@ -152,7 +152,7 @@ test('unfinished bodies of one user give way to another user', async () => {
   let received = ''
   for (const socket of sockets)
     socket.on('data', (chunk) => (received += String(chunk))).write(body)
-  await vi.waitUntil(() => received.includes('too many bodies'), WAIT)
+  await eventually(() => received.includes('too many bodies'))
   expect((await ask('ann', 'PUT', '/v1/kv/k', 'x'.repeat(1_000_000))).status).toBe(200)
 })
 

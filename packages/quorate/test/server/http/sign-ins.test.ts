@@ -1,4 +1,5 @@
 // What outlasts one request over HTTP ends with its sign-in: a watch, and the password in a browser.
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
 import { accessRule } from '../../../src/server/auth/access.ts'
 import { hashPassword } from '../../../src/server/auth/passwords.ts'
@@ -23,9 +24,9 @@ it('ends a watch, which continues at its last id', async () => {
   const [, id = ''] = /^id: (\w+)\nevent: start\ndata: {}\n\n$/.exec(first.body.toString()) ?? []
   await rig.store.kv.put('between', 'v')
   const headers = { authorization, 'last-event-id': id }
-  await vi.waitFor(async () => {
+  await eventuallyPasses(async () => {
     expect((await rig.ask('GET', '/v1/watch', { headers })).body.toString()).toContain('between')
-  }, 20_000)
+  })
 })
 
 it('makes a browser ask for the password again', async () => {

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { QuorateError } from '@quorate/core'
 import { freePort } from '@quorate/test-support/system/free-port'
+import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { SignIn } from '../../../src/server/auth/sign-in.ts'
 import type { Rig } from './rig.ts'
@@ -177,7 +178,7 @@ it.skipIf(lacksNginx)(
       nginx.kill('SIGKILL')
       await rm(directory, { recursive: true })
     })
-    await vi.waitFor(() => fetch(`http://127.0.0.1:${port}/livez`), 10_000)
+    await eventuallyPasses(() => fetch(`http://127.0.0.1:${port}/livez`))
     const seen: string[] = []
     for await (const { event } of watch('/v1/watch?prefix=proxied', {}, port)) {
       if (seen.push(event) === 2) break
