@@ -106,6 +106,17 @@ export const samples: readonly Sample[] = [
   sample('no-hidden-failures', test, "each('%s', (n) => expect(() => parse(n)).not.toThrow())", 0),
   sample('no-hidden-failures', test, "each('%s', (run) => expect(run).toThrow())", 0),
 
+  sample('no-retries', test, "it('x', { retry: 2 }, () => {})", 1),
+  sample('no-retries', 'vitest.config.ts', 'defineConfig({ test: { retry: 1 } })', 1),
+  sample('no-retries', test, "it('x', () => connect({ retry: 2 }))", 0),
+
+  sample('one-way-to-wait', test, 'vi.waitFor(check); vi.waitUntil(isDone)', 2),
+  sample('one-way-to-wait', test, 'expect.poll(a, { timeout: 9 }); expect.poll(a, LIMIT)', 2),
+  sample('one-way-to-wait', test, 'expect.poll(a, { interval: 9 }); page.waitFor()', 0),
+
+  sample('one-temporary-directory', test, "mkdtempSync('a'); await fs.mkdtemp('b')", 2),
+  sample('one-temporary-directory', test, 'const { path } = temporaryDirectory()', 0),
+
   sample('no-machine-paths', 'README.md', `cd ${home}`, 1),
   sample('no-machine-paths', 'README.md', 'GET /users/home and ./work/x', 0),
 

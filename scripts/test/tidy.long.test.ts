@@ -9,6 +9,7 @@ import lint from '../../.oxlintrc.json' with { type: 'json' }
 import { addressesOf } from '../release/repository.mjs'
 import { check, describeProblem, fileRules, readFiles, readPackages } from '../tidy/index.ts'
 import { noDeprecatedAdvice } from '../tidy/deprecated.ts'
+import { needlessExemptions } from '../tidy/fixtures.ts'
 import {
   changesetProblems,
   cycleProblems,
@@ -227,6 +228,11 @@ describe('the repository keeps the rules', () => {
 
   it('rules about single files', () => {
     expectNone(check(files, fileRules))
+  })
+
+  it('scripts/tidy/exempt-tests.json lists only files that still need an exemption', () => {
+    expect(needlessExemptions([])).not.toEqual([])
+    expect(needlessExemptions(files)).toEqual([])
   })
 
   it('manifests, dependencies and versions', () => {

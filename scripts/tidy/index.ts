@@ -15,7 +15,8 @@ import {
 } from './platform.ts'
 import type { FileRule, Problem, SourceFile } from './rule.ts'
 import { fileName, headerComment, namedContract, noMarkers, noSilentSkips } from './shape.ts'
-import { noHiddenFailures, noSleeps } from './tests.ts'
+import { noHiddenFailures, noRetries, noSleeps } from './tests.ts'
+import { oneTemporaryDirectory, oneWayToWait } from './fixtures.ts'
 import { noBareNpx } from './commands.ts'
 import { noEchoes } from './comments.ts'
 
@@ -34,6 +35,9 @@ export const fileRules: readonly FileRule[] = [
   noSilentSkips,
   noSleeps,
   noHiddenFailures,
+  noRetries,
+  oneWayToWait,
+  oneTemporaryDirectory,
   noMachinePaths,
   noRegistryHosts,
   noTarballs,

@@ -3,7 +3,9 @@
 import ts from 'typescript'
 import { isCode, isExplained, syntaxRule, type FileRule } from './rule.ts'
 
-const isTest = (path: string): boolean => isCode(path) && /\/test\/|^tests\/support\//.test(path)
+/** Whether a path is a test or a fixture. */
+export const isTest = (path: string): boolean =>
+  isCode(path) && /\/test\/|^tests\/support\//.test(path)
 
 function isPlatformTimer(node: ts.Node): boolean {
   if (ts.isImportSpecifier(node)) return (node.propertyName ?? node.name).text === 'setTimeout'
@@ -35,3 +37,18 @@ export const noHiddenFailures: FileRule = syntaxRule('no-hidden-failures', isTes
     ? `not.toThrow hides the line that fails: call ${called} directly`
     : undefined
 })
+
+/** An intermittent failure is a fault of the product until shown otherwise, and a retry would hide it. */
+export const noRetries: FileRule = syntaxRule(
+  'no-retries',
+  (path) => isTest(path) || path === 'vitest.config.ts',
+  (node, { path }) => {
+    if (!ts.isObjectLiteralElementLike(node) || node.name?.getText() !== 'retry') return undefined
+    const call = node.parent.parent
+    const isOfTest =
+      ts.isCallExpression(call) && /^(?:it|test|describe)\b/.test(call.expression.getText())
+    return isOfTest || path === 'vitest.config.ts'
+      ? 'tests must not be retried: find the cause of the failure'
+      : undefined
+  },
+)
