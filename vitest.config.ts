@@ -5,11 +5,13 @@ import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { defineConfig } from 'vitest/config'
+import { defaultExclude, defineConfig } from 'vitest/config'
+import type { TestProjectInlineConfiguration, ViteUserConfig } from 'vitest/config'
 import { BaseSequencer, parseCLI } from 'vitest/node'
 import type { TestSpecification } from 'vitest/node'
 import { root } from './scripts/setup.mjs'
-import { sampleSizes, seedVariables, selectTests } from './scripts/tiers.mjs'
+import { sampleSizes, seedVariables, selectTests, testFiles } from './scripts/tiers.mjs'
+import { clockOf } from './scripts/vitest/test-clocks.mjs'
 import { PATIENCE_MS } from './tests/support/src/time/patience.ts'
 
 const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
@@ -76,7 +78,8 @@ const redisForSuite = fileURLToPath(
   new URL('packages/resp/test/support/connect-redis-server.ts', import.meta.url),
 )
 
-export default defineConfig({
+/** What both projects have in common. */
+const shared = {
   plugins: [
     // With QUORATE_MUTANT a bug is in the sources that the tests have to find.
     mutant !== undefined &&
@@ -91,7 +94,6 @@ export default defineConfig({
   test: {
     root,
     include,
-    globalSetup: 'scripts/vitest/build-command.mjs',
     env: Object.fromEntries(defaults.map(([name, value]) => [name, process.env[name] ?? value])),
     // For the slowest tests of a file that otherwise runs in CI.
     tags: [{ name: 'soak', skip: tier === 'quick' || tier === 'long' }],
@@ -105,11 +107,8 @@ export default defineConfig({
     server: { deps: { inline: ['connect-redis'], external: isNative ? nativeModules : [] } },
     // Imports behave as in Node. The default wraps each CommonJS module in a slow proxy.
     deps: { interopDefault: false },
-    // Tests often wait for processes and disks, so one more worker keeps the cores busy.
-    maxWorkers: availableParallelism() + (tier === undefined ? 0 : 1),
     // Files share their worker and the modules it has loaded: loading them anew for each takes a third of the time.
     isolate: false,
-    sequence: { sequencer: ScriptsLast },
     execArgv: [...collectorFlags, ...(compilerFlags[tier ?? ''] ?? [])],
     // Saves the transformation of every source at each start. A mutant must not enter the cache.
     experimental: {
@@ -120,5 +119,36 @@ export default defineConfig({
     // Ends a test that hangs; no test may depend on the speed of the machine.
     testTimeout: 600_000,
     hookTimeout: 600_000,
+  },
+} satisfies ViteUserConfig
+
+/** The simulations run first. Tests on the real clock often wait, so more workers keep the cores busy. */
+function projects(): TestProjectInlineConfiguration[] {
+  const workers = { simulated: availableParallelism(), 'real-time': availableParallelism() + 2 }
+  const clocks = testFiles().map((file) => ({ file, clock: clockOf(file) }))
+  return Object.entries(workers).map(([name, count], groupOrder) => ({
+    ...shared,
+    root,
+    test: {
+      ...shared.test,
+      name,
+      exclude: [
+        ...defaultExclude,
+        ...clocks.flatMap(({ file, clock }) => (clock === name ? [] : file)),
+      ],
+      maxWorkers: options.maxWorkers ?? count,
+      sequence: { groupOrder },
+    },
+  }))
+}
+
+export default defineConfig({
+  ...shared,
+  test: {
+    ...shared.test,
+    globalSetup: 'scripts/vitest/build-command.mjs',
+    maxWorkers: availableParallelism(),
+    sequence: { sequencer: ScriptsLast },
+    ...(tier !== undefined && isNative && { projects: projects() }),
   },
 })
