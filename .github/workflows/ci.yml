@@ -1,4 +1,4 @@
-# Runs each stage of .ci/run on Debian, and the quick tests on other Node versions and platforms.
+# Runs each stage of .ci/run on Debian, the tests in four parts, and the quick tests on other Node versions and platforms.
 name: CI
 
 on:
@@ -18,7 +18,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [tests, gates, packaging, docs]
+        stage:
+          - tests --shard=1/4
+          - tests --shard=2/4
+          - tests --shard=3/4
+          - tests --shard=4/4
+          - gates
+          - packaging
+          - docs
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
