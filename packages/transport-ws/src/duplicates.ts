@@ -45,7 +45,7 @@ export class Duplicates {
       channel.ping()
       if (last?.run === run) throw new QuorateError('UNAUTHORIZED', alreadyConnected(hello.from))
     } else if (hello.store === connected.store && nowMs - last.atMs >= RESTART_WAIT_MS) return
-    throw new QuorateError('CONFLICT', 'another connection stands')
+    throw new QuorateError('CONFLICT', 'an earlier process with this ID is still connected')
   }
 
   /** A peer has refused this process as a duplicate. */

@@ -1,5 +1,6 @@
 // Decides how a host starts, and whether it may keep running. Pure: all evidence is passed in (ADR 53).
 import type { ErrorCode, NodeId } from '@quorate/core'
+import type { GuardHandle } from '@quorate/runtime'
 import { reachedQuorum } from '@quorate/runtime/internal'
 import { bootstrapConflict, layoutConflict } from './layout.ts'
 import { beganAlone, diskOf, isEstablished, isSolitary } from './record.ts'
@@ -16,6 +17,8 @@ export interface StartFacts {
   readonly claimedBy?: { readonly host: NodeId; readonly cluster?: string | undefined } | undefined
   /** A peer that refuses connections because it does not list this host. */
   readonly unlistedBy?: NodeId | undefined
+  /** A running peer that has not connected because of a refusal. */
+  readonly awaitedPeer?: GuardHandle['awaitedPeer']
   /** The option `rejoin`. */
   readonly rejoin: boolean
   /** The option `bootstrap`. */
@@ -38,6 +41,8 @@ export interface Refusal {
   readonly code: ErrorCode
   readonly reason: string
   readonly isFinal?: boolean
+  /** Whether the reason is a history conflict, after which the data stays usable for a recovery. */
+  readonly isConflict?: boolean
 }
 
 /** A host starts its replicas. */
@@ -147,13 +152,20 @@ function refusalByPeers(facts: StartFacts): Refusal | undefined {
         'and start it with the initial members of that cluster; to keep its data, remove it from that cluster and restart it',
     )
   }
-  const recovered = peersThatAre('retired', facts).find(
-    (peer) => missesRecovery(own, peer) && !missesRecovery(peer, own),
-  )
+  const ahead = peersThatAre('retired', facts).filter((peer) => missesRecovery(own, peer))
+  const recovered = ahead.find((peer) => !missesRecovery(peer, own))
   if (recovered !== undefined) {
     return refuseFinally(
-      `host ${recovered.host} reports that the cluster was recovered without it: if it is a survivor, run ${recoveryCall(own)} on it with the same reports; otherwise ${EMPTY_IT}`,
+      `host ${recovered.host} reports that the cluster was recovered without it: if its report was passed to that recovery, run ${recoveryCall(own)} on it with the same reports; otherwise ${EMPTY_IT}, because a recovery of its own would create a second store`,
     )
+  }
+  // A peer that has stopped already cannot serve, and must not stop the side that the operator has chosen since.
+  const rival = ahead.find(
+    ({ record }) => record.halted === undefined && record.state !== 'foreign',
+  )
+  if (rival !== undefined) {
+    const reason = `history conflict: it and host ${rival.host} were recovered separately, and each may have accepted writes since`
+    return { ...refuse('CLUSTER_MISMATCH', reason), isConflict: true }
   }
   const witness = peersThatAre('accepted', facts).find(({ record }) => isReplaced(own, record))
   if (witness !== undefined) {
@@ -235,12 +247,14 @@ function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision 
     )
   }
   // Removed initial members can be a majority of the initial members, and must not bootstrap a second cluster.
-  if (hasWaited && facts.unlistedBy !== undefined) {
+  // A peer that still lists this host may be the one that knows.
+  if (hasWaited && facts.unlistedBy !== undefined && facts.awaitedPeer?.isUnlisted !== false) {
     return refuse(
       'INVALID_OPTIONS',
       `host ${facts.unlistedBy} does not list it as a peer: if it was removed from the cluster, start it with --join ADDRESS; otherwise give all initial members the same peers`,
     )
   }
+  if (facts.awaitedPeer !== undefined) return wait(facts.awaitedPeer.description)
   const empty = peers.filter(
     ({ host, record }) =>
       members.includes(host) && record.state === 'new' && diskOf(record, own.host) !== undefined,

@@ -151,7 +151,7 @@ export class HistoryWatch {
     }
     // Only the owner of a counter judges it: reports can overtake each other.
     if (reading && this.#counter && lacksReading(this.#counter, reading))
-      this.#halt(`its disk was rolled back: host ${peer} has seen a later state of it`)
+      this.halt(`its disk was rolled back: host ${peer} has seen a later state of it`)
     const known = this.#readings.get(peer)
     if (counter !== undefined && !(known && lacksReading(counter, known))) {
       this.#readings.set(peer, readingOf(counter))
@@ -200,7 +200,7 @@ export class HistoryWatch {
       this.#context.writer.flush().catch(() => {})
     }
     const [own, other] = spans.map(([first, last, epoch]) => `${first}-${last} in term ${epoch}`)
-    this.#halt(
+    this.halt(
       `history conflict in group "${group}": it has committed entries ${own}, but host ${peer} other entries ${other}`,
     )
   }
@@ -214,7 +214,8 @@ export class HistoryWatch {
     throw new QuorateError('UNAVAILABLE', message)
   }
 
-  #halt(cause: string): void {
+  /** Stores why this host must not serve before a recovery, tells the peers, and stops the store. */
+  halt(cause: string): void {
     if (this.halted !== undefined || this.#isStopped) return
     const { writer, exchange } = this.#context
     const halted = `${cause}. ${RUNBOOK}`

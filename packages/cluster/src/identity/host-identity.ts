@@ -429,7 +429,10 @@ export class HostIdentity implements KvIdentity {
   #startDelayMs(): number {
     const { options, bootstrapDelayMs = this.#handle?.redialMs ?? 0 } = this.#context
     const isAlone = options.members.length === 1
-    return isAlone && decideStart(this.#facts()).action === 'bootstrap' ? bootstrapDelayMs : 0
+    if (!isAlone) return 0
+    // A refusal can end before the other peers have dialed.
+    const { action } = decideStart({ ...this.#facts(), awaitedPeer: undefined })
+    return action === 'bootstrap' ? bootstrapDelayMs : 0
   }
 
   #onUnknownPeer(peer: NodeId, cluster: string): void {
@@ -524,6 +527,7 @@ export class HostIdentity implements KvIdentity {
         contacts.flatMap(([host, { legacy }]) => (legacy?.sharesData ? { host } : []))[0],
       rejoin,
       mayBootstrap: mayBootstrap && this.#handle?.bootstrap !== false,
+      awaitedPeer: this.#handle?.awaitedPeer,
       bootstrapQuorum: this.#context.bootstrapQuorum ?? this.#handle?.bootstrapQuorum,
       refusesSeparateStores,
       unlistedBy: [...this.#unlistedBy].find((peer) => !this.#context.store.host.reachable(peer)),
@@ -654,11 +658,10 @@ export class HostIdentity implements KvIdentity {
     if (this.#starting === undefined) {
       const contacts = [...this.#exchange.contacts.values()]
       const isPatient = this.record.state === 'new' && this.#waitedMs < BOOTSTRAP_GRACE_MS
-      // A connected peer that has not responded yet may know better.
-      const isEarly = isPatient && contacts.some(({ hasResponded }) => !hasResponded)
+      const isEarly = this.record.state === 'new' && contacts.some((one) => this.#mayRespond(one))
       if (decision.action === 'wait') {
         this.#wait(decision.reason)
-        const isBusy = isEarly || (isPatient && contacts.some((one) => this.#isRecording(one)))
+        const isBusy = isPatient && (isEarly || contacts.some((one) => this.#isRecording(one)))
         // If its peers are running, wrong options fail the start itself.
         const mayRefuse = this.#otherShards !== undefined && this.#waitedMs < BOOTSTRAP_GRACE_MS
         if (isBusy || mayRefuse) return this.#save()
@@ -669,6 +672,12 @@ export class HostIdentity implements KvIdentity {
       }
     }
     this.#save()
+  }
+
+  /** A connected peer that has not responded yet may know better. Each gets the grace period, however late it connects. */
+  #mayRespond({ hasResponded, sinceMs }: Contact): boolean {
+    const waitedMs = Math.min(this.#waitedMs, this.#context.store.host.clock.now() - sinceMs)
+    return hasResponded !== true && waitedMs < BOOTSTRAP_GRACE_MS
   }
 
   /** Whether a peer is about to confirm that it has recorded this disk. */
@@ -807,6 +816,7 @@ export class HostIdentity implements KvIdentity {
   }
 
   #refuse(refusal: Refusal): void {
+    if (refusal.isConflict === true) return this.#history.halt(refusal.reason)
     if (refusal.isFinal === true) {
       this.#writer.latest = { ...this.record, state: 'foreign', reason: refusal.reason }
       this.#save()

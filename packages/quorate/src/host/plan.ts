@@ -25,8 +25,8 @@ export interface StorePlan {
 
 /** For a transport of the caller that declares no `redialMs`. */
 const CUSTOM_DELAY_MS = 1_500
-/** Across a network, a peer can first spend six seconds on a dead connection (ADR 53). */
-const NETWORK_DELAY_MS = 8_000
+/** Across a network, a peer can spend twelve seconds on a dead connection before it dials again (ADR 53). */
+export const NETWORK_DELAY_MS = 14_000
 
 /** With a database, the log of 16 shards must not take the memory that it saves. */
 const DATABASE_LIMITS = {

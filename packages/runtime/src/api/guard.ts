@@ -65,6 +65,15 @@ export interface GuardHandle {
   readonly rejoin: boolean
   /** The host's option `bootstrap`; `false` while its peers are connected to another process with its ID. */
   readonly bootstrap?: boolean | undefined
+  /** A running peer that has not connected because of a refusal. An empty host must not bootstrap meanwhile. */
+  readonly awaitedPeer?:
+    | {
+        /** Names the peer, the cause and the remedy. */
+        readonly description: string
+        /** Whether every refusing peer has removed this host from its peers. */
+        readonly isUnlisted: boolean
+      }
+    | undefined
   /** The `redialMs` of the host's transport. */
   readonly redialMs?: number | undefined
   /** The host's option `bootstrapQuorum`. */

@@ -29,6 +29,8 @@ export interface GroupFacts extends Pick<Census, 'hasWaited' | 'bootstrapQuorum'
   readonly isOverdue: boolean
   /** The option `bootstrap`. */
   readonly mayBootstrap: boolean
+  /** Describes a running peer that has not connected because of a refusal. */
+  readonly awaitedPeer?: string | undefined
   /** Whether this host is known to have lost data. */
   readonly hasLostData: boolean
   /** Whether the whole storage was empty when this host started. */
@@ -165,6 +167,7 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
   // A voter with other peers probably runs the group from before the list was edited.
   const stranger = facts.unlistedBy.find((host) => voters.includes(host))
   if (stranger !== undefined) return wait(`host ${stranger} to list it as a peer`)
+  if (facts.awaitedPeer !== undefined) return wait(facts.awaitedPeer)
   if (facts.silent.length > 0) return waitForHosts(facts.silent)
   const other = listed.find((report) => differs(report, facts))
   if (other !== undefined)

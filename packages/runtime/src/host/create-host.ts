@@ -52,7 +52,13 @@ import { Liveness } from '../health/liveness.ts'
 import { PeerFaults } from '../health/peer-faults.ts'
 import { ProgressMonitor } from '../health/progress-monitor.ts'
 import { slowRequestLog } from '../health/slow-requests.ts'
-import { disksRecord, historyRecord, HostRecords, UNLISTED_GROUPS } from './record-storage.ts'
+import {
+  disksRecord,
+  historyRecord,
+  HostRecords,
+  isHostRecord,
+  UNLISTED_GROUPS,
+} from './record-storage.ts'
 import { Guards } from './guards.ts'
 import {
   healthOf,
@@ -448,9 +454,10 @@ class RunningHost implements StartedHost {
         onPeer: (peer, state) => this.clock.defer(() => this.#onPeer(peer, state)),
         onGone: (peer) => this.clock.defer(() => this.#onGone(peer)),
         onNotice: (from, notice) => noticesOf(clock).onNotice?.(from, notice),
-        onRefused: (peer, reason) => this.clock.defer(() => this.#faults.onRefused(peer, reason)),
+        onRefused: (peer, reason) => this.clock.defer(() => this.#onRefused(peer, reason)),
         onDialFailed: (peer, why) => this.clock.defer(() => this.#faults.onDialFailed(peer, why)),
-        onUnlisted: (peer) => this.clock.defer(() => this.#onUnlisted(peer)),
+        onUnlisted: (peer, wasMember = false) =>
+          this.clock.defer(() => this.#onUnlisted(peer, wasMember)),
         onDuplicate: (peer) => this.clock.defer(() => this.#onDuplicate(peer)),
         onUnknownPeer: (peer, stores) => this.clock.defer(() => this.#onUnknownPeer(peer, stores)),
       },
@@ -554,7 +561,9 @@ class RunningHost implements StartedHost {
     else if (!this.reachable(peer)) this.#peerDisks.allowAny(peer)
     this.#options.transport.setPeer(peer, address)
     this.#addresses.onSetPeer(peer, address)
-    if (address === undefined) this.#faults.onRemoved(peer)
+    if (address !== undefined) return
+    this.#faults.onRemoved(peer)
+    this.#guards.refusals.forget(peer)
   }
 
   serve(service: string, handler: CallHandler): ReturnType<Host['serve']> {
@@ -789,7 +798,25 @@ class RunningHost implements StartedHost {
     this.logger.warn({ alarm: 'peer', peer }, message)
   }
 
-  #onUnlisted(peer: NodeId): void {
+  /** A host that already has replicas creates further groups although a peer is misconfigured. */
+  #onRefused(peer: NodeId, reason: string): void {
+    this.#faults.onRefused(peer, reason)
+    if (this.#status !== 'open' || this.#reachable.has(peer)) return
+    const isStarting = this.clock.now() < this.#starts.dialedByMs
+    if (isStarting || !this.#storesReplicas()) this.#guards.refusals.onRefused(peer, reason)
+  }
+
+  #storesReplicas(): boolean {
+    try {
+      return !this.#options.storage.groups().every(isHostRecord)
+    } catch {
+      // A failed storage cannot list its groups, and bootstraps none either.
+      return true
+    }
+  }
+
+  #onUnlisted(peer: NodeId, wasMember: boolean): void {
+    this.#guards.refusals.onUnlisted(peer, wasMember)
     this.#guards.onUnlisted(peer)
     this.#starts.onUnlisted(peer)
   }
@@ -798,7 +825,10 @@ class RunningHost implements StartedHost {
     if (!this.#listening) return
     if (state === 'reachable') this.#reachable.add(peer)
     else this.#reachable.delete(peer)
-    if (state === 'reachable') this.#guards.isDuplicate = false
+    if (state === 'reachable') {
+      this.#guards.isDuplicate = false
+      this.#guards.refusals.forget(peer)
+    }
     this.#faults.onPeer(peer, state)
     // Pending calls also fail when the peer becomes reachable. They were sent on the connection
     // that this one replaces, or without any, and would otherwise wait until their deadlines.

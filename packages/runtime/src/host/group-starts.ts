@@ -268,6 +268,7 @@ export class GroupStarts implements Asker {
       hasWaited: !mayBeDialed && clock.now() - (this.#firstWaitMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       isOverdue: clock.now() - (waiting.firstReportMs ?? sinceMs) >= BOOTSTRAP_GRACE_MS,
       mayBootstrap: guards.mayBootstrap,
+      awaitedPeer: guards.refusals.awaited?.description,
       bootstrapQuorum: options.bootstrapQuorum,
       hasLostData: guards.hasLostDisk,
       isNewDisk: guards.wasEmpty,

@@ -3,11 +3,13 @@ import { QuorateError, membersOf, membershipOf } from '@quorate/core'
 import type { GroupId, NodeId, Random } from '@quorate/core'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
 import type { HealthReason, HostOptions, ReplicaOptions } from '../api/host.ts'
+import { Refusals } from '../bootstrap/refusals.ts'
 import { DISKS_GROUP } from './record-storage.ts'
 import type { HostRecords } from './record-storage.ts'
 
 /** The guards of one host. */
 export class Guards {
+  readonly refusals: Refusals
   readonly #options: HostOptions
   readonly #random: Random
   readonly #records: HostRecords
@@ -26,6 +28,7 @@ export class Guards {
 
   /** @param random - different at each start of the host */
   constructor(options: HostOptions, random: Random, records: HostRecords) {
+    this.refusals = new Refusals(options.transport)
     this.#records = records
     this.#options = options
     this.#random = random
@@ -82,6 +85,7 @@ export class Guards {
   add(guard: GroupGuard, admitted: (peer: NodeId) => void): GuardHandle {
     const { storage, transport, rejoin = false, bootstrap, bootstrapQuorum } = this.#options
     const mayBootstrap = (): boolean => this.mayBootstrap
+    const { refusals } = this
     const word = (): string => this.#random.uint32().toString(16).padStart(8, '0')
     this.#guards.add(guard)
     transport.reconnect?.()
@@ -90,6 +94,9 @@ export class Guards {
       rejoin,
       get bootstrap() {
         return mayBootstrap() && bootstrap
+      },
+      get awaitedPeer() {
+        return refusals.awaited
       },
       bootstrapQuorum,
       redialMs: transport.redialMs,

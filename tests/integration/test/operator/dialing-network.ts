@@ -49,6 +49,9 @@ class DialingTransport implements Transport {
       onFrame: (from, frame) => {
         if (this.#connected.has(from)) handlers.onFrame(from, frame)
       },
+      onRefused: (peer, reason) => {
+        if (this.#addresses.get(peer)) handlers.onRefused?.(peer, reason)
+      },
       onPeer: (peer, state) => {
         if (state === 'reachable') return void this.#running.add(peer)
         this.#running.delete(peer)

@@ -46,6 +46,8 @@ export interface Driver {
   state(host: NodeId): HostState
   /** Kills a host, if it runs. */
   kill(host: NodeId): Promise<void>
+  /** Kills a host without closing its connections, in the simulator only. */
+  vanish?(host: NodeId): Promise<void>
   /** Deletes all files of a stopped host. */
   wipe(host: NodeId): Promise<void>
   /** Slows or hangs a disk, in the simulator only. A host that fails because of it is restarted. */

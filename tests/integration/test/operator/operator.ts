@@ -102,7 +102,9 @@ class Operator {
         await pause(this.#driver, step.downMs)
         return this.start(step.hosts)
       case 'wipe':
+      case 'vanish':
         await this.settle()
+        if (step.type === 'vanish') await this.#driver.vanish?.(step.host)
         await this.#wipe(step.host)
         return this.start([step.host])
       case 'wipe-beside-laggard':

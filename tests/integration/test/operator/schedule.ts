@@ -15,7 +15,13 @@ export type Mistake = 'shards' | 'replicas' | 'consensus' | 'peers'
 /** One action; `operator.ts` says what each does and expects. */
 export type Step =
   | {
-      readonly type: 'join' | 'wipe' | 'cancel-drain' | 'leave-undrained' | 'start-removed'
+      readonly type:
+        | 'join'
+        | 'wipe'
+        | 'vanish'
+        | 'cancel-drain'
+        | 'leave-undrained'
+        | 'start-removed'
       readonly host: NodeId
     }
   | { readonly type: 'remove'; readonly host: NodeId; readonly isDead: boolean }
@@ -115,6 +121,22 @@ export function withDiskFaults(schedule: Schedule): Schedule {
     return [step, ...added]
   })
   return { ...schedule, steps }
+}
+
+/** Replaces a vanished machine at once, after one of the steps that leave enough replicas. It is often the first host. */
+export function withSilentLoss(schedule: Schedule): Schedule {
+  const random = createRandom(schedule.seed).fork('silent loss')
+  const model: Model = { members: schedule.initial, removed: [], factor: REPLICAS }
+  const places = schedule.steps.flatMap((step, at) => {
+    if (step.type === 'join') model.members = [...model.members, step.host]
+    if (step.type === 'remove') model.members = without(model.members, step.host)
+    if (step.type === 'replicas') model.factor = step.factor
+    const host = random.below(2) === 0 ? (model.members[0] as NodeId) : pick(random, model.members)
+    return toleratesLoss(model) ? [{ at, host }] : []
+  })
+  if (places.length === 0) return schedule
+  const { at, host } = pick(random, places)
+  return { ...schedule, steps: schedule.steps.toSpliced(at + 1, 0, { type: 'vanish', host }) }
 }
 
 function withIncidents(

@@ -11,7 +11,9 @@ import { hashRing } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import type { HostStart, MachineFiles, SimClient, SimCluster } from '@quorate/sim'
 import { simCluster } from '@quorate/sim'
+import { NETWORK_DELAY_MS } from '../../../../packages/quorate/src/host/plan.ts'
 import { joinPlacement } from '../../../../packages/quorate/src/membership/join.ts'
+import { SilentLosses } from '../support/silent-losses.ts'
 import { AddressTables } from './address-tables.ts'
 import { dialingNetwork } from './dialing-network.ts'
 import type { Deviation, Driver, HostState, Settings, Setup, WithCluster } from './driver.ts'
@@ -29,19 +31,20 @@ const SLOW_FACTOR = 600
 const RESTART_MS = 1_000
 
 export const inSimulator: WithCluster = async (setup, work) => {
+  const [losses, dialing] = [new SilentLosses(), dialingNetwork()]
   const cluster: SimCluster = await simCluster({
     seed: setup.seed,
     hosts: ALL_HOSTS,
     rightDates: true,
     promises:
       setup.algorithm === 'paxos' ? { leaderPerEpoch: false, epochsAgree: false } : undefined,
-    wrapTransport: dialingNetwork(),
+    wrapTransport: (transport) => dialing(losses.wrap(transport)),
     program: (...parts) => driver.boot(...parts),
     loggerOf: (host) =>
       loggerOf((line) => lines.push(`${Math.round(cluster.nowMs)} ms ${host}: ${line}`)),
   })
   const lines: string[] = []
-  const driver = new SimulatedDriver(cluster, setup, lines)
+  const driver = new SimulatedDriver(cluster, setup, lines, losses)
   let hasEnded = false
   const violation = new AbortController()
   const result = work(driver, violation.signal).finally(() => (hasEnded = true))
@@ -80,9 +83,13 @@ class SimulatedDriver implements Driver {
   >()
   /** The hosts whose disk has ever hung. */
   readonly #hung = new Set<NodeId>()
+  readonly #losses: SilentLosses
+  /** The hosts that have ever vanished. That needs a network, on which `quorate serve` waits longer for dials. */
+  readonly #vanished = new Set<NodeId>()
   #clients = 0
 
-  constructor(cluster: SimCluster, setup: Setup, lines: string[]) {
+  constructor(cluster: SimCluster, setup: Setup, lines: string[], losses: SilentLosses) {
+    this.#losses = losses
     this.#cluster = cluster
     this.#setup = setup
     this.#lines = lines
@@ -118,6 +125,7 @@ class SimulatedDriver implements Driver {
         partitioner: hashRing({ members: [...peers], shards, replicas }),
         managed: { intervalMs: 400 },
         bootstrap: !table.exists,
+        bootstrapDelayMs: this.#vanished.has(host.id) ? NETWORK_DELAY_MS : undefined,
       })
       kv.identity.refused.then(exit, exit)
       this.#tables.serve(host, kv, table.file)
@@ -164,6 +172,12 @@ class SimulatedDriver implements Driver {
 
   async kill(host: NodeId): Promise<void> {
     this.#stop(host, 'stopped')
+  }
+
+  vanish(host: NodeId): Promise<void> {
+    this.#vanished.add(host)
+    this.#losses.vanish(host)
+    return this.kill(host)
   }
 
   async wipe(host: NodeId): Promise<void> {

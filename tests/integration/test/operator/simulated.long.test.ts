@@ -3,14 +3,18 @@
 import { describe, test } from 'vitest'
 import { algorithms } from './driver.ts'
 import { operateKeys } from './scenarios.ts'
-import { scheduleOf, seedsOf, withDiskFaults } from './schedule.ts'
+import { scheduleOf, seedsOf, withDiskFaults, withSilentLoss } from './schedule.ts'
 import { inSimulator } from './simulated-driver.ts'
 
 const INCIDENTS = 6
 
 describe.each(algorithms())('operating a %s cluster in the simulator', (algorithm) => {
   test.each(seedsOf('OPERATOR_SEEDS', 5))('loses no acknowledged write with SOAK_SEED=%i', (seed) =>
-    operateKeys(inSimulator, algorithm, withDiskFaults(scheduleOf(seed, INCIDENTS))),
+    operateKeys(
+      inSimulator,
+      algorithm,
+      withDiskFaults(withSilentLoss(scheduleOf(seed, INCIDENTS))),
+    ),
   )
 })
 
@@ -35,6 +39,17 @@ test('the wiped first host of a grown cluster rejoins with its unchanged command
       { type: 'join', host: 'c' },
       { type: 'wipe', host: 'a' },
       { type: 'wipe-beside-laggard', host: 'a', laggard: 'c' },
+    ],
+  }))
+
+test('the replacement of a vanished first host waits until its peers dial again', () =>
+  operateKeys(inSimulator, 'raft', {
+    seed: 1,
+    initial: ['a'],
+    steps: [
+      { type: 'join', host: 'b' },
+      { type: 'join', host: 'c' },
+      { type: 'vanish', host: 'a' },
     ],
   }))
 

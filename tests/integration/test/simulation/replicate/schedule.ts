@@ -7,6 +7,7 @@ import { replicate } from '@quorate/runtime'
 import type { Host, ReplicatedGroup } from '@quorate/runtime'
 import { simCluster } from '@quorate/sim'
 import type { SimCluster } from '@quorate/sim'
+import { SilentLosses } from '../../support/silent-losses.ts'
 
 const ROUNDS = 14
 const HEALING_MS = 60_000
@@ -47,6 +48,7 @@ export class Schedule {
   /** The members whose `ready` has resolved on their current disk. */
   readonly #ready = new Set<string>()
   readonly #acknowledged = new Map<number, number>()
+  readonly #losses = new SilentLosses()
   #sim!: SimCluster
   #items = 0
 
@@ -62,13 +64,15 @@ export class Schedule {
   /** Throws if an invariant of the simulator is violated, or if the healed group makes no progress. */
   async run(): Promise<Outcome> {
     const isPaxos = this.#consensus.name === 'paxos'
-    // The first host of a grown group need not list the later members, and then relies on their dials.
-    const peers = this.#seed % 10 === 1 ? this.#initial : this.#hosts
+    const peers = this.#listsAllHosts ? this.#hosts : this.#initial
     this.#sim = await simCluster({
       seed: this.#seed,
       hosts: this.#hosts,
       wrapTransport: (transport) =>
-        Object.assign(transport, { configuredPeers: () => peers, redialMs: REDIAL_MS }),
+        Object.assign(this.#losses.wrap(transport), {
+          configuredPeers: () => peers,
+          redialMs: REDIAL_MS,
+        }),
       promises: isPaxos ? { leaderPerEpoch: false, epochsAgree: false } : {},
       program: (host) => this.#open(host),
     })
@@ -89,6 +93,11 @@ export class Schedule {
     } finally {
       this.#sim.close()
     }
+  }
+
+  /** The first host of a grown group need not list the later members, and then relies on their dials. */
+  get #listsAllHosts(): boolean {
+    return this.#seed % 10 !== 1
   }
 
   async #open(host: Host): Promise<void> {
@@ -121,6 +130,7 @@ export class Schedule {
       () => this.#cut([id], [other]),
       () => this.#cut([id], this.#hosts),
       () => this.#wipe(id),
+      () => this.#replaceVanished(this.#members.has('a') ? 'a' : id),
       () => this.#wipeBesideLaggingHosts(),
       () => this.#wipeWhileOthersRestart(id),
       () => this.#add(),
@@ -144,6 +154,17 @@ export class Schedule {
     this.#cut(others, [wiped, ...lagging])
     await this.#wipe(wiped)
     await this.#write(3_000)
+  }
+
+  /** The machine closes no connection, so its peers refuse the replacement at first, and do not dial it. */
+  async #replaceVanished(id: string): Promise<void> {
+    if (!this.#listsAllHosts) return
+    await this.#heal()
+    this.#note(`${id} vanishes`)
+    this.#losses.vanish(id)
+    await this.#wipe(id)
+    await this.#write(3_000)
+    await this.#heal()
   }
 
   /** The wiped host is connected to the others long before they open their replicas. */
