@@ -85,8 +85,8 @@ export async function recoverKv(options: RecoverKvOptions): Promise<KvRecoveryRe
     const { result, plan } = await runRecovery(options, { ...host, local, plan: planKv })
     return {
       ...result,
-      maySplitTransactions: plan.maySplitTransactions,
-      usersLost: plan.kv.usersLost,
+      maySplitTransactions: plan?.maySplitTransactions ?? false,
+      usersLost: plan?.kv.usersLost ?? false,
     }
   })
 }

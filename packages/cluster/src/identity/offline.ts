@@ -1,10 +1,10 @@
 // Reads and edits the host record of a stopped host, for recovery from quorum loss (ADR 56).
 import { randomSeed } from '@quorate/core'
-import type { HostStorage } from '@quorate/core'
+import type { HostStorage, NodeId } from '@quorate/core'
 import { readHostRecord, writeHostRecord } from '@quorate/runtime'
 import type { Layout } from './layout.ts'
 import { migratedRecord } from './migrate.ts'
-import { SOME_DISK, decodeRecord, encodeIdentity } from './record.ts'
+import { SOME_DISK, decodeRecord, diskOf, encodeIdentity } from './record.ts'
 import type { HostRecord } from './record.ts'
 
 /** What a stopped host has recorded about its cluster. */
@@ -72,13 +72,40 @@ export async function storedLayouts(
   return layouts
 }
 
+/**
+ * Whether a recovery without exactly these hosts has run on this disk.
+ *
+ * @param peers - the current hosts of the cluster
+ */
+export async function wasRecoveredWithout(
+  storage: HostStorage,
+  name: string,
+  lost: readonly NodeId[],
+  peers: readonly NodeId[],
+): Promise<boolean> {
+  const record = await read(storage, name)
+  const { recoveredWithout, recoveries, replacesDisk, layout } = record
+  if (recoveredWithout !== undefined)
+    return recoveredWithout.some((hosts) => hosts.join() === sorted(lost).join())
+  // For a recovery by an earlier release, the only trace is that each of the hosts is gone or has had another disk.
+  const wasLost = (host: NodeId): boolean => {
+    const { disk, generation = 0 } = diskOf(record, host) ?? {}
+    const firstGeneration = layout?.members.includes(host) === false ? 1 : 0
+    return !peers.includes(host) || disk === SOME_DISK || generation > firstGeneration
+  }
+  return recoveries !== undefined && replacesDisk !== true && lost.every(wasLost)
+}
+
 /** Separates the host from all peers with other `recoveries`, and blocks its start until {@link finishRecovery}. */
 export async function beginRecovery(
   storage: HostStorage,
   name: string,
   recoveries: readonly string[],
+  lost: readonly NodeId[] = [],
 ): Promise<void> {
   const record = await read(storage, name)
+  const earlier = record.recoveredWithout ?? []
+  const recoveredWithout = record.state === 'recovering' ? earlier : [...earlier, sorted(lost)]
   // Without its own entry and generation, no peer's claim can stop the survivor. It takes a new generation later.
   const disks = record.disks.map((known) =>
     known.disk === record.disk ? { ...known, disk: SOME_DISK } : known,
@@ -93,7 +120,7 @@ export async function beginRecovery(
   await writeHostRecord(
     storage,
     name,
-    encodeIdentity({ ...record, ...cleared, recoveries, state: 'recovering' }),
+    encodeIdentity({ ...record, ...cleared, recoveries, recoveredWithout, state: 'recovering' }),
   )
 }
 
@@ -103,6 +130,10 @@ export async function finishRecovery(storage: HostStorage, name: string): Promis
   // The recovered map may lack the shards of a reshard, and a later reshard then uses their numbers again.
   const heldShards = record.heldShards === undefined ? undefined : 0
   await writeHostRecord(storage, name, encodeIdentity({ ...record, heldShards, state: 'joining' }))
+}
+
+function sorted(hosts: readonly NodeId[]): readonly NodeId[] {
+  return [...new Set(hosts)].sort()
 }
 
 async function read(storage: HostStorage, name: string): Promise<HostRecord> {

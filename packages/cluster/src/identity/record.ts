@@ -52,6 +52,8 @@ export interface HostRecord {
   readonly heldShards?: number | undefined
   /** The ids of the cluster's recoveries from quorum loss, oldest first. Only hosts with equal lists work together. */
   readonly recoveries?: readonly string[] | undefined
+  /** The lost hosts of each recovery that has run on this disk. Release 0.7.0 and earlier did not record them. */
+  readonly recoveredWithout?: readonly (readonly NodeId[])[] | undefined
   /** Whether the cluster has used a command that release 0.1.0 would ignore. Hosts without a record are then rejected. */
   readonly excludesLegacy?: true | undefined
   /** Every consensus algorithm that the cluster has used, the initial one first; absent until its first change. */

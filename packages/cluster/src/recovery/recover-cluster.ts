@@ -36,6 +36,13 @@ export interface RecoverClusterOptions extends StoppedHostOptions {
    * @defaultValue `false`
    */
   readonly allowEmpty?: boolean | undefined
+  /**
+   * The number of this recovery, counting the cluster's first recovery as 1.
+   *
+   * It is required to recover again from the loss of the same hosts. The warning of a call without
+   * it gives the number. A call whose generation has been applied changes nothing.
+   */
+  readonly generation?: number | undefined
 }
 
 /** The names of {@link RecoverClusterOptions}. */
@@ -45,6 +52,7 @@ export const RECOVER_OPTIONS: readonly string[] = [
   'reports',
   'dryRun',
   'allowEmpty',
+  'generation',
 ]
 
 type ClusterPlan = RecoveryPlan & { readonly placement: MapRecoveryPlan }
@@ -56,6 +64,9 @@ type ClusterPlan = RecoveryPlan & { readonly placement: MapRecoveryPlan }
  * **Writes that only the lost hosts had are lost.** Stop all hosts first: the call cannot tell
  * whether a lost host still runs. After an interruption, repeat the call; until then the host refuses
  * to start. Then start the survivors as usual, and add empty hosts with `admin.join`.
+ *
+ * Run it as a separate program, not at start-up. A later call with the same `lost` changes nothing,
+ * unless it passes `generation`.
  *
  * With several survivors, call it on each, with the {@link clusterRecoveryReport} of all.
  *

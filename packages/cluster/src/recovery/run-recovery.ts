@@ -1,7 +1,7 @@
 // The steps of every recovery from quorum loss: check the operator's input, then rewrite the stopped survivors.
 import type { HostStorage, NodeId } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
-import { beginRecovery, finishRecovery } from '../identity/offline.ts'
+import { QuorateError, isQuorateError } from '@quorate/core'
+import { beginRecovery, finishRecovery, wasRecoveredWithout } from '../identity/offline.ts'
 import type { RecoveredGroup, RecoveryPlan } from './plan.ts'
 import type { ClusterReport } from './report.ts'
 import { decodeReports, digestOf, encodeReports } from './report.ts'
@@ -14,7 +14,8 @@ export interface ClusterRecoveryResult {
    * - `planned`: the call was a dry run.
    * - `recovered`: the recovery was applied.
    * - `unchanged`: every group has a quorum among the survivors, or this recovery was applied
-   *   before.
+   *   before. That includes an earlier recovery with the same `lost`, even if those hosts have been
+   *   rebuilt since; `warnings` then says how to recover from a second loss.
    */
   readonly outcome: 'planned' | 'recovered' | 'unchanged'
   /** The hosts of the recovered cluster. */
@@ -50,6 +51,7 @@ export interface RecoveryInput {
   readonly reports?: readonly string[] | undefined
   readonly dryRun?: boolean | undefined
   readonly allowEmpty?: boolean | undefined
+  readonly generation?: number | undefined
 }
 
 /** What differs between the kinds of hosts. */
@@ -63,11 +65,14 @@ export interface RecoveryParts<Report, Plan> {
   checkStopped?(pending: readonly NodeId[]): Promise<void>
 }
 
-/** Plans a recovery and, unless it is a dry run or not needed, applies it to the local survivors. */
+/**
+ * Plans a recovery and, unless it is a dry run or not needed, applies it to the local survivors. There is no plan for a
+ * recovery that was applied before.
+ */
 export async function runRecovery<Report extends ClusterReport, Plan extends RecoveryPlan>(
   input: RecoveryInput,
   parts: RecoveryParts<Report, Plan>,
-): Promise<{ readonly result: ClusterRecoveryResult; readonly plan: Plan }> {
+): Promise<{ readonly result: ClusterRecoveryResult; readonly plan?: Plan }> {
   const { lost = [], dryRun = false, allowEmpty = false } = input
   const { name, local, journal } = parts
   const given = input.reports?.flatMap((text, at) =>
@@ -76,7 +81,15 @@ export async function runRecovery<Report extends ClusterReport, Plan extends Rec
   const saved = local.some(({ report }) => report.isRecovering) ? await journal.read() : undefined
   const fresh = given?.length ? given : local.map(({ report }) => report)
   const reports = saved === undefined ? fresh : decodeReports<Report>(saved, journal.name)
-  const plan = parts.plan(reports, lost)
+  const repeat = await checkRepeat(input, parts, reports)
+  let plan: Plan
+  try {
+    plan = parts.plan(reports, lost)
+  } catch (error) {
+    // The hosts that have replaced the lost ones may have other names.
+    if (repeat !== undefined && isQuorateError(error, 'INVALID_ARGUMENT')) return { result: repeat }
+    throw error
+  }
   const { recoveries, survivors, groups, warnings } = plan
   const id = recoveries.at(-1) as string
   const pending = local.filter(
@@ -87,11 +100,12 @@ export async function runRecovery<Report extends ClusterReport, Plan extends Rec
   if (saved === undefined) for (const { report } of pending) checkCurrent(report, reports)
   if (!plan.isNeeded || pending.length === 0)
     return { plan, result: { outcome: 'unchanged', ...summary } }
+  if (repeat !== undefined) return { result: repeat }
   await parts.checkStopped?.(pending.map(({ report }) => report.host))
   if (dryRun) return { plan, result: { outcome: 'planned', ...summary } }
-  if (!allowEmpty) checkNoneEmpty(plan)
+  if (!allowEmpty) checkNoneEmpty(plan, lost)
   if (saved === undefined) await journal.write(encodeReports(reports))
-  for (const { storage } of pending) await beginRecovery(storage, name, recoveries)
+  for (const { storage } of pending) await beginRecovery(storage, name, recoveries, lost)
   for (const survivor of pending) {
     await survivor.apply(plan)
     await finishRecovery(survivor.storage, name)
@@ -112,6 +126,39 @@ export function checkRecoveryInput(input: RecoveryInput, caller: string): void {
   }
   for (const name of ['dryRun', 'allowEmpty'] as const)
     demand(name, typeof (input[name] ?? false) === 'boolean', 'true or false')
+  const { generation = 1 } = input
+  demand('generation', Number.isSafeInteger(generation) && generation >= 1, 'a positive integer')
+}
+
+/**
+ * The result for a call that repeats an earlier recovery, as one that was left in start-up code does. A survivor cannot
+ * tell whether the rebuilt hosts are lost again or are serving, so the operator must number the new recovery.
+ */
+async function checkRepeat(
+  { lost = [], generation }: RecoveryInput,
+  { name, local }: Pick<RecoveryParts<ClusterReport, never>, 'name' | 'local'>,
+  reports: readonly ClusterReport[],
+): Promise<ClusterRecoveryResult | undefined> {
+  const survivors = local.map(({ report }) => report.host)
+  const count = Math.max(...reports.map(({ recoveries }) => recoveries.length))
+  const isUnfinished =
+    local.some(({ report }) => report.isRecovering) ||
+    reports.some(({ recoveries }) => recoveries.length < count)
+  if (isUnfinished || generation === count + 1) return undefined
+  if (generation !== undefined && generation > count) {
+    const message = `generation must be ${count + 1} for the next recovery of this cluster, got ${generation}`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  if (generation === undefined) {
+    // Current reports of other machines show that an operator has stopped them for this recovery.
+    if (lost.length === 0 || reports.some(({ host }) => !survivors.includes(host))) return undefined
+    const found = await Promise.all(
+      local.map(({ storage, report }) => wasRecoveredWithout(storage, name, lost, report.peers)),
+    )
+    if (!found.includes(true)) return undefined
+  }
+  const warning = `this recovery was applied before, and repeating it would discard the writes of the other hosts: remove it from start-up code. If ${lost.join(', ') || 'hosts'} are permanently lost again, stop all hosts and recover with --generation ${count + 1} (generation: ${count + 1})`
+  return { outcome: 'unchanged', survivors, elsewhere: [], groups: [], warnings: [warning] }
 }
 
 function checkCurrent(current: ClusterReport, reports: readonly ClusterReport[]): void {
@@ -124,11 +171,16 @@ function checkCurrent(current: ClusterReport, reports: readonly ClusterReport[])
   )
 }
 
-function checkNoneEmpty({ groups }: RecoveryPlan): void {
+function checkNoneEmpty({ groups }: RecoveryPlan, lost: readonly NodeId[]): void {
   const empty = groups.filter(({ loss }) => loss === 'total').map(({ name }) => name)
   if (empty.length === 0) return
+  // A new replica stores nothing before its first election.
+  const ifNew =
+    lost.length === 0
+      ? '. A store that was closed right after its first start needs no recovery: start it as usual'
+      : ''
   throw new QuorateError(
     'CONFLICT',
-    `no replica survives of ${empty.join(', ')}; restore a backup, or start them empty with --allow-empty (allowEmpty)`,
+    `no replica survives of ${empty.join(', ')}; restore a backup, or start them empty with --allow-empty (allowEmpty)${ifNew}`,
   )
 }

@@ -28,7 +28,8 @@ export async function recoveryReport(options: SurvivorOptions): Promise<string> 
  * Makes the surviving hosts the whole cluster after a permanent loss of quorum.
  *
  * **Writes that only the lost hosts had are lost.** Stop all hosts first. After an interruption,
- * retry with the same options.
+ * retry with the same options. Once it has finished, a call with the same `lost` changes nothing,
+ * unless it passes `generation`.
  *
  * @example
  * ```ts

@@ -18,7 +18,14 @@ import { withSurvivors } from './survivor.ts'
 
 const PROBE_TIMEOUT_MS = 2_000
 const SURVIVOR_OPTIONS = ['data', 'lost', 'name', 'consensus', 'storage']
-const RECOVER_OPTIONS = [...SURVIVOR_OPTIONS, 'reports', 'dryRun', 'allowEmpty', 'probe']
+const RECOVER_OPTIONS = [
+  ...SURVIVOR_OPTIONS,
+  'reports',
+  'dryRun',
+  'allowEmpty',
+  'generation',
+  'probe',
+]
 
 /** Options of {@link recoverStore}. */
 export interface RecoverOptions extends SurvivorOptions {
@@ -40,6 +47,13 @@ export interface RecoverOptions extends SurvivorOptions {
    * @defaultValue `false`
    */
   readonly allowEmpty?: boolean | undefined
+  /**
+   * The number of this recovery, counting the cluster's first recovery as 1.
+   *
+   * It is required to recover again from the loss of the same hosts. The warning of a call without
+   * it gives the number. A call whose generation has been applied changes nothing.
+   */
+  readonly generation?: number | undefined
   /**
    * Refuses if the peer port of a lost host, or of a host in `data`, accepts connections.
    *
@@ -73,8 +87,9 @@ export async function recoverSurvivors(options: RecoverOptions): Promise<Recover
       },
     })
     const { warnings, ...rest } = result
-    const { maySplitTransactions, kv } = plan
-    return { ...rest, maySplitTransactions, usersLost: kv.usersLost, ...(warnings && { warnings }) }
+    const maySplitTransactions = plan?.maySplitTransactions ?? false
+    const usersLost = plan?.kv.usersLost ?? false
+    return { ...rest, maySplitTransactions, usersLost, ...(warnings && { warnings }) }
   })
 }
 

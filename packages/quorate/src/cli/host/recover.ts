@@ -9,7 +9,7 @@ import { printResult, table, writeLine } from '../../output/report.ts'
 import type { RecoveryResult } from '../../recovery/run-recovery.ts'
 import { reportSurvivors, recoverSurvivors } from '../../recovery/run-recovery.ts'
 import { DEFAULT_DATA } from '../options/cluster-file.ts'
-import { withOutput } from '../options/options.ts'
+import { integer, withOutput } from '../options/options.ts'
 
 interface RecoverFlags extends OutputOptions {
   readonly data: string
@@ -18,6 +18,7 @@ interface RecoverFlags extends OutputOptions {
   readonly reports?: readonly string[]
   readonly dryRun?: true
   readonly allowEmpty?: true
+  readonly generation?: number
   readonly probe: boolean
 }
 
@@ -45,6 +46,11 @@ export function addRecover(program: Command): void {
     )
     .option('--dry-run', 'show what may be lost, and change nothing')
     .option('--allow-empty', 'start shards and partitions that have no surviving replica empty')
+    .option(
+      '--generation <number>',
+      'the number of this recovery, if the same hosts are lost again',
+      integer(1, 1_000_000),
+    )
     .addOption(
       new Option('--report', 'print the report of this survivor, for --reports').conflicts([
         'reports',
@@ -73,11 +79,19 @@ With several, create a report on each, and then run the same command on each:
 }
 
 async function recover(flags: RecoverFlags): Promise<void> {
-  const { lost, dryRun, allowEmpty, probe } = flags
+  const { lost, dryRun, allowEmpty, generation, probe } = flags
   const data = await currentDirectory(flags.data)
   if (flags.report === true) return writeLine(await reportSurvivors({ data, lost }))
   const reports = await Promise.all((flags.reports ?? []).map(readReport))
-  const result = await recoverSurvivors({ data, lost, reports, dryRun, allowEmpty, probe })
+  const result = await recoverSurvivors({
+    data,
+    lost,
+    reports,
+    dryRun,
+    allowEmpty,
+    generation,
+    probe,
+  })
   printResult(flags, result, () => summary(result))
 }
 
@@ -91,8 +105,10 @@ async function readReport(path: string): Promise<string> {
 function summary(result: RecoveryResult): Lines {
   const { outcome, survivors, elsewhere, groups, maySplitTransactions, usersLost } = result
   const start = `start ${survivors.join(', ')} with the usual command`
-  if (outcome === 'unchanged')
-    return `nothing to do: the survivors have a quorum or are already recovered; ${start}`
+  if (outcome === 'unchanged') {
+    const done = `nothing to do: the survivors have a quorum or are already recovered; ${start}`
+    return groups.length === 0 ? [done, ...(result.warnings ?? [])] : done
+  }
   const rows = groups.map(({ name, host, lastIndex, loss }) => [
     name,
     host,
