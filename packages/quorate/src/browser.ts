@@ -24,7 +24,7 @@ export const connectStore: typeof node.connectStore = (
   addresses: string | readonly string[],
   options?: StoreClientOptions,
 ) =>
-  connectWith(definition, addresses, options ?? {}, dialerOf).catch(
+  connectWith(definition, addresses, options ?? {}, dialerOf, true).catch(
     withOriginRemedy('storeOrigins or --store-origins, or in the origins of their end-user port'),
   ) as never
 

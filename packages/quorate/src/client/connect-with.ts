@@ -83,8 +83,8 @@ const OPTIONS: OptionNames<Omit<ConnectStoreOptions, 'strictHelpers'>> = {
 /**
  * Makes the default dialer for an `Authorization` header.
  *
- * With `isProbe`, the client is holding back its token, and Node says so in a header. A page cannot: its only means is a
- * subprotocol, and a browser drops the connection if a proxy does not echo the subprotocol.
+ * With `isProbe`, the client is holding back its token, and Node says so in a header. A page uses the URL instead,
+ * because a browser drops the connection if a proxy does not echo a subprotocol.
  */
 export type DialerOf = (
   authorization: string | undefined,
@@ -110,6 +110,7 @@ export async function connectWith<Commands, Queries>(
   given: Addresses,
   options: StoreClientOptions,
   dialerOf: DialerOf,
+  isPage: boolean = false,
 ): Promise<RemoteStore<Commands, Queries>> {
   checkOptionNames('connectStore', options, { ...OPTIONS, partitioner: true })
   const { token, partitioner, ...rest } = options
@@ -119,7 +120,7 @@ export async function connectWith<Commands, Queries>(
     typeof token === 'function' ? renewing(token, fixed, dialerOf) : { token: token?.trim() }
   const parts = { ...prepared, ...credentials, partitioner }
   if (typeof token === 'string' && !CLUSTER_TOKEN.test(token.trim()))
-    parts.dialer = withHeaderFallback(dialerOf(undefined, fixed, true), parts.dialer)
+    parts.dialer = withHeaderFallback(dialerOf(undefined, fixed, true), parts.dialer, isPage)
   const dialer = withProxyPath(parts.dialer, addresses, STORES_PATH)
   const store = definition as StoreDefinition<Commands, Queries>
   return connectStore(store, addresses.map(storesAddress), { ...parts, dialer }).catch(

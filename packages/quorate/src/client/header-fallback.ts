@@ -2,15 +2,24 @@
 // for the `authenticate` of a composed listener, which reads a header. Only the port can tell which.
 import { isTokenRequest } from '@quorate/cluster/internal'
 import type { ClientDialer, Connection } from '@quorate/core'
+import { TOKEN_PROBE } from '@quorate/core/internal'
 
-/** Dials without the header first, and with the header if that fails or the port does not ask for a token. */
-export function withHeaderFallback(bare: ClientDialer, withHeader: ClientDialer): ClientDialer {
+/**
+ * Dials without the header first, and with the header if that fails or the port does not ask for a token.
+ *
+ * @param isPage - whether `bare` cannot mark its attempt in a header, so that the mark must be in the URL
+ */
+export function withHeaderFallback(
+  bare: ClientDialer,
+  withHeader: ClientDialer,
+  isPage: boolean,
+): ClientDialer {
   const known = new Map<string, ClientDialer>()
   return {
     async dial(address, handlers, options) {
       const chosen = known.get(address)
       if (chosen !== undefined) return chosen.dial(address, handlers, options)
-      const attempt = async (dialer: ClientDialer): Promise<Connection> => {
+      const attempt = async (dialer: ClientDialer, url: string = address): Promise<Connection> => {
         let needed: ClientDialer | undefined
         const onClose = (reason: string): void => handlers.onClose(reason)
         const onFrame = (frame: Uint8Array): void => {
@@ -22,10 +31,15 @@ export function withHeaderFallback(bare: ClientDialer, withHeader: ClientDialer)
           onClose('the port needs the token in a header')
           opening.then((connection) => connection.close('signing in with a header')).catch(() => {})
         }
-        const opening = dialer.dial(address, { onFrame, onClose }, options)
+        const opening = dialer.dial(url, { onFrame, onClose }, options)
         return opening
       }
-      return attempt(bare).catch(() => attempt(withHeader))
+      if (!isPage) return attempt(bare).catch(() => attempt(withHeader))
+      // The unmarked attempt comes last, because `authenticate` sees it. An end-user port needs it behind a proxy that
+      // matches the exact URL and also refuses the header.
+      return attempt(bare, `${address}${address.includes('?') ? '&' : '?'}${TOKEN_PROBE}`)
+        .catch(() => attempt(withHeader))
+        .catch(() => attempt(bare))
     },
   }
 }
