@@ -8,7 +8,9 @@ const TOKEN = /^[!-~]{16,}$/
 /**
  * An `authenticate` function for {@link webSocketListener} that accepts the header `Authorization: Bearer TOKEN`.
  *
- * The command line sends this header with `QUORATE_TOKEN` or `--token-file`. Other clients get status 401. Without TLS,
+ * The command line sends this header with `QUORATE_TOKEN` or `--token-file`. So does `connectStore` of `quorate` with
+ * `token`. With `connectStore` of `@quorate/cluster`, pass the header to the dialer instead:
+ * `webSocketDialer({ headers: { authorization: 'Bearer TOKEN' } })`. Other clients get status 401. Without TLS,
  * anyone who can read the traffic learns the token.
  *
  * @param tokens The token of each identity: at least 16 printable ASCII characters, such as the output of

@@ -369,7 +369,8 @@ export class Listening {
       this.#context.onRejected(reason, request.socket.remoteAddress ?? '')
     }
     const text = STATUS[status] ?? ''
-    const head = `HTTP/1.1 ${status} ${text}\r\n${headerLines}Connection: close\r\nContent-Length: 0\r\n\r\n`
+    const challenge = status === 401 ? 'WWW-Authenticate: Bearer realm="quorate"\r\n' : ''
+    const head = `HTTP/1.1 ${status} ${text}\r\n${challenge}${headerLines}Connection: close\r\nContent-Length: 0\r\n\r\n`
     stream.on('error', () => {})
     stream.end(head, () => {
       stream.destroy()
@@ -386,7 +387,7 @@ const STATUS: Readonly<Record<number, string>> = {
   503: 'Service Unavailable',
 }
 
-/** Clients of 0.6.0 put the mark in the query string. */
+/** Pages, and clients of 0.6.0, put the mark in the query string. */
 function isTokenProbe({ headers, url = '' }: IncomingMessage): boolean {
   return TOKEN_PROBE in headers || url.split(/[?&]/).includes(TOKEN_PROBE)
 }

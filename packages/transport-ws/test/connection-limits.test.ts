@@ -92,6 +92,10 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
       expect(clients.map(({ received }) => received().slice(9, 12)).join(' ')).toBe(
         '101 101 503 401 101 503',
       )
+      const challenged = clients.filter(({ received }) =>
+        received().includes('\r\nWWW-Authenticate: Bearer '),
+      )
+      expect(challenged).toEqual([clients[3]])
       await clients[0]?.closed
       expect(clients[1]?.socket.destroyed).toBe(false)
     } finally {

@@ -61,6 +61,7 @@ export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
    * The token for an end-user port, or a function that returns a fresh one.
    *
    * The function runs for each connection and before each expiry. If it throws, the client retries.
+   * A listener's `authenticate`, such as `bearerTokens`, does not see this token: set `authorization` in the dialer's `headers`.
    */
   readonly token?: string | (() => MaybePromise<string | null | undefined>) | undefined
   /** The definition's `partitioner`, if it has one and the client connects by name. */
