@@ -19,6 +19,7 @@ const KNOWN: readonly (readonly [
 ])[] = [
   ['no leader', 'again'],
   ['too many requests', 'again'],
+  ['not supported for learner', 'again'],
   ['required revision is a future revision', 'again'],
   ['invalid auth token', 'sign-in'],
   ['revision in header is old', 'sign-in'],

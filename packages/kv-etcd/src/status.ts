@@ -76,7 +76,7 @@ async function askMember(client: Client, address: string): Promise<Answer | unde
       return { ...(await client.call(STATUS, {}, time, { local: true, address })), address }
     })
   } catch (error) {
-    // etcd 3.6 before 3.6.12 reports its status to admins only; the member is not unreachable.
+    // etcd 3.5.28 to 3.5.31 and 3.6.0 to 3.6.11 report their status to admins only; the member is not unreachable.
     if (isQuorateError(error, 'UNAUTHORIZED')) throw error
     return undefined
   }

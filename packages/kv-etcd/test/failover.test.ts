@@ -54,3 +54,27 @@ test('a timeout moves the client to the next member, and an abort does not', asy
   void codeOf(store.put('c', ''))
   await untilCalls(2, 1, 0)
 })
+
+test.each([
+  ['3.5', 14],
+  ['3.6', 9],
+])(
+  'a write passes over a learner of etcd %s, which refuses it with status %i',
+  async (_, status) => {
+    const refusal = {
+      'grpc-status': status,
+      'grpc-message': 'etcdserver: rpc not supported for learner',
+    }
+    const learner = await member((stream) =>
+      stream.respond({ 'content-type': 'application/grpc', ...refusal }, { endStream: true }),
+    )
+    const voter = await member(() => {})
+    const store = await connect({ addresses: [learner.address, voter.address] })
+    onTestFinished(async () => {
+      await store.close()
+      for (const one of [learner, voter]) one.close()
+    })
+    void codeOf(store.put('a', ''))
+    await expect.poll(() => [learner.calls, voter.calls]).toEqual([1, 1])
+  },
+)
