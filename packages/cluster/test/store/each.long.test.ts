@@ -221,11 +221,48 @@ test('a query that blocks its host still completes, and an endless one blocks on
   scene(keysOf(12), async ({ remote, blocking }) => {
     expect(await all(remote.each(SLOW).slow(2_500, 11))).toEqual(entriesOf(keysOf(12)))
     const before = blocking.long().length
-    for (const after of [undefined, 't/1003'])
+    for (const after of [undefined, 't/'])
       expect(await all(remote.each({ after, ...SLOW }).slow(1e9, 0))).toMatchObject([
         { code: 'LIMIT_EXCEEDED', message: expect.stringContaining('endless loop') },
       ])
     expect(blocking.long().length - before).toBe(1)
+  }))
+
+test('a record that exceeds the time limit is named, and the loop continues behind it', () =>
+  scene(keysOf(12), async ({ on, remote, blocking }) => {
+    await remote.key('t/1007').set(99)
+    const entries = entriesOf(keysOf(12))
+    for (const client of [remote, on('a').part, on('b').part, on('c').part]) {
+      expect(await all(client.each(SLOW).slow(1e9, 99))).toMatchObject([
+        ...entries.slice(0, 7),
+        { code: 'LIMIT_EXCEEDED', key: 't/1007', message: expect.stringContaining('endless loop') },
+      ])
+      const rest = client.each({ after: 't/1007', ...SLOW })
+      expect(await all(rest.slow(1e9, 99))).toEqual(entries.slice(8))
+    }
+    await remote.key('t/1007').remove()
+    expect(await all(remote.each(SLOW).slow(1e9, 99))).toEqual(entries.toSpliced(7, 1))
+    expect(blocking.long()).toHaveLength(1)
+  }))
+
+test('after a record has exceeded the time limit, no shard runs the later records of its page', () =>
+  scene(keysOf(40), async ({ remote, blocking }) => {
+    const stopped = { code: 'LIMIT_EXCEEDED', key: 't/1020' }
+    const from = (after?: string) => all(remote.each({ after, ...SLOW }).slow(1e9, 20))
+    expect(await from('t/1019')).toMatchObject([stopped])
+    expect(await from()).toMatchObject([...entriesOf(keysOf(20)), stopped])
+    expect(blocking.long()).toHaveLength(1)
+  }))
+
+test('a record whose host fails during the query is named, and not run again', () =>
+  scene(keysOf(12), async ({ remote, blocking, sim, eventually }) => {
+    const reading = all(remote.each(SLOW).slow(1e9, 11))
+    await eventually(async () => expect(blocking.long()).toHaveLength(1))
+    sim.after(2_000, () => sim.crash(blocking.long()[0]!.host))
+    expect((await reading).slice(11)).toMatchObject([
+      { key: 't/1011', message: expect.stringContaining('its host failed') },
+    ])
+    expect(blocking.long()).toHaveLength(1)
   }))
 
 test('during a deployment, results have the version of the state, and a migration may delete or fail a record', () =>

@@ -53,7 +53,8 @@ export interface EachClient<Queries> {
    * moment, and one that is created or deleted meanwhile may be missing. Every other record is read once, also during a
    * failover or reshard.
    *
-   * If the query throws, the loop gets the earlier results, and then that error, with the record's key as `error.key`.
+   * If the query throws or exceeds `functionTimeoutMs`, the loop gets the earlier results, and then that error, with the
+   * record's key as `error.key`. To skip the record, pass that key as `after`.
    * A remote client needs the permission of `keys()`, and of the query for each key. End users may not call it.
    *
    * @throws `ABORTED` from the loop if `signal` is aborted.

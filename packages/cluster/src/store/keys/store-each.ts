@@ -56,7 +56,7 @@ export async function queryEach(
     const listed = await listPage(store, serving, range, left(), Math.min(share, range.limit))
     const keys = permit ? await permitted(clock, stepMs, listed.keys, permit) : listed.keys
     const lengthMax = Math.ceil(PAGE_LENGTH_MAX / 2 / serving.shards)
-    const head = `${JSON.stringify({ each: range.prefix, lengthMax }).slice(0, -1)},${query.slice(1)}`
+    const head = `${JSON.stringify({ each: range.prefix, lengthMax, first: keys[0] }).slice(0, -1)},${query.slice(1)}`
     const ask = async (shard: ShardId, own: readonly string[]): Promise<readonly string[]> => {
       const request = taggedText([TAGS.each], `${head}\n${JSON.stringify(own)}`)
       return linesOf(await serving.send(shard, request, left()))

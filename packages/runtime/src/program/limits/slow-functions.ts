@@ -30,6 +30,8 @@ export interface Run {
   readonly id: string
   /** The call ID of a query, or empty. Equal queries share their `id`. */
   readonly call: string
+  /** The record of a query of `each`. Hosts of 0.7.0 neither send nor read it. */
+  readonly key?: string | undefined
 }
 
 /** Starts the time limit of a function. */
@@ -62,7 +64,10 @@ export class SlowFunctions {
   /** The last run of each host, group and kind. */
   readonly #remote = new Map<string, RemoteRun>()
   /** When functions were stopped on any host. */
-  readonly #stops = new Map<string, { readonly atMs: number; readonly code: unknown }>()
+  readonly #stops = new Map<
+    string,
+    { readonly run: Run; readonly atMs: number; readonly code: unknown }
+  >()
   readonly #kept: (readonly string[])[] = []
 
   constructor(host: Host) {
@@ -143,6 +148,12 @@ export class SlowFunctions {
     return this.#host.clock.now() - stop.atMs < MEMORY_MS
   }
 
+  /** The runs of a query of `each` on single records that may have been stopped or interrupted. */
+  recordRunsOf({ id, store }: Run): Run[] {
+    const runs = [...this.#stops.values()].map(({ run }) => run).concat([...this.#remote.values()])
+    return runs.filter((run) => run.key !== undefined && run.id === id && run.store === store)
+  }
+
   /** Keeps the group, request and response of a slow query for the retries of its call. */
   keep(lines: readonly string[]): void {
     if (this.#kept.push(lines) > KEPT_MAX) this.#kept.shift()
@@ -215,8 +226,9 @@ export class SlowFunctions {
 
   #receive(host: NodeId, notice: string, ageMs: number = 0): void {
     const { label, ms, state } = JSON.parse(notice) as WorkNotice
-    const [kind, revision, group, store, id, call, name] = label.split('\0')
-    const heard = { host, ms, state, call, heardAtMs: this.#host.clock.now() - ageMs }
+    const [kind, revision, group, store, id, call, name, ...rest] = label.split('\0')
+    const key = rest.length > 0 ? rest.join('\0') : undefined
+    const heard = { host, ms, state, call, key, heardAtMs: this.#host.clock.now() - ageMs }
     const run = { kind, revision: Number(revision), group, store, id, name, ...heard } as RemoteRun
     this.#remote.set(`${host}/${run.group}/${run.kind}`, run)
     if (state === 'stopped') this.#noteStop(run)
@@ -225,16 +237,21 @@ export class SlowFunctions {
   #noteStop(run: Run): void {
     const nowMs = this.#host.clock.now()
     for (const [key, { atMs }] of this.#stops) if (nowMs - atMs > MEMORY_MS) this.#stops.delete(key)
-    this.#stops.set(stopKeyOf(run), { atMs: nowMs, code: this.programs.get(run.store)?.queries })
+    this.#stops.set(stopKeyOf(run), {
+      run,
+      atMs: nowMs,
+      code: this.programs.get(run.store)?.queries,
+    })
   }
 }
 
 /** A query or migration that is endless in one shard must not block a host for each of the others. */
-function stopKeyOf({ kind, store, group, id }: Run): string {
-  return `${kind}/${kind === 'command' ? group : store}/${id}`
+function stopKeyOf({ kind, store, group, id, key }: Run): string {
+  return `${kind}/${kind === 'command' ? group : store}/${id}${key === undefined ? '' : `\0${key}`}`
 }
 
 /** Every call needs a label, and JSON would take several times as long. */
-function labelOf({ kind, revision, group, store, id, call, name }: Run): string {
-  return `${kind}\0${revision}\0${group}\0${store}\0${id}\0${call}\0${name}`
+function labelOf({ kind, revision, group, store, id, call, name, key }: Run): string {
+  const label = `${kind}\0${revision}\0${group}\0${store}\0${id}\0${call}\0${name}`
+  return key === undefined ? label : `${label}\0${key}`
 }

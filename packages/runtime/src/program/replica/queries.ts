@@ -30,6 +30,12 @@ const ID_LENGTH_MAX = 256
 const FROM_HOST = ',"isFromHost":true}'
 const REFUSAL = 'equal calls fail for five minutes, even if the state changes'
 
+interface EachQuery extends Invocation {
+  readonly lengthMax: number
+  /** The first key of the caller's page, in any shard. Hosts of 0.7.0 omit it. */
+  readonly first?: string
+}
+
 interface Waiting {
   readonly query: string
   readonly untilMs: number
@@ -76,8 +82,6 @@ export class Queries {
   /**
    * Runs a query on the first of `keys`, a JSON array, and responds for at least one. The responses end after an error, or
    * after the query's `lengthMax` characters.
-   *
-   * They count as one function, whose ID has no key. Otherwise an endless query would block a host once for each record.
    */
   async runEach(query: string, keys: string, options: CallOptions): Promise<string[] | undefined> {
     const { host, replica, slow } = this.#context
@@ -87,14 +91,14 @@ export class Queries {
     const request = query + keys
     const page = await this.#page(1, options, (responses, begin) => {
       const run = this.#runOf(invocation, JSON.stringify([name, args, user, each]))
+      // A host of 0.7.0 reports a stop without its record.
       const refusal = this.#refusalOf(run)
       if (refusal !== undefined) throw refusal
-      const { functionTimeoutMs } = this.#context.machine.program.limits
-      // The last record gets its whole time limit.
-      const beginAll: Begin = () => begin(run, functionTimeoutMs + EACH_MS_MAX)
       const joined =
         slow.responseTo(replica.group, request) ??
-        this.#invoke(run, request, beginAll, () => this.#answerEach(query, keys).join('\t'))
+        this.#invoke(run, request, ignore, () =>
+          this.#answerEach(query, keys, run, begin).join('\t'),
+        )
       responses.push(...joined.split('\t'))
     })
     if (page?.[0] !== POSTPONED) return page
@@ -104,11 +108,12 @@ export class Queries {
     )
   }
 
-  #answerEach(query: string, keys: string): string[] {
+  #answerEach(query: string, keys: string, run: Run, begin: Begin): string[] {
     const { host, machine } = this.#context
     const untilMs = host.clock.now() + EACH_MS_MAX
-    const parsed = (): Invocation & { readonly lengthMax: number } => JSON.parse(query) as never
-    const { name, args, user, isFromHost, each, lengthMax } = parsed()
+    const parsed = (): EachQuery => JSON.parse(query) as EachQuery
+    const { name, args, user, isFromHost, each, lengthMax, first } = parsed()
+    const refusalAt = this.#refusalsOfEach(run, first)
     // The query may change its arguments, and the next record must not see that.
     const hasObjects = Object.values(args).some(isContainer)
     const responses: string[] = []
@@ -116,12 +121,27 @@ export class Queries {
     let length = 0
     for (const key of JSON.parse(keys) as string[]) {
       const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
-      const response = machine.answer(own as Invocation, draft)
+      begin({ ...run, key })
+      const response = refusalAt(key) ?? machine.answer(own as Invocation, draft)
       responses.push(response)
       length += response.length
       if (isErrorResponse(response) || length > lengthMax || host.clock.now() > untilMs) break
     }
     return responses
+  }
+
+  /**
+   * Returns the error response for a record on which the query has not finished, and for the later records of its page.
+   * Otherwise a query that is endless for many records would block a host for each shard. The caller gets only an error
+   * of the record `first`, since any other error ends the page before its record.
+   */
+  #refusalsOfEach(run: Run, first: string | undefined): (key: string) => string | undefined {
+    const refused = this.#context.slow.recordRunsOf(run).flatMap((record) => {
+      const refusal = this.#refusalOf(record)
+      return refusal ? [{ at: record.key as string, response: errorResponse(refusal) }] : []
+    })
+    return (key) =>
+      refused.find(({ at }) => at === key || ((first ?? key) <= at && at < key))?.response
   }
 
   async #page(
@@ -215,7 +235,8 @@ export class Queries {
       const { code, message, details } = stoppedError(what, machine.program.limits)
       return new QuorateError(code, `${message}; ${REFUSAL}`, { details })
     }
-    const isEqual = ({ id, store }: Run): boolean => id === run.id && store === run.store
+    const isEqual = ({ id, store, key }: Run): boolean =>
+      id === run.id && store === run.store && key === run.key
     return slow.interrupted(isEqual) && interruptedError(what)
   }
 
