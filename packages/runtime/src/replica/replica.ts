@@ -119,6 +119,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #leader: NodeId | undefined
   /** Set only while no leader is known. */
   #joiningVoters: JoiningVoters | undefined
+  #appliedAtMessage = 0
   #epoch: number
   #membership: Membership
   /** Set while the core has no timer: the hosts whose silence it would not notice. */
@@ -171,12 +172,16 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   get obstacle(): string | undefined {
     const { admission } = this
     if (this.#leader !== undefined || admission?.state === 'not-member')
-      return admission?.message ?? this.replayNotice
+      return (
+        admission?.message ??
+        this.#joiningVoters?.describeLoss(this.#membership) ??
+        this.replayNotice
+      )
     const { faults } = this.#context
     // The remedy of a pending admission would not help a host that its peers refuse.
     const own = faults.isRefused(this.group, this.#membership) ? undefined : admission?.message
     const reasons = [
-      ...(own === undefined ? (this.#joiningVoters?.describe() ?? []) : [own]),
+      ...(own === undefined ? (this.#joiningVoters?.describe(this.#membership) ?? []) : [own]),
       ...faults.causes(membersOf(this.#membership), this.group),
     ]
     return reasons.length === 0 ? undefined : reasons.join('; ')
@@ -309,9 +314,19 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#driver.drive({ type: 'receive', from, message })
     if (this.#isProvisional && this.#predecessors.includes(from)) this.#checkPredecessors()
     // A store reports its joining replicas in its own status.
-    if (this.#leader !== undefined || this.#isGuarded) this.#joiningVoters = undefined
+    if (this.#isGuarded || (this.#leader !== undefined && !this.#leadsInVain()))
+      this.#joiningVoters = undefined
     else if (this.#membership.voters.includes(from))
       (this.#joiningVoters ??= new JoiningVoters(this.#context, this.group)).onMessage(from)
+  }
+
+  /** Whether this replica leads, has uncommitted entries, and has applied nothing since the previous message. */
+  #leadsInVain(): boolean {
+    const before = this.#appliedAtMessage
+    this.#appliedAtMessage = this.#driver.appliedIndex
+    if (this.#leader !== this.id || before !== this.#appliedAtMessage) return false
+    const { commitIndex, lastIndex } = this.#driver.status()
+    return commitIndex < lastIndex
   }
 
   #checkPredecessors(): void {

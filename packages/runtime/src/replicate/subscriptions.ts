@@ -14,6 +14,7 @@ export interface Leadership {
   readonly leader: NodeId | undefined
   /**
    * Whether this host leads. A leader that was paused or cut off learns late that it was replaced.
+   * A new leader may still be applying earlier commands: default reads wait for them, but `local` reads do not.
    *
    * After a fast failover, the successor serves commands at once. It reports itself as the leader
    * once its predecessor has responded, or after an election timeout, when a predecessor that is merely

@@ -96,3 +96,29 @@ test.each([raft(), paxos()])(
     expect(world.hosts['b']!.health()).toEqual({ status: 'ok', reasons: [] })
   },
 )
+
+test.each([raft(), paxos()])(
+  'with $name, every host names the remedy when a majority has lost its data',
+  async (consensus) => {
+    const world = new ManualHosts(consensus)
+    const failureOn = (id: string) => world.run(world.counters[id]!.add(1)).catch(String)
+    const restartEmpty = async (ids: readonly string[]): Promise<void> => {
+      await world.stop(ids)
+      world.wipe(ids)
+      await world.start(ids)
+    }
+    await world.start(VOTERS)
+    await world.run(world.counters['a']!.add(1))
+    await world.run(Promise.all(VOTERS.map((id) => world.hosts[id]!.ready())))
+    await restartEmpty(['b', 'c'])
+    await world.clock.advance(10_000)
+    const remedy = 'recover from quorum loss, or with memory storage stop all hosts at once'
+    const failure = await failureOn('a')
+    expect(failure).toContain(`connected voters have lost their data (b, c): ${remedy}`)
+    expect(failure).not.toContain('start the other voters')
+    expect(await failureOn('b')).toContain(`if a majority has lost its data, ${remedy}`)
+
+    await restartEmpty(VOTERS)
+    expect(await world.run(world.counters['a']!.add(1))).toBe(1)
+  },
+)
