@@ -1,5 +1,6 @@
 // `npm run api-compatible`: checks that programs written for a release still compile. It generates each release's
-// declarations from git history, and the current exports must be assignable to them.
+// declarations from git history, and the current exports must be assignable to them. The results of the newest release
+// must also be assignable to the current results, because programs infer their types from calls.
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
@@ -12,6 +13,7 @@ import {
   V0_4_0,
   V0_5_0,
   V0_6_0,
+  V0_7_0,
   extractRelease,
   hasReleases,
   releasedFile,
@@ -34,7 +36,25 @@ const EXAMPLES = [
   'packages/create-quorate/templates/store/test/seats.test.ts',
 ]
 /** @type {Record<string, string[]>} */
-const PROGRAMS = { [V0_6_0]: EXAMPLES, [V0_5_0]: EXAMPLES, [V0_4_0]: EXAMPLES }
+const PROGRAMS = { [V0_7_0]: EXAMPLES, [V0_6_0]: EXAMPLES, [V0_5_0]: EXAMPLES, [V0_4_0]: EXAMPLES }
+// Calls whose results depend on a store's definition. A signature alone does not show those results.
+const CALLS = `
+  const functions = {
+    commands: { add: (state: { n: number }, by: number) => (state.n += by) },
+    queries: { get: (state: { n: number }) => state.n },
+  }
+  const keyed = quorate.defineStore({ name: 'keyed', perKey: { n: 0 }, ...functions })
+  const whole = quorate.defineStore({ name: 'whole', initial: { n: 0 }, ...functions })
+  const store = await quorate.openStore({ data: '' })
+  export const use = [store.use(keyed), store.use(whole)] as const
+  export const connectStore = [quorate.connectStore(keyed, ''), quorate.connectStore(whole, '')] as const
+  export const hostStore = [cluster.hostStore(store.kv.cluster, keyed), cluster.hostStore(store.kv.cluster, whole)] as const
+  export const testStore = [testing.testStore(keyed), testing.testStore(whole)] as const`
+const CALLED = {
+  quorate: 'quorate',
+  cluster: '@quorate/cluster',
+  testing: '@quorate/cluster/testing',
+}
 // What the cached declarations of a release depend on, besides its commit.
 const RECIPE = [
   'scripts/checks/api-compatible.mjs',
@@ -125,9 +145,10 @@ function comparable(text) {
  * What a program that was written against `before` would not compile for with `now`, one text for each export.
  * @param {Surface} before
  * @param {Surface} now
+ * @param {boolean} hasExactResults whether a result must not have gained a required member
  * @returns {string[]}
  */
-export function breaks(before, now) {
+export function breaks(before, now, hasExactResults = false) {
   /** @type {Map<string, string>} */
   const files = new Map()
   for (const [path, text] of now.files) files.set(join(place, 'now', path), comparable(text))
@@ -164,9 +185,11 @@ export function breaks(before, now) {
       }),
     ]
   })
+  if (hasExactResults)
+    checks.push(...resultChecks(released, names, before, now), ...callChecks(files, before, now))
   const check = join(place, 'check.ts')
   files.set(check, checks.join('\n'))
-  const roots = [check]
+  const roots = [check, ...['before', 'now'].map(callsFile).filter((path) => files.has(path))]
   for (const [path, text] of before.programs ?? []) {
     files.set(join(place, path), text)
     roots.push(join(place, path))
@@ -185,6 +208,81 @@ export function breaks(before, now) {
       const where = isProgram ? relative(place, file.fileName) : line.split(' // ').at(-1)
       return `${where}: ${[...what.slice(0, 3), ...what.slice(3).slice(-5)].join('\n')}`
     }),
+  ]
+}
+
+/**
+ * Lines that assign the released result of each overload of each function to its current result.
+ * @param {ts.Program} program the declarations of both surfaces
+ * @param {string[]} names the entry points, which the check imports by their positions
+ * @param {Surface} before
+ * @param {Surface} now
+ * @returns {string[]}
+ */
+function resultChecks(program, names, before, now) {
+  const checker = program.getTypeChecker()
+  /** @type {(path: string) => Map<string, number>} */
+  const overloadsIn = (path) => {
+    const module = checker.getSymbolAtLocation(
+      /** @type {ts.SourceFile} */ (program.getSourceFile(path)),
+    )
+    const values = module === undefined ? [] : checker.getTypeOfSymbol(module).getProperties()
+    return new Map(
+      values.map((value) => [
+        value.name,
+        checker.getTypeOfSymbol(value).getCallSignatures().length,
+      ]),
+    )
+  }
+  /** @type {(value: string, count: number) => string} */
+  const resultsOf = (value, count) => {
+    const results = Array.from({ length: count }, (_, at) => `R${at}`)
+    const signatures = results.map((result) => `(...args: any): infer ${result}`)
+    return `(typeof ${value} extends { ${signatures.join('; ')} } ? [${results.join()}] : never)`
+  }
+  return names.flatMap((entry, at) => {
+    const current = overloadsIn(join(place, 'now', now.entries[entry] ?? ''))
+    return [...overloadsIn(join(place, 'before', before.entries[entry] ?? ''))].flatMap(
+      ([name, count]) => {
+        const countNow = current.get(name) ?? 0
+        if (count === 0 || countNow === 0) return []
+        // Once overloads were added, their positions no longer match.
+        const target =
+          resultsOf(`now${at}.${name}`, countNow) + (count === countNow ? '' : '[number][]')
+        return `export const r${at}_${name} = (it: ${resultsOf(`before${at}.${name}`, count)}): ${target} => it // ${entry}, the result of ${name}`
+      },
+    )
+  })
+}
+
+/** @param {string} side `before` or `now` */
+function callsFile(side) {
+  return join(place, side, 'calls.ts')
+}
+
+/**
+ * Adds `CALLS` to both surfaces in `files`, and returns lines that assign the released results to the current ones.
+ * @param {Map<string, string>} files
+ * @param {Surface} before
+ * @param {Surface} now
+ * @returns {string[]}
+ */
+function callChecks(files, before, now) {
+  if (!Object.values(CALLED).every((entry) => entry in before.entries)) return []
+  for (const [side, { entries }] of Object.entries({ before, now })) {
+    const imports = Object.entries(CALLED).map(
+      ([name, entry]) =>
+        `import * as ${name} from './${entries[entry]?.replace(/\.d\.ts$/, '.js')}'`,
+    )
+    files.set(callsFile(side), imports.join('\n') + CALLS)
+  }
+  return [
+    `import * as calledBefore from './before/calls.js'`,
+    `import * as calledNow from './now/calls.js'`,
+    ...[...CALLS.matchAll(/export const (\w+)/g)].map(
+      ([, name]) =>
+        `export const c_${name}: typeof calledNow.${name} = calledBefore.${name} // the result of ${name}`,
+    ),
   ]
 }
 
@@ -252,7 +350,9 @@ function run() {
   if (!hasReleases()) return
   const now = surfaceOf(root)
   const found = RELEASES.flatMap((commit) =>
-    breaks(releasedSurface(commit), now).map((text) => `since ${commit.slice(0, 8)}, ${text}`),
+    breaks(releasedSurface(commit), now, commit === RELEASES[0]).map(
+      (text) => `since ${commit.slice(0, 8)}, ${text}`,
+    ),
   )
   for (const text of found) console.error(text)
   if (found.length > 0) {

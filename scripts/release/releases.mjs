@@ -15,6 +15,8 @@ export const V0_4_0 = '5b5ea1ea42ec80e7c0a894c03f0ec334070a2b4d'
 export const V0_5_0 = '6d493b46fc9a5be75fb4b1d61528d41b8b844b25'
 /** The commit of version 0.6.0. */
 export const V0_6_0 = '0bd19cd4a2cb8bb0f80432280d39031b66231683'
+/** The commit of version 0.7.0. */
+export const V0_7_0 = 'd2ee5db94115e69950c7244f70a1075261048dfc'
 
 /**
  * The commits that later versions must stay compatible with, newest first. Source comments call the last one "the first
@@ -22,6 +24,7 @@ export const V0_6_0 = '0bd19cd4a2cb8bb0f80432280d39031b66231683'
  * @type {readonly [string, ...string[]]}
  */
 export const RELEASES = [
+  V0_7_0,
   V0_6_0,
   V0_5_0,
   V0_4_0,

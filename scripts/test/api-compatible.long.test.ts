@@ -30,6 +30,29 @@ it('programs for a release may get more, and have to give no more', () => {
     expect(found.join('\n')).toContain(name)
 })
 
+it('the result of each overload may gain optional members, but no required ones', () => {
+  const released = surface(`
+    export interface Box { open(): string }
+    export declare function first(size: number): Promise<Box>
+    export declare function first(size: string): Promise<Box>
+    export declare const generic: <T>(content: T) => { box: Box; content: T }
+    export declare function optional(size: number): Box
+    export declare function overloaded(size: number): Box`)
+  const now = surface(`
+    export interface Box { open(): string }
+    export declare function first(size: number): Promise<Box & { shut(): void }>
+    export declare function first(size: string): Promise<Box>
+    export declare const generic: <T>(content: T) => { box: Box & { shut(): void }; content: T }
+    export declare function optional(size: number | string): Box & { shut?(): void }
+    export declare function overloaded(size: number): Box
+    export declare function overloaded(size: string): string`)
+  expect(breaks(released, now)).toEqual([])
+  expect(breaks(released, now, true)).toEqual([
+    expect.stringMatching(/^it, the result of first: .*'shut' is missing/s),
+    expect.stringMatching(/^it, the result of generic: .*'shut' is missing/s),
+  ])
+})
+
 // A shallow clone has no release to compare with.
 it.skipIf(!hasReleases())(
   'reports a removed export, and the released programs that need it',
