@@ -244,3 +244,18 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations: { summary: Topics or custom stores of a miss a replica }
+  - interval: 1m
+    input_series:
+      # Both hosts find damage at a start: a after a restart, and b after a long absence.
+      - { series: 'quorate_storage_damage_total{instance="a"}', values: 0x70 _ 1x80 }
+      - { series: 'quorate_storage_damage_total{instance="b"}', values: _x72 1x80 }
+    alert_rule_test:
+      - { eval_time: 70m, alertname: QuorateDiskDamaged }
+      - eval_time: 75m
+        alertname: QuorateDiskDamaged
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: The disk of a loses data }
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations: { summary: The disk of b loses data }
+      - { eval_time: 140m, alertname: QuorateDiskDamaged }

@@ -134,11 +134,13 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is nearly full
 
+      # The last condition is for damage found at a start: increase() ignores the first sample of a series.
       - alert: QuorateDiskDamaged
         expr: |
           quorate_storage_faulty_entries > 0
             or quorate_storage_faulty_snapshots > 0
             or increase(quorate_storage_damage_total[1h]) > 0
+            or (quorate_storage_damage_total > 0 unless quorate_storage_damage_total offset 1h)
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} loses data

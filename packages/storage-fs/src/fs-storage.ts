@@ -279,8 +279,6 @@ class DirectoryStorage implements FsStorage {
     const { tail, cutBytes } = log.report
     if (tail === 'torn')
       logger.warn({ cutBytes }, 'an unfinished write at the end of the log was cut off')
-    for (const fallback of this.#fallbacks)
-      logger.error({ ...fallback }, 'a snapshot is damaged, the one before it is used')
     return log
   }
 
@@ -303,6 +301,8 @@ class DirectoryStorage implements FsStorage {
       },
     })
     this.#meters = meters
+    for (const fallback of this.#fallbacks)
+      meters.damaged({ ...fallback }, 'a snapshot is damaged, the one before it is used')
     const ballast = new Ballast({
       fs,
       pipe,
@@ -377,7 +377,7 @@ class DirectoryStorage implements FsStorage {
       found: (finding) => this.#onDamage(meters, finding),
       snapshotFound: (image, meta, reason) => lostSnapshots.found(image, meta, reason),
     })
-    this.#logFaults(context.logger, meters)
+    this.#logFaults(meters)
     this.#scrubber.start()
   }
 
@@ -407,12 +407,12 @@ class DirectoryStorage implements FsStorage {
   }
 
   /** Reports unreadable entries at once if the storage is opened with `repair`. */
-  #logFaults(logger: Logger, meters: StorageMeters): void {
+  #logFaults(meters: StorageMeters): void {
     const entries = this.#faultyCount()
     meters.setFaulty(entries)
     if (entries === 0) return
     const fields = { entries, faults: this.faults.slice(0, LOGGED_FAULTS_MAX) }
-    logger.error(
+    meters.damaged(
       fields,
       'entries are damaged: their groups get them from other hosts, and elect no leader from what is left',
     )

@@ -205,6 +205,7 @@ describe('snapshots', () => {
       expect(watch.lines).toMatchObject([
         { level: 'error', message: 'a snapshot is damaged, the one before it is used' },
       ])
+      expect(watch.sum('quorate_storage_damage_total')).toBe(1)
       const log = storage.group('g', ALGORITHM)
       const { snapshot, firstIndex, lastIndex, tail } = await log.load()
       expect([snapshot?.id, firstIndex, lastIndex]).toEqual([older.id, 6, 12])

@@ -1,6 +1,9 @@
 // Mistakes and failures that no assembly may turn into lost writes or a lasting outage.
+import { readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readinessRuleOf } from '@quorate/cluster/internal'
+import type { PrometheusMetrics } from '@quorate/runtime'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { PATIENCE, caughtUp, replicatedOn, scenario } from './assemblies.ts'
 import type { Member } from './assemblies.ts'
@@ -157,4 +160,25 @@ scenario('an empty majority waits for the host that has the data', {}, async (ho
   const [b] = await Promise.all([hosts.start('b'), hosts.start('c')])
   await expect(b.set('second', { timeoutMs: 4_000 })).rejects.toThrow()
   expect(a.host.status).toBe('open')
+})
+
+scenario('damage that a start finds is counted for the alert', {}, async (hosts, expect) => {
+  hosts.settings = { onDamage: 'repair' }
+  const [a] = await hosts.bootstrap('a', 'b', 'c')
+  const [key, segment] = ['the-damaged-key', join(a.plan.data, 'a', 'log', '0000000001.seg')]
+  await a.set(key, PATIENCE)
+  await eventually(
+    () => readFile(segment),
+    (bytes) => bytes.includes(key),
+  )
+  await a.close()
+  const bytes = await readFile(segment)
+  bytes[bytes.indexOf(key)]! ^= 4
+  await writeFile(segment, bytes)
+  const { host, plan } = await hosts.start('a')
+  const metrics =
+    hosts.assembly === 'serve'
+      ? await (await fetch(`http://127.0.0.1:${plan.clientPort}/metrics`)).text()
+      : (host.metrics as PrometheusMetrics).text()
+  expect(metrics).toMatch(/^quorate_storage_damage_total\S* [1-9]/m)
 })
