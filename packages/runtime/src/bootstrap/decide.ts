@@ -167,7 +167,6 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
   // A voter with other peers probably runs the group from before the list was edited.
   const stranger = facts.unlistedBy.find((host) => voters.includes(host))
   if (stranger !== undefined) return wait(`host ${stranger} to list it as a peer`)
-  if (facts.awaitedPeer !== undefined) return wait(facts.awaitedPeer)
   if (facts.silent.length > 0) return waitForHosts(facts.silent)
   const other = listed.find((report) => differs(report, facts))
   if (other !== undefined)
@@ -179,7 +178,8 @@ function objectionOf(facts: GroupFacts, listed: readonly PeerReport[]): GroupDec
     listed.some(({ isElecting }) => isElecting)
   )
     return wait('the other voters to elect a leader')
-  return facts.hasWaited ? undefined : awaitFormerPeers(facts)
+  const early = facts.hasWaited ? undefined : awaitFormerPeers(facts)
+  return early ?? (facts.awaitedPeer === undefined ? undefined : wait(facts.awaitedPeer))
 }
 
 /** The initial voters may all have lost their disks after the group grew. Its later members need time to connect. */
