@@ -35,5 +35,5 @@ export function openShop(services: string, options: StoreOptions): Promise<Store
       await post(this, '/email', { address })
     },
   })
-  return openStore({ ...options, stores: [hostedOrders, stock] })
+  return openStore({ ...options, stores: [hostedOrders, stock], logUnhandledRejections: true })
 }

@@ -35,6 +35,7 @@ export async function compose(setup: Setup) {
     replaceAfterMs: 8000, // then a lost host's replicas are rebuilt
   })
   const links = hostStore(cluster, linkStore(partitioner))
-  const ops = operate({ cluster, stores: [links], metrics }) // probes, metrics, shutdown
+  // Probes, metrics and shutdown.
+  const ops = operate({ cluster, stores: [links], metrics, logUnhandledRejections: true })
   return { host, transport, cluster, links, ops }
 }

@@ -67,6 +67,7 @@ export type { StoreRecordAction } from './store/records/record-requests.ts'
 export type { StoreAction, StoreAdminAction } from './store/remote/store-session.ts'
 export type {
   OperateOptions,
+  OperatedFetchServer,
   OperatedProcess,
   OperatedServer,
   Operations,

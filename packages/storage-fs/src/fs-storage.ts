@@ -45,6 +45,7 @@ import type { JournalWrite } from './log/journal-context.ts'
 import { Journal } from './log/journal.ts'
 import { asStorageError } from './allocation/journal-errors.ts'
 import { LOCK_FILE, REPAIRED_FILE, TYPE_DROP, TYPE_STATE } from './format/layout.ts'
+import type { NoticeFile } from './notice-file.ts'
 import type { SnapshotName } from './format/snapshot-file.ts'
 import { snapshotPath, withPauses } from './format/snapshot-file.ts'
 import type { LogPipe } from './pipe/log-pipe.ts'
@@ -95,7 +96,7 @@ export interface FsPlatform {
   readonly pipe: (ringBytes: number) => LogPipe
   /** 16 random bytes. */
   readonly newStore: () => Uint8Array
-  readonly notices?: StoredNotices | undefined
+  readonly notices?: NoticeFile | undefined
   /** Lets other work run during a start. The host's clock would not do: a manual one does not advance until then. */
   readonly nextTurn?: (() => Promise<void>) | undefined
 }
@@ -607,12 +608,14 @@ class DirectoryStorage implements FsStorage {
   async #release(): Promise<void> {
     const journal = this.#journal
     this.#journal = undefined
+    const notices = this.#platform.notices?.close()
     try {
       await this.#scrubber?.close()
       await this.#ballast?.close()
       await journal?.close()
       await this.#lostSnapshots?.close()
     } finally {
+      await notices
       this.#meters?.close()
       this.#unlock?.()
       this.#unlock = undefined

@@ -39,6 +39,23 @@ export interface OperateOptions {
    */
   readonly drainTimeoutMs?: number | undefined
   /**
+   * How long the shutdown waits for each added part to close, in milliseconds. At most 3,600,000.
+   *
+   * It then closes the next part, and finally rejects with `TIMEOUT`.
+   *
+   * @defaultValue no limit, but after 20 seconds the stores and the host close without waiting
+   */
+  readonly partTimeoutMs?: number | undefined
+  /**
+   * Whether to log unhandled promise rejections, instead of letting them end the process.
+   *
+   * Set it in production. If a command forgets an `await`, one call can otherwise end the leader, and
+   * its retry the next leader. It applies to all rejections of the process, until the host has closed.
+   *
+   * @defaultValue `false`
+   */
+  readonly logUnhandledRejections?: boolean | undefined
+  /**
    * Node's `process`, if the host should end it.
    *
    * `SIGTERM` and `SIGINT` then shut the host down, and the process exits with 0. After a failure,
@@ -80,6 +97,17 @@ export interface OperatedServer {
   /** Ends all connections. */
   closeAllConnections?(): void
 }
+
+/** The member of a `Bun.serve` or `Deno.serve` server that {@link Operations.add} uses. */
+export type OperatedFetchServer =
+  | {
+      /** Stops Bun's server, and resolves once its requests have finished. */
+      stop(closeActiveConnections?: boolean): unknown
+    }
+  | {
+      /** Stops Deno's server, and resolves once its requests have finished. */
+      shutdown(): unknown
+    }
 
 /** The members of an HTTP request that {@link Operations} reads. */
 export interface ProbeRequest {
@@ -159,9 +187,10 @@ export interface Operations extends AsyncDisposable {
   /**
    * Includes a server in the shutdown, and returns it.
    *
-   * A Node HTTP server finishes its requests while the stores still accept calls. Add it before it
-   * listens, or the shutdown also waits for its WebSockets. Any other part,
-   * such as the result of `serveStores`, is closed once the calls in flight have finished.
+   * A server of Node, Fastify, Bun or Deno finishes its requests while the stores still accept calls.
+   * Add it before it listens, or the shutdown also waits for its WebSockets. Any other part, such as
+   * the result of `serveStores`, is closed once the calls in flight have finished, last added first.
+   * A part that takes over five seconds is logged by its `name` or class.
    *
    * @throws `CLOSED` if the shutdown has begun.
    *
@@ -175,7 +204,9 @@ export interface Operations extends AsyncDisposable {
    * ops.add(createServer(app)).listen(8080)
    * ```
    */
-  add<Server extends OperatedServer | Pick<Closeable, 'close'>>(server: Server): Server
+  add<Server extends OperatedServer | OperatedFetchServer | Pick<Closeable, 'close'>>(
+    server: Server,
+  ): Server
   /**
    * Resolves with the cause if the host stops permanently, such as `STORAGE_FAILED`.
    *
@@ -187,7 +218,8 @@ export interface Operations extends AsyncDisposable {
    * Shuts the host down. Idempotent.
    *
    * `/readyz` fails at once. After `shutdownDelayMs`, requests and calls in flight finish, leadership
-   * is handed over, and the stores, the cluster and the host close. An aborted `signal` ends the waiting.
+   * is handed over, and the stores, the cluster and the host close. An aborted `signal` ends the waiting,
+   * but leaves each part five seconds to close.
    *
    * @example
    * ```ts

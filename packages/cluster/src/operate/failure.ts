@@ -5,6 +5,7 @@ import type { Clock, Closeable } from '@quorate/core'
 import { ActiveCalls, activeCalls, finishesWithin } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import type { HostIdentity } from '../identity/host-identity.ts'
+import { nameOf, named } from './close-parts.ts'
 
 /** The first permanent failure of a host. */
 export class HostFailure {
@@ -52,7 +53,7 @@ export class HostFailure {
     const close: Closeable['close'] = (options) => (closing ??= part.close(options))
     // Closing the host returns the same promise, and with it any error.
     this.failed.then(() => close({ signal: AbortSignal.abort() })).catch(() => {})
-    return { close }
+    return named(nameOf(part), { close })
   }
 
   /**

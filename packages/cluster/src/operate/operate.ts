@@ -4,16 +4,19 @@ import type { AbortOptions, Unsubscribe } from '@quorate/core'
 import { checkOptionNames, requirePart } from '@quorate/core/internal'
 import type { OptionNames } from '@quorate/core/internal'
 import { DRAIN_TIMEOUT_MS, drainBeforeSnapshots } from '@quorate/runtime/internal'
+import { added } from './added.ts'
+import type { Added } from './added.ts'
 import type { OperateOptions, Operations } from './api.ts'
 import type { ProbeRequest, ProbeResponse } from './api.ts'
+import { nameOf, named } from './close-parts.ts'
+import type { Part } from './close-parts.ts'
 import { HostFailure } from './failure.ts'
 import { operatedStoreOf } from './operated-store.ts'
 import type { OperatedStore } from './operated-store.ts'
 import { METRICS_TYPE, Probes, metricsRenderer } from './probes.ts'
 import { exitWithHost } from './process-exit.ts'
 import { shutDown } from './shutdown.ts'
-import { followServer } from './stop-server.ts'
-import type { StopServer } from './stop-server.ts'
+import { logUnhandledRejections } from './unhandled-rejections.ts'
 
 const OPTIONS: OptionNames<OperateOptions> = {
   cluster: true,
@@ -21,7 +24,9 @@ const OPTIONS: OptionNames<OperateOptions> = {
   metrics: true,
   shutdownDelayMs: true,
   drainTimeoutMs: true,
+  partTimeoutMs: true,
   process: true,
+  logUnhandledRejections: true,
 }
 const OUTSIDER = {
   code: 'REMOVED',
@@ -71,17 +76,25 @@ export function operate(options: OperateOptions): Operations {
   failure.watchStorage(host)
   failure.link(identity, stores)
   operated.conflict.then(failure.fail, failure.fail)
-  const open = [host, owner, ...stores.slice(1).map((store) => failure.closeEarly(store))]
-  open.push({ close: (how) => drainBeforeSnapshots(host, how) })
-  const servers: StopServer[] = []
+  const open = [
+    named('the host', host),
+    named('the cluster', owner),
+    ...stores.slice(1).map((store, at) => failure.closeEarly(named(`store ${at + 1}`, store))),
+    named('the leadership transfer', { close: (how) => drainBeforeSnapshots(host, how) }),
+  ]
+  if (options.logUnhandledRejections) open.unshift(logUnhandledRejections(host.logger, process))
+  const servers: Added[] = []
+  const parts: Part[] = []
   readiness.add(() => (operated.isOutsider() ? OUTSIDER : undefined))
 
   let closing: Promise<void> | undefined
   const close = (how?: AbortOptions): Promise<void> => {
+    if (closing !== undefined) return closing
+    for (const server of servers) server.endKeepAlive?.()
     const stopServers = (): Promise<unknown> =>
-      Promise.all(servers.map((stop) => stop(drainTimeoutMs, how?.signal)))
-    const plan = { ...options, host, readiness, failure, stores, open, stopServers }
-    return (closing ??= shutDown(plan, how).finally(forgetSignals))
+      Promise.all(servers.flatMap(({ stop }) => stop?.(drainTimeoutMs, how?.signal) ?? []))
+    const plan = { ...options, host, readiness, failure, stores, open, added: parts, stopServers }
+    return (closing = shutDown(plan, how).finally(forgetSignals))
   }
   const forgetSignals: Unsubscribe | undefined =
     process && exitWithHost(process, host, failure, close)
@@ -91,11 +104,12 @@ export function operate(options: OperateOptions): Operations {
   return {
     ...handlersOf(probes, scrape),
     add(server) {
-      requirePart('the server', server, ['close'], 'createServer(…) or await serveStores({ … })')
       if (closing !== undefined)
         throw new QuorateError('CLOSED', 'the host is shutting down: close the server yourself')
-      if ('listening' in server) servers.push(followServer(server, host.clock))
-      else open.push(failure.closeEarly(server))
+      const { part, ...stopping } = added(server, host)
+      servers.push(stopping)
+      if (part !== undefined)
+        parts.push(failure.closeEarly(named(`${nameOf(part)} (add #${servers.length})`, part)))
       return server
     },
     failed: failure.failed,
@@ -154,7 +168,9 @@ function checkOptions(options: OperateOptions): OperatedStore {
   }
   if (process !== undefined)
     requirePart('the process of operate', process, ['on', 'off', 'exit'], "Node's process")
-  for (const name of ['shutdownDelayMs', 'drainTimeoutMs'] as const) {
+  if (typeof (options.logUnhandledRejections ?? false) !== 'boolean')
+    throw invalid('logUnhandledRejections must be true or false')
+  for (const name of ['shutdownDelayMs', 'drainTimeoutMs', 'partTimeoutMs'] as const) {
     const ms = options[name] ?? 0
     if (!(Number.isFinite(ms) && ms >= 0 && ms <= WAIT_MS_MAX))
       throw invalid(`${name} must be a number from 0 to ${WAIT_MS_MAX}, got ${String(ms)}`)

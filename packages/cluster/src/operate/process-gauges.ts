@@ -14,8 +14,11 @@ interface V8 {
   getHeapStatistics(): Readonly<Record<'heap_size_limit' | 'used_heap_size', number>>
 }
 
-// oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
-const platform = (): MeasuredProcess => Reflect.get(globalThis, 'process') as MeasuredProcess
+/** The global `process`, which a browser lacks. */
+export function platform(): MeasuredProcess {
+  // oxlint-disable-next-line no-restricted-globals -- This file wraps the platform.
+  return Reflect.get(globalThis, 'process') as MeasuredProcess
+}
 
 /** Registers the gauges of the memory alert, and returns a function that updates them. */
 export function memoryGauges(metrics: Metrics, node: MeasuredProcess = platform()): () => void {
@@ -27,12 +30,14 @@ export function memoryGauges(metrics: Metrics, node: MeasuredProcess = platform(
     'resident memory without mapped files, which the system can reclaim',
   )
   const heap = metrics.gauge('quorate_heap_used_bytes', 'used part of the JavaScript heap')
-  metrics
-    .gauge('quorate_heap_limit_bytes', 'limit of the JavaScript heap')
-    .set(v8.getHeapStatistics().heap_size_limit)
+  const heapLimit = metrics.gauge('quorate_heap_limit_bytes', 'limit of the JavaScript heap')
+  heapLimit.set(v8.getHeapStatistics().heap_size_limit)
   metrics.gauge('quorate_memory_limit_bytes', 'memory of the container or machine').set(totalBytes)
   return () => {
-    heap.set(v8.getHeapStatistics().used_heap_size)
+    const statistics = v8.getHeapStatistics()
+    heap.set(statistics.used_heap_size)
+    // Bun's limit grows with the heap.
+    heapLimit.set(statistics.heap_size_limit)
     used.set(node.memoryUsage.rss() - mappedBytes(node))
   }
 }

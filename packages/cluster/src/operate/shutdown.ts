@@ -1,27 +1,23 @@
 // The graceful shutdown of a host: fail the readiness probe, wait for load balancers, finish the calls in flight, and
 // close the parts.
-import { closeAll } from '@quorate/core'
-import type { AbortOptions, Closeable } from '@quorate/core'
+import type { AbortOptions } from '@quorate/core'
 import { activeCalls, sleep } from '@quorate/core/internal'
-import type { Host } from '@quorate/runtime'
 import { CLOSE_TIMEOUT_MS, DRAIN_TIMEOUT_MS } from '@quorate/runtime/internal'
 import type { ReadinessRule } from '../sets/readiness.ts'
+import { closeParts } from './close-parts.ts'
+import type { PartsPlan } from './close-parts.ts'
 import type { HostFailure } from './failure.ts'
 
 /** What a shutdown stops, and how long it waits. */
-export interface ShutdownPlan {
-  readonly host: Host
+export interface ShutdownPlan extends PartsPlan {
   readonly readiness: ReadinessRule
   readonly failure: HostFailure
   /** Stops the servers of which one request can make several calls, before the stores refuse calls. It must not reject. */
   readonly stopServers: () => Promise<unknown> | undefined
   /** The parts whose calls in flight may finish. */
   readonly stores: readonly object[]
-  /** Closed last first. Closing a replica hands over its leadership. */
-  readonly open: readonly Pick<Closeable, 'close'>[]
   readonly shutdownDelayMs?: number | undefined
   readonly drainTimeoutMs?: number | undefined
-  readonly closeTimeoutMs?: number | undefined
 }
 
 /** Makes a host that was asked to stop fail every readiness check. */
@@ -39,7 +35,7 @@ export async function shutDown(plan: ShutdownPlan, how: AbortOptions | undefined
   const hasFailed = failure.error !== undefined
   await finishCalls(plan, how)
   try {
-    await failure.limitClose(closeAll(plan.open, how), host.clock, closeTimeoutMs)
+    await failure.limitClose(closeParts(plan, how), host.clock, closeTimeoutMs)
   } catch (error) {
     // The cause was reported, and must not keep the application from opening the store again.
     if (!hasFailed) throw error

@@ -25,3 +25,13 @@ it.each([
   expect(lines).toContain(`quorate_memory_used_bytes ${used}`)
   expect(lines).toContain('process_resident_memory_bytes 409600')
 })
+
+it("quorate_heap_limit_bytes follows a limit that grows, as Bun's does", () => {
+  const statistics = { heap_size_limit: 1, used_heap_size: 1 }
+  const getBuiltinModule = () => ({ getHeapStatistics: () => statistics })
+  const metrics = prometheusMetrics()
+  const measure = memoryGauges(metrics, { ...process, getBuiltinModule })
+  statistics.heap_size_limit = 2
+  measure()
+  expect(metrics.text()).toContain('\nquorate_heap_limit_bytes 2\n')
+})

@@ -1,6 +1,7 @@
 // A host with an empty disk opens its ports at once, but must not store or create anything until its peers have told
 // it whether it bootstraps, joins or rejoins.
 import type { HostIdentity } from '@quorate/cluster/internal'
+import { named } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 
@@ -23,11 +24,13 @@ export async function afterDecision(
   }
   // A refusal is reported through `identity.refused`.
   identity.started.then(run, () => {})
-  open.push({
-    async close(options) {
-      isClosed = true
-      await running
-      await closeAll(opened, options)
-    },
-  })
+  open.push(
+    named('a step of the start', {
+      async close(options) {
+        isClosed = true
+        await running
+        await closeAll(opened, options)
+      },
+    }),
+  )
 }

@@ -1,15 +1,17 @@
 // The client port: keys, topics and custom stores over WebSocket, the requests of joining hosts, and optionally HTTP.
+import { FollowedServer, named } from '@quorate/cluster/internal'
+import { systemClock } from '@quorate/core'
 import type { KvServer } from '@quorate/kv'
 import { serveKv } from '@quorate/kv'
 import { webSocketListener } from '@quorate/transport-ws'
 import { STORES_PATH } from '../client/addresses.ts'
 import { urlHost } from '../net/address.ts'
-import { endKeepAlive, gracefulClose } from '../net/close-http.ts'
 import { listen } from '../net/ports.ts'
 import { refuseOtherUpgrades } from '../net/upgrade-paths.ts'
 import { accessRule, clientTls } from '../server/auth/access.ts'
 import { connectionUsers } from '../server/auth/connections.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'
+import { STREAM_URL } from '../server/http/event-stream.ts'
 import { createJoinHttp } from '../server/http/hosts-http.ts'
 import type { HostMetrics } from '../server/monitor/metrics.ts'
 import { serveCustomStores } from '../server/stores/serve-stores.ts'
@@ -24,6 +26,8 @@ import { PROGRAM_WORDING } from './wording.ts'
 
 /** Where the CLI looks for keys on every host. */
 export const COMMAND_PATH = '/client'
+/** What HTTP requests get to finish even with a shorter `drainTimeoutMs`. */
+const GRACE_MS = 1_000
 
 /** An open client port. */
 export interface ClientPort {
@@ -31,8 +35,8 @@ export interface ClientPort {
   /** Where clients connect; `undefined` with a listener of the caller. */
   readonly address?: string
   readonly port?: number
-  /** Makes HTTP clients reconnect after their next response, and so move to another host. */
-  endKeepAlive?(): void
+  /** Present if the port serves the HTTP API. */
+  readonly http?: FollowedServer | undefined
 }
 
 /**
@@ -72,7 +76,14 @@ export async function openClientPort(
     if (request.url === COMMAND_PATH) request.url = path
   })
   refuseOtherUpgrades(http, [path, topics && TOPICS_PATH, STORES_PATH])
-  open.push(full === undefined ? gracefulClose(http, 0) : gracefulClose(http))
+  const isEndless = (url: string): boolean => STREAM_URL.test(url)
+  // Sockets run in real time, whatever the host's clock.
+  const followed = new FollowedServer(http, {
+    clock: systemClock(),
+    logger: host.logger,
+    isEndless,
+  })
+  open.push(named('the client port', { close: () => followed.close(full ? GRACE_MS : 0) }))
   if (full !== undefined) options.beforeListening?.(kv, full)
   const remedy = `stop the program that uses it, or choose ${wording.otherClientPort}`
   const bound = await listen(http, port, bind, remedy)
@@ -92,5 +103,5 @@ export async function openClientPort(
     await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
   // The clients of a failed host must move to another host.
   open.push(...open.splice(first).map((service) => failure.closeEarly(service)))
-  return { server, address, port: bound, endKeepAlive: () => endKeepAlive(http) }
+  return { server, address, port: bound, http: full && followed }
 }

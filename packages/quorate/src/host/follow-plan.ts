@@ -1,6 +1,6 @@
 // Copies reshards, and changes of the replication factor and the consensus algorithm, to the address table. The next start
 // checks its options against that table, before it can read the shard map.
-import { confirmedReshards, reshardsOf } from '@quorate/cluster/internal'
+import { confirmedReshards, named, reshardsOf } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
 import type { ClusterPlan } from '../membership/host-table.ts'
 import type { HostParts } from './host-parts.ts'
@@ -46,12 +46,12 @@ export function followPlan(
   }
   let timer = host.clock.setTimer(FOLLOW_MS, poll)
   const unsubscribe = kv.cluster?.onChange(update)
-  return {
+  return named('the address table', {
     close() {
       timer.cancel()
       unsubscribe?.()
       update()
       return lane
     },
-  }
+  })
 }

@@ -203,6 +203,15 @@ export interface StoreOptions {
    */
   readonly shutdownDelayMs?: number | undefined
   /**
+   * Whether to log unhandled promise rejections, instead of letting them end the process.
+   *
+   * Set it with `stores`. If a command forgets an `await`, one call can otherwise end the leader, and
+   * its retry the next leader. It applies to all rejections of the process, until the store has closed.
+   *
+   * @defaultValue `false`
+   */
+  readonly logUnhandledRejections?: boolean | undefined
+  /**
    * Serves custom stores to the users of your application, on a separate port.
    *
    * @defaultValue no end-user port
@@ -387,6 +396,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   connectionsPerAddressMax: true,
   signInTtlMs: true,
   shutdownDelayMs: true,
+  logUnhandledRejections: true,
   endUsers: true,
   redis: true,
   redisSlots: true,

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { startBlobs } from '@quorate/blobs'
 import type { HostIdentity } from '@quorate/cluster/internal'
-import { HostFailure } from '@quorate/cluster/internal'
+import { HostFailure, logUnhandledRejections, named } from '@quorate/cluster/internal'
 import type { Closeable } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 import type { HostedKv } from '@quorate/kv'
@@ -74,7 +74,8 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
   const { fail } = failure
   try {
     const host = await createHost({ ...plan.host, metrics: services.metrics })
-    open.push(host, state)
+    if (options.logUnhandledRejections) open.push(logUnhandledRejections(host.logger))
+    open.push(named('the host', host), named('the state database', state))
     failure.watchStorage(host)
     if (options.isVolatile !== true)
       await checkPairing(plan.host.storage, options.data && join(options.data, host.id))
@@ -90,17 +91,20 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     }
     await pairStorage(plan.host.storage, options, host.logger)
     const kv = await state.createKv({ host, ...plan.kv })
-    open.push(kv)
+    open.push(named('the key-value store', kv))
     const whenStarted: HostParts['whenStarted'] = (step) =>
       afterDecision(kv.identity as HostIdentity, open, step, (error) => {
         host.logger.error({ error }, 'the host could not complete its start')
         fail(error)
       })
     const blobs = blobOptions && startBlobs({ ...blobOptions, host, kv: metadataStore(kv) })
-    if (blobs !== undefined) open.push(failure.closeEarly(blobs))
+    if (blobs !== undefined) open.push(failure.closeEarly(named('the blob store', blobs)))
     const topics = await openTopics?.(host, kv, plan.kv.consensus, layout)
-    if (topics !== undefined) open.push(failure.closeEarly(topics))
-    open.push(stores, { close: (how) => drainBeforeSnapshots(host, how) })
+    if (topics !== undefined) open.push(failure.closeEarly(named('the topics', topics)))
+    open.push(
+      named('the custom stores', stores),
+      named('the leadership transfer', { close: (how) => drainBeforeSnapshots(host, how) }),
+    )
     stores.start(kv.cluster, host.logger, fail)
     failure.link(kv.identity as HostIdentity, storesOf({ kv, blobs, topics, stores }))
     const parts = {
@@ -118,7 +122,9 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
     }
     const directory = layout && (await openDirectory(parts, options, layout))
     if (directory && kv.cluster && options.data !== undefined && options.isVolatile !== true)
-      open.push(recordUnreplicated(kv.cluster, join(options.data, host.id)))
+      open.push(
+        named('the file UNREPLICATED', recordUnreplicated(kv.cluster, join(options.data, host.id))),
+      )
     const operated = operatedOf(kv)
     operated.claim()
     if (directory !== undefined) {
@@ -183,7 +189,7 @@ async function openDirectory(
     placed: () => placedHosts(kv.admin),
   })
   open.push(
-    directory,
+    named('the address table', directory),
     followPlan({ host, kv }, plan, (next) => directory.setPlan(next)),
   )
   if (path !== undefined)

@@ -12,6 +12,7 @@ import { QuorateError } from '@quorate/core'
 import type { EmbeddedKv, KvServer } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
+import { DRAIN_TIMEOUT_MS } from '@quorate/runtime/internal'
 import { httpOrigin } from '../net/address.ts'
 import { readinessOf, untilReady } from '../server/monitor/readiness.ts'
 import { storesOf } from './host-parts.ts'
@@ -186,18 +187,24 @@ export function storeOf(started: StartedHost, options: StoreOptions): ServingSto
 
 function stopHost(started: StartedHost, options: StoreOptions, how?: AbortOptions): Promise<void> {
   const { host, kv, clients, redis, failure, open } = started
-  clients?.endKeepAlive?.()
+  const { drainTimeoutMs = DRAIN_TIMEOUT_MS, closeTimeoutMs } = options.host ?? {}
+  clients?.http?.endKeepAlive()
+  const stopServers = (): Promise<unknown> | undefined => {
+    const requests = clients?.http?.drain(drainTimeoutMs, how?.signal)
+    // `open` has the port too, and reports any error.
+    const commands = redis?.close(how).catch(() => {})
+    return requests === undefined ? commands : Promise.all([requests, commands])
+  }
   const plan = {
     host,
     readiness: readinessOf(kv),
     failure,
-    // `open` has the port too, and reports any error.
-    stopServers: () => redis?.close(how).catch(() => {}),
+    stopServers,
     stores: storesOf(started),
     open,
     shutdownDelayMs: options.shutdownDelayMs,
-    drainTimeoutMs: options.host?.drainTimeoutMs,
-    closeTimeoutMs: options.host?.closeTimeoutMs,
+    drainTimeoutMs,
+    closeTimeoutMs,
   }
   return shutDown(plan, how)
 }

@@ -13,8 +13,7 @@ const PATIENT = { timeoutMs: 120_000 }
 
 async function temporaryDirectory(): Promise<string> {
   const path = await mkdtemp(join(tmpdir(), 'quorate-single-'))
-  // The watchdog's thread may still be noting that a slow function has returned.
-  onTestFinished(() => rm(path, { recursive: true, force: true, maxRetries: 5 }))
+  onTestFinished(() => rm(path, { recursive: true, force: true }))
   return path
 }
 

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 // A program may open its store some time after its host has connected.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -41,6 +42,10 @@ export interface Settings {
   /** Serves the probes on the client port: with `http`, or with `operate`. `serve` always does. */
   readonly hasProbes?: boolean
   readonly shutdownDelayMs?: number
+  /** `serve` has no such flag. */
+  readonly drainTimeoutMs?: number
+  /** With `hasProbes`. `serve` always does. */
+  readonly logUnhandledRejections?: boolean
   /** Ends the waiting of `close`. */
   readonly closeSignal?: AbortSignal
 }
@@ -125,7 +130,8 @@ export const startHost: Readonly<Record<Assembly, (plan: HostPlan) => Promise<St
       quotaBytes: settings.quotaBytes,
       http: settings.hasProbes,
       shutdownDelayMs: settings.shutdownDelayMs,
-      host: { logger, metrics: prometheusMetrics() },
+      logUnhandledRejections: settings.logUnhandledRejections,
+      host: { logger, metrics: prometheusMetrics(), drainTimeoutMs: settings.drainTimeoutMs },
       kv: { managed: { suspectAfterMs, replaceAfterMs } },
     })
     return ofStore(store, settings)
@@ -187,10 +193,19 @@ async function withMarks(
   const store = hostStore(cluster, marks)
   const calls = ofCluster(cluster, store)
   if (settings.hasProbes !== true) return { ...calls, close }
-  const { shutdownDelayMs, closeSignal: signal } = settings
+  const { shutdownDelayMs, drainTimeoutMs, logUnhandledRejections, closeSignal: signal } = settings
   const metrics = cluster.host.metrics as PrometheusMetrics
-  const ops = operate({ cluster, stores: [store], metrics, shutdownDelayMs })
-  const server = createServer((req, res) => ops.handle(req, res) || res.writeHead(404).end())
+  const options = { metrics, shutdownDelayMs, drainTimeoutMs, logUnhandledRejections }
+  const ops = operate({ cluster, stores: [store], ...options })
+  const server = createServer((req, res) => {
+    if (ops.handle(req, res)) return
+    text(req)
+      .then((key) => calls.set(key, {}))
+      .then(
+        () => res.end(),
+        () => res.writeHead(503).end(),
+      )
+  })
   await once(ops.add(server).listen(clientPort, '127.0.0.1'), 'listening')
   return { ...calls, close: () => ops.close({ signal }) }
 }

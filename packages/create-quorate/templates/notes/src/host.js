@@ -39,8 +39,9 @@ async function serve() {
 
 async function stop() {
   const server = await serving
-  server.close()
-  server.closeAllConnections()
+  // Requests in flight get a second to finish.
+  setTimeout(() => server.closeAllConnections(), 1000)
+  await new Promise((resolve) => server.close(resolve))
   const store = await opening
   await store.close()
   process.exit()

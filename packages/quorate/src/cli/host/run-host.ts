@@ -47,6 +47,7 @@ export async function runHost(
     ...(await translateFlags(flags, isGiven)),
     parts: chosenParts(flags),
     host: { logger, diskTimeoutMs: flags.diskTimeout },
+    logUnhandledRejections: stores.length > 0,
     signal,
   }
   if (lock === false)
@@ -55,13 +56,8 @@ export async function runHost(
       'the data is not locked, as "lock" is false: if a second process uses it, such as another container, acknowledged writes are lost',
     )
   warnOfWildcard(logger, '--advertise', flags.advertise)
-  const rejections = stores.length > 0 ? logStrayRejections(logger) : undefined
-  const started = await startHost(options).catch(async (error: unknown) => {
-    await rejections?.close()
-    throw error
-  })
-  const { kv, failure, open } = started
-  if (rejections !== undefined) open.unshift(rejections)
+  const started = await startHost(options)
+  const { kv, failure } = started
   const store = storeOf(started, options)
   const clientAddress = defined(store.clientAddress, 'the command has a client port')
   // A certificate is valid only for the advertised name.
@@ -84,18 +80,4 @@ function chosenParts(flags: NodeOptions): PartFactories {
     storage: (choice) =>
       storageOf({ ...choice, lock: flags.lock, onDamage: flags.onDamage ?? choice.onDamage }),
   }
-}
-
-/**
- * A remote call can make a store's function or schema reject a promise that nothing awaits. Node would end the process, and
- * the client's retry would end the next leader. The host's own failures do not depend on that: they reach its status.
- */
-function logStrayRejections(logger: Logger): { close(): Promise<void> } {
-  const log = (error: unknown): void =>
-    logger.error(
-      { error },
-      'unhandled rejection: check that the functions and schemas of --stores are synchronous',
-    )
-  process.on('unhandledRejection', log)
-  return { close: async () => void process.off('unhandledRejection', log) }
 }

@@ -7,11 +7,11 @@ import type { AddressInfo } from 'node:net'
 import { pipeline } from 'node:stream/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Closeable } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
+import { FollowedServer } from '@quorate/cluster/internal'
+import { QuorateError, silentLogger, systemClock } from '@quorate/core'
 import { sendError } from '../../server/http/answer.ts'
 import { failAsEvent } from '../../server/http/event-stream.ts'
 import { urlHost } from '../../net/address.ts'
-import { gracefulClose } from '../../net/close-http.ts'
 import type { DemoRoutes } from './demo-http.ts'
 import { sendWebFile } from './demo-http.ts'
 
@@ -62,7 +62,8 @@ export async function dashboardProxy(
       if (!failAsEvent(response, error)) sendError(response, error)
     })
   })
-  const { close } = gracefulClose(server, 0)
+  const followed = new FollowedServer(server, { clock: systemClock(), logger: silentLogger })
+  const close = (): Promise<void> => followed.close(0)
   await once(server.listen(port, bind), 'listening').catch(() =>
     once(server.listen(0, bind), 'listening'),
   )

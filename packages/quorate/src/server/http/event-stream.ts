@@ -10,7 +10,8 @@ import type { Call } from './call.ts'
 const COMMENT_MS = 15_000
 /** The interval of `heartbeat` events. A page that reconnects after missing two is back within 15 seconds. */
 const HEARTBEAT_MS = 5_000
-const STREAM_URL = /^\/v1\/(?:watch(?:\?|$)|stores\/.*[?&]watch\b)/
+/** The URLs of event streams. */
+export const STREAM_URL: RegExp = /^\/v1\/(?:watch(?:\?|$)|stores\/.*[?&]watch\b)/
 /** The small pages that a watch of 16 shards can buffer, charged once it has been blocked for a moment. */
 const BUFFERED_BYTES = 524_288
 const BLOCKED_MS = 250

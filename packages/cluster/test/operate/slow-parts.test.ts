@@ -1,0 +1,69 @@
+// Parts that close slowly or never, and the option that logs unhandled rejections.
+import { EventEmitter } from 'node:events'
+import { silentLogger } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import { settlingClock } from '@quorate/test-support/time/settling-clock'
+import { expect, test } from 'vitest'
+import { closeParts, named } from '../../src/operate/close-parts.ts'
+import { operatedHosts } from './operated-hosts.ts'
+
+const hung = { close: () => new Promise<void>(() => {}) }
+
+test('a slow part keeps its place among the added parts, while the host closes without it', async () => {
+  const { clock, messages, run, on } = await operatedHosts(['a'], 1)
+  const { ops, host } = on('a')
+  const closed: string[] = []
+  ops.add({ close: async () => void closed.push('pool') })
+  const flush = (done: () => void): unknown =>
+    clock.setTimer(30_000, () => (closed.push('queue'), done()))
+  ops.add({ close: () => new Promise<void>(flush) })
+  const closing = ops.close().then(() => closed.push('shutdown'))
+  await clock.advance(19_000)
+  expect([host.status, messages.at(-1)]).toEqual(['open', 'a part has not closed yet'])
+  await clock.advance(3_000)
+  expect([host.status, closed]).toEqual(['closed', []])
+  await run(closing)
+  expect(closed).toEqual(['queue', 'pool', 'shutdown'])
+})
+
+test.each(['partTimeoutMs', 'an abort'])(
+  'after %s, the rest closes without a hung part',
+  async (by) => {
+    const options = by === 'partTimeoutMs' ? { partTimeoutMs: 100 } : {}
+    const { run, on } = await operatedHosts(['a'], 1, { options })
+    const { ops, host } = on('a')
+    let isClosed = false
+    ops.add({ close: async () => void (isClosed = true) })
+    ops.add({ ...hung, name: 'pool' })
+    const closing = ops.close(by === 'an abort' ? { signal: AbortSignal.abort() } : {})
+    const error = await run(closing.catch((thrown: Error) => thrown.message))
+    expect([isClosed, host.status]).toEqual([true, 'closed'])
+    expect(error).toBe(
+      by === 'an abort' ? undefined : 'pool (add #2) did not close within partTimeoutMs',
+    )
+  },
+)
+
+test("a part that waits for a hung disk is named, and the host's other parts close", async () => {
+  const [clock, hurry] = [settlingClock(), new AbortController()]
+  const events: unknown[] = []
+  const logger = { ...silentLogger, warn: ({ part }: { part?: string }) => events.push(part) }
+  const open = [{ close: async () => void events.push('closed') }, named('the table', hung)]
+  const closing = closeParts({ host: { clock, logger } as unknown as Host, open }, hurry)
+  await clock.advance(21_000)
+  expect(events).toEqual(['the table', 'closed'])
+  hurry.abort()
+  await closing
+})
+
+test.each([true, undefined])(
+  'with logUnhandledRejections %s, the host handles rejections accordingly until it has closed',
+  async (logUnhandledRejections) => {
+    const process = Object.assign(new EventEmitter(), { exit() {} })
+    const options = { process, logUnhandledRejections }
+    const { run, on } = await operatedHosts(['a'], 1, { options })
+    expect(process.emit('unhandledRejection', new Error('stray'))).toBe(!!logUnhandledRejections)
+    await run(on('a').ops.close())
+    expect(process.eventNames()).toEqual([])
+  },
+)

@@ -1,0 +1,28 @@
+// The watchdog repeats its notices, but none may be written once the storage has closed.
+import fs from 'node:fs'
+import { runInThisContext } from 'node:vm'
+import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { fsStorage } from '../src/index.ts'
+
+type Start = (data: unknown) => (notice: string) => void
+
+test('close waits for a notice in flight, removes it, and prevents later ones', async () => {
+  const { path } = temporaryDirectory()
+  const storage = fsStorage(path)
+  const { source = '', data } = storage.notices?.beacon ?? {}
+  const send = (runInThisContext(source) as Start)(data)
+  const writeFile = vi.spyOn(fs, 'writeFile')
+  onTestFinished(() => writeFile.mockRestore())
+  send('running')
+  await storage.close()
+  send('returned')
+  expect([writeFile.mock.calls.length, fs.readdirSync(path)]).toEqual([1, []])
+})
+
+test('close keeps the notice of a crash if this run has written none', async () => {
+  const { path } = temporaryDirectory()
+  fs.writeFileSync(`${path}/slow-function.json`, 'running')
+  await fsStorage(path).close()
+  expect(fsStorage(path).notices?.read()).toBe('running')
+})
