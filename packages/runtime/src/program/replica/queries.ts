@@ -121,7 +121,8 @@ export class Queries {
     let length = 0
     for (const key of JSON.parse(keys) as string[]) {
       const own = { name, args: hasObjects ? parsed().args : args, key, user, isFromHost, each }
-      begin({ ...run, key })
+      // V8 takes 2 µs longer if `key` follows the spread.
+      begin({ key, ...run })
       const response = refusalAt(key) ?? machine.answer(own as Invocation, draft)
       responses.push(response)
       length += response.length
