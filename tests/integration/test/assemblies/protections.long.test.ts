@@ -1,6 +1,7 @@
 // Mistakes and failures that no assembly may turn into lost writes or a lasting outage.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+// One scenario needs a real outage, during which peers dial less often.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { readinessRuleOf } from '@quorate/cluster/internal'
 import type { PrometheusMetrics } from '@quorate/runtime'
