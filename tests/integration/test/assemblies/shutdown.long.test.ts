@@ -38,13 +38,18 @@ scenario(
     deployment.settings = { hasProbes: true, drainTimeoutMs: PATIENT.timeoutMs }
     const [a] = await deployment.bootstrap('a')
     const url = `http://127.0.0.1:${a.plan.clientPort}`
-    const headers = { expect: '100-continue', 'content-length': 5 }
-    const put = request(`${url}/v1/kv/late`, { method: 'PUT', headers, agent: false })
-    await once(put, 'continue')
+    const headers = { expect: '100-continue', 'content-type': 'application/json' }
+    const post = request(`${url}/v1/stores/marks/set?key=late`, {
+      method: 'POST',
+      headers,
+      agent: false,
+    })
+    await once(post, 'continue')
     const closing = a.close()
     await expect(fetch(`${url}/livez`)).rejects.toThrow('fetch failed')
-    const [response] = (await once(put.end('value'), 'response')) as [IncomingMessage]
-    expect(response.resume().statusCode).toBeLessThan(300)
+    await a.set('while the request is in flight', PATIENT)
+    const [response] = (await once(post.end('[]'), 'response')) as [IncomingMessage]
+    expect(response.resume().statusCode).toBe(200)
     await closing
   },
 )
