@@ -25,9 +25,6 @@ const GROWING = ['Fault']
 // Since 0.4.0, TypeScript cannot relate even two identical copies of these generic functions. The check compiles the
 // released programs that call them instead.
 const UNRELATABLE = ['defineStore', 'withTasks', 'testStore']
-// Generic methods of results that accept more arguments than in the newest release, by function. TypeScript allows this
-// for other methods, but not for the constraint of a type parameter.
-const ACCEPTING_MORE = new Map([['operate', 'add']])
 const EXAMPLES = [
   'examples/chat/host.ts',
   'examples/chat/rooms.ts',
@@ -252,9 +249,7 @@ function resultChecks(program, names, before, now) {
         // Once overloads were added, their positions no longer match.
         const target =
           resultsOf(`now${at}.${name}`, countNow) + (count === countNow ? '' : '[number][]')
-        const method = ACCEPTING_MORE.get(name)
-        const compared = method === undefined ? target : `Omit<${target}[number], '${method}'>[]`
-        return `export const r${at}_${name} = (it: ${resultsOf(`before${at}.${name}`, count)}): ${compared} => it // ${entry}, the result of ${name}`
+        return `export const r${at}_${name} = (it: ${resultsOf(`before${at}.${name}`, count)}): ${target} => it // ${entry}, the result of ${name}`
       },
     )
   })

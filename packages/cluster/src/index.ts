@@ -75,6 +75,7 @@ export type {
   ProbeResponse,
   ProbeResponseWriter,
 } from './operate/api.ts'
+export { fetchServer } from './operate/added.ts'
 export { operate } from './operate/operate.ts'
 export type { RecoveredGroup } from './recovery/plan.ts'
 export { clusterRecoveryReport, recoverCluster } from './recovery/recover-cluster.ts'

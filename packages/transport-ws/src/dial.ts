@@ -36,8 +36,12 @@ export interface DialOptions {
       })
     | undefined
   onOpen(ws: WebSocket, socket: Socket): void
-  /** It failed before it was open; called at most once, and never after `onOpen`. */
-  onFail(reason: string): void
+  /**
+   * It failed before it was open; called at most once, and never after `onOpen`.
+   *
+   * @param isVerified - whether the other side had shown the peer's certificate, which proves that the peer is running
+   */
+  onFail(reason: string, isVerified: boolean): void
 }
 
 /** Begins to connect. The socket is returned so that the owner can track it. */
@@ -46,11 +50,12 @@ export function dial(options: DialOptions): WebSocket {
   let socket: Socket | undefined
   let timer: Timer | undefined
   let over = false
+  let isVerified = false
   const fail = (reason: string): void => {
     if (over) return
     over = true
     timer?.cancel()
-    options.onFail(reason)
+    options.onFail(reason, isVerified)
   }
   const startTimer = (): void => {
     if (over) return
@@ -68,6 +73,10 @@ export function dial(options: DialOptions): WebSocket {
       })
     },
     ...addressLimit(options.isPatient === true),
+    finishRequest(request) {
+      request.once('socket', (each) => each.once('secureConnect', () => (isVerified = true)))
+      request.end()
+    },
     headers: options.headers,
     perMessageDeflate: false,
     followRedirects: false,

@@ -62,6 +62,13 @@ test('a dialer reports an untrusted certificate as a refusal', async () => {
   expect(b.inbox.refusals.lines[0]).toMatch(/^TLS between b and a failed: .*certificate/)
 })
 
+test('a dialer whose certificate has expired reports a refusal, although the peer only hangs up', async () => {
+  const expired = await ca.issue({ uri: 'quorate://c/b', fromDays: -9, toDays: -1 })
+  const [, b] = await attempt({ ca: ca.cert, ...expired })
+  await b.log.until(mentions(/cannot be reached/))
+  expect(b.inbox.refusals.lines[0]).toMatch(/^TLS between b and a failed/)
+})
+
 test('probePeer with TLS accepts only the named host with a certificate of the CA', async () => {
   const b = await host('b', { tls: of['b'] })
   for (const peers of [{}, { b: '' }] as Record<string, string>[]) {

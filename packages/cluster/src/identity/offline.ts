@@ -73,7 +73,7 @@ export async function storedLayouts(
 }
 
 /**
- * Whether a recovery without exactly these hosts has run on this disk.
+ * Whether a recovery without exactly these hosts has run in this cluster.
  *
  * @param peers - the current hosts of the cluster
  */
@@ -84,7 +84,7 @@ export async function wasRecoveredWithout(
   peers: readonly NodeId[],
 ): Promise<boolean> {
   const record = await read(storage, name)
-  const { recoveredWithout, recoveries, replacesDisk, layout } = record
+  const { recoveredWithout, recoveries, layout } = record
   if (recoveredWithout !== undefined)
     return recoveredWithout.some((hosts) => hosts.join() === sorted(lost).join())
   // For a recovery by an earlier release, the only trace is that each of the hosts is gone or has had another disk.
@@ -93,7 +93,7 @@ export async function wasRecoveredWithout(
     const firstGeneration = layout?.members.includes(host) === false ? 1 : 0
     return !peers.includes(host) || disk === SOME_DISK || generation > firstGeneration
   }
-  return recoveries !== undefined && replacesDisk !== true && lost.every(wasLost)
+  return recoveries !== undefined && lost.every(wasLost)
 }
 
 /** Separates the host from all peers with other `recoveries`, and blocks its start until {@link finishRecovery}. */

@@ -52,7 +52,7 @@ export interface HostRecord {
   readonly heldShards?: number | undefined
   /** The ids of the cluster's recoveries from quorum loss, oldest first. Only hosts with equal lists work together. */
   readonly recoveries?: readonly string[] | undefined
-  /** The lost hosts of each recovery that has run on this disk. Release 0.7.0 and earlier did not record them. */
+  /** The lost hosts of each recovery. Release 0.7.0 and earlier did not record them. */
   readonly recoveredWithout?: readonly (readonly NodeId[])[] | undefined
   /** Whether the cluster has used a command that release 0.1.0 would ignore. Hosts without a record are then rejected. */
   readonly excludesLegacy?: true | undefined
@@ -158,6 +158,7 @@ export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
     backup: laterBackup(own.backup, record.backup),
     layout: own.layout ?? record.layout,
     recoveries: own.recoveries ?? record.recoveries,
+    recoveredWithout: own.recoveredWithout ?? record.recoveredWithout,
     excludesLegacy: own.excludesLegacy ?? record.excludesLegacy,
     isResharded: own.isResharded ?? record.isResharded,
   }

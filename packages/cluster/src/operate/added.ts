@@ -16,14 +16,40 @@ export interface Added {
   readonly part?: Pick<Closeable, 'close'>
 }
 
-type Addable = OperatedServer | OperatedFetchServer | Pick<Closeable, 'close'>
+type Addable = OperatedServer | Pick<Closeable, 'close'>
+
+/**
+ * Adapts a server of `Bun.serve` or `Deno.serve` for {@link Operations.add}.
+ *
+ * The shutdown then finishes its requests while the stores still accept calls.
+ *
+ * @example
+ * ```ts
+ * import { fetchServer, type OperatedFetchServer, type Operations } from '@quorate/cluster'
+ *
+ * declare const ops: Operations, server: OperatedFetchServer // Bun.serve(…) or Deno.serve(…)
+ *
+ * ops.add(fetchServer(server))
+ * ```
+ */
+export function fetchServer(server: OperatedFetchServer): Pick<Closeable, 'close'> {
+  requirePart(
+    'the server',
+    server,
+    ['stop' in Object(server) ? 'stop' : 'shutdown'],
+    'Bun.serve(…) or Deno.serve(…)',
+  )
+  const close = async (): Promise<void> => void (await stopOf(server, false))
+  const adapted = { close, fetchServer: server }
+  return adapted
+}
 
 /** @throws TypeError if `given` cannot be stopped */
 export function added(given: Addable, host: Host): Added {
   const has = (method: string): boolean => typeof Reflect.get(Object(given), method) === 'function'
-  if (!has('close') && (has('stop') || has('shutdown')))
-    return fetchServer(given as OperatedFetchServer, host)
-  requirePart('the server', given, ['close'], 'createServer(…) or await serveStores({ … })')
+  const such = 'createServer(…), fetchServer(Bun.serve(…)) or await serveStores({ … })'
+  requirePart('the server', given, ['close'], such)
+  if ('fetchServer' in given) return bunOrDeno(given.fetchServer as OperatedFetchServer, host)
   if ('listening' in given) return nodeServer(given, host, 'cutOff')
   const part = given as Pick<Closeable, 'close'> & { readonly server?: OperatedServer }
   if (!has('addHook') || part.server === undefined) return { part }
@@ -43,11 +69,15 @@ function nodeServer(server: OperatedServer, host: Host, end: 'cutOff' | 'report'
   }
 }
 
-function fetchServer(server: OperatedFetchServer, host: Host): Added {
+function stopOf(server: OperatedFetchServer, isForced: boolean): unknown {
+  return 'stop' in server ? server.stop(isForced) : server.shutdown()
+}
+
+function bunOrDeno(server: OperatedFetchServer, host: Host): Added {
   const { logger } = host
   const end = async (isForced: boolean): Promise<void> => {
     try {
-      await ('stop' in server ? server.stop(isForced) : server.shutdown())
+      await stopOf(server, isForced)
     } catch (error) {
       logger.error({ error }, 'a server did not stop cleanly')
     }

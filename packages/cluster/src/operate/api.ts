@@ -98,7 +98,7 @@ export interface OperatedServer {
   closeAllConnections?(): void
 }
 
-/** The member of a `Bun.serve` or `Deno.serve` server that {@link Operations.add} uses. */
+/** The member of a `Bun.serve` or `Deno.serve` server that {@link fetchServer} uses. */
 export type OperatedFetchServer =
   | {
       /** Stops Bun's server, and resolves once its requests have finished. */
@@ -187,7 +187,7 @@ export interface Operations extends AsyncDisposable {
   /**
    * Includes a server in the shutdown, and returns it.
    *
-   * A server of Node, Fastify, Bun or Deno finishes its requests while the stores still accept calls.
+   * A server of Node or Fastify, or a {@link fetchServer}, finishes its requests while the stores still accept calls.
    * Add it before it listens, or the shutdown also waits for its WebSockets. Any other part, such as
    * the result of `serveStores`, is closed once the calls in flight have finished, last added first.
    * A part that takes over five seconds is logged by its `name` or class.
@@ -204,9 +204,7 @@ export interface Operations extends AsyncDisposable {
    * ops.add(createServer(app)).listen(8080)
    * ```
    */
-  add<Server extends OperatedServer | OperatedFetchServer | Pick<Closeable, 'close'>>(
-    server: Server,
-  ): Server
+  add<Server extends OperatedServer | Pick<Closeable, 'close'>>(server: Server): Server
   /**
    * Resolves with the cause if the host stops permanently, such as `STORAGE_FAILED`.
    *
@@ -219,7 +217,7 @@ export interface Operations extends AsyncDisposable {
    *
    * `/readyz` fails at once. After `shutdownDelayMs`, requests and calls in flight finish, leadership
    * is handed over, and the stores, the cluster and the host close. An aborted `signal` ends the waiting,
-   * but leaves each part five seconds to close.
+   * but leaves each added part five seconds to close.
    *
    * @example
    * ```ts

@@ -69,7 +69,8 @@ export async function closeParts(plan: PartsPlan, how: AbortOptions | undefined)
     await waitFor(part, closing, PATIENCE * slowMs)
   }
   await application
-  await endsBefore(host, Promise.all(closings), Infinity, how?.signal)
+  // They get the signal themselves. Until they have ended, the data directory is still in use.
+  await Promise.all(closings)
   if (failures.length === 1) throw failures[0]
   if (failures.length > 1)
     throw new AggregateError(failures, `${failures.length} parts failed to close`)

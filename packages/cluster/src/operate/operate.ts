@@ -108,8 +108,10 @@ export function operate(options: OperateOptions): Operations {
         throw new QuorateError('CLOSED', 'the host is shutting down: close the server yourself')
       const { part, ...stopping } = added(server, host)
       servers.push(stopping)
-      if (part !== undefined)
-        parts.push(failure.closeEarly(named(`${nameOf(part)} (add #${servers.length})`, part)))
+      if (part === undefined) return server
+      const last = named(`${nameOf(part)} (add #${servers.length})`, part)
+      // A server stays open after a failure, because its probes report the failure.
+      parts.push(stopping.stop === undefined ? failure.closeEarly(last) : last)
       return server
     },
     failed: failure.failed,

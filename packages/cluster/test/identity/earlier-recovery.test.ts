@@ -18,7 +18,7 @@ test.each<[string, Partial<HostRecord>, string, boolean]>([
   ['0.7.0, initial members on their second disks', { disks: disks({ b: 1, c: 1 }) }, 'bc', true],
   ['0.7.0, one host rebuilt and one gone', { disks: disks({ b: 1, x: 0 }) }, 'bx', true],
   ['0.7.0, a later member on its first disk', { disks: disks({ b: 1, d: 1 }) }, 'bd', false],
-  ['0.7.0, on a rebuilt host', { disks: disks({ b: 1, c: 1 }), replacesDisk: true }, 'bc', false],
+  ['0.7.0, after a new disk', { disks: disks({ b: 1, c: 1 }), replacesDisk: true }, 'bc', true],
   ['no recovery', { disks: disks({ b: 1, c: 1 }), recoveries: undefined }, 'bc', false],
 ])('%s', async (_, fields, lost, expected) => {
   const storage = memoryStorage()

@@ -15,6 +15,7 @@ import { memoryNetwork } from '@quorate/test-support/cluster/memory-network'
 import { PATIENT } from '@quorate/test-support/time/patience'
 import { expect, onTestFinished, test } from 'vitest'
 import { createCluster, hostStore, operate } from '../../src/index.ts'
+import { fetchServer } from '../../src/operate/added.ts'
 import { FollowedServer } from '../../src/internal.ts'
 import { notesOf } from './operated-hosts.ts'
 
@@ -111,7 +112,7 @@ test.each(['stop', 'shutdown'])(
   async (name) => {
     const { ops, write, cutOff } = await operated()
     let writing: Promise<void> | undefined
-    ops.add({ [name as 'stop']: () => (writing = write().then(write)) })
+    ops.add(fetchServer({ [name as 'stop']: () => (writing = write().then(write)) }))
     await ops.close()
     await writing
     expect([writing !== undefined, cutOff]).toEqual([true, []])
@@ -121,7 +122,7 @@ test.each(['stop', 'shutdown'])(
 test("Bun's server is forced to stop after drainTimeoutMs", async () => {
   const { ops, cutOff } = await operated(0)
   const stops: unknown[] = []
-  ops.add({ stop: (isForced?: boolean) => new Promise(() => stops.push(isForced)) })
+  ops.add(fetchServer({ stop: (isForced) => new Promise(() => stops.push(isForced)) }))
   await ops.close()
   expect([stops, cutOff.length]).toEqual([[false, true], 1])
 })

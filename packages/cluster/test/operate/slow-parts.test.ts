@@ -47,13 +47,19 @@ test.each(['partTimeoutMs', 'an abort'])(
 test("a part that waits for a hung disk is named, and the host's other parts close", async () => {
   const [clock, hurry] = [settlingClock(), new AbortController()]
   const events: unknown[] = []
+  let finish = (): void => {}
+  const table = { close: () => new Promise<void>((resolve) => (finish = resolve)) }
   const logger = { ...silentLogger, warn: ({ part }: { part?: string }) => events.push(part) }
-  const open = [{ close: async () => void events.push('closed') }, named('the table', hung)]
+  const open = [{ close: async () => void events.push('closed') }, named('the table', table)]
   const closing = closeParts({ host: { clock, logger } as unknown as Host, open }, hurry)
+  const ended = closing.then(() => events.push('ended'))
   await clock.advance(21_000)
   expect(events).toEqual(['the table', 'closed'])
   hurry.abort()
-  await closing
+  await clock.advance(10_000)
+  expect(events).not.toContain('ended')
+  finish()
+  await ended
 })
 
 test.each([true, undefined])(
