@@ -411,7 +411,7 @@ describe('data that belongs to others', () => {
     const two = await processCluster({ ids: ['a', 'b'], consensus: 'raft', shards: 1 })
     try {
       await two.start('a')
-      await two.start('b', ['--cluster', 'other'])
+      await two.startApart('b', ['--cluster', 'other'])
       const result = await two.run('put', 'x', 'y', '--timeout', '1500')
       expect([5, 6]).toContain(result.code)
     } finally {

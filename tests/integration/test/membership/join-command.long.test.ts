@@ -108,8 +108,7 @@ describe('a host that cannot join', () => {
     await cluster.join('m', ['--storage', 'memory'])
     await cluster.kill('m')
     await cluster.join('m', ['--storage', 'memory'])
-    // The responding host's copy of the map may be behind.
-    expect((await untilStatus(cluster, ({ hosts }) => hosts.length > 2)).hosts).toHaveLength(3)
+    expect((await statusOf(cluster)).hosts).toHaveLength(3)
     await cluster.kill('m')
     await cluster.join('m', ['--storage', 'memory', '--rejoin'])
   })

@@ -4,9 +4,6 @@ import type { ChildProcess, ChildProcessByStdio } from 'node:child_process'
 import { execFile, fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -14,6 +11,8 @@ import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { freePort, freePorts } from '@quorate/test-support/system/free-port'
+import { sharedDirectory } from '@quorate/test-support/system/temporary-directory'
+import { untilHostsKnown } from './known-hosts.ts'
 
 export { freePort, freePorts }
 
@@ -56,9 +55,11 @@ export interface ProcessCluster {
   readonly addresses: readonly string[]
   /** What says who and where a host is, in the options of the command. */
   arguments(id: string): readonly string[]
-  /** Starts a host; resolves when it takes clients. */
+  /** Starts a host; resolves when it takes clients, and all running hosts reach each other. */
   start(id: string, extra?: readonly string[]): Promise<void>
-  /** Starts a host that comes into the running cluster, or comes again; resolves when it takes clients. */
+  /** Starts a host that the others will not reach; resolves when it takes clients. */
+  startApart(id: string, extra?: readonly string[]): Promise<void>
+  /** Starts a host that comes into the running cluster, or comes again; resolves as `start` does. */
   join(id: string, extra?: readonly string[]): Promise<void>
   /** Ends a host by SIGKILL; resolves when it is gone. */
   kill(id: string): Promise<void>
@@ -126,27 +127,33 @@ export function startWithNpx(...args: string[]): ChildProcessByStdio<null, Reada
 export async function processCluster(options: ProcessClusterOptions): Promise<ProcessCluster> {
   checkBuilt()
   const { ids } = options
-  const data = await mkdtemp(join(tmpdir(), 'quorate-test-'))
+  const directory = sharedDirectory()
+  const data = directory.path
   const ports = await freePorts(ids.length * 2)
   const clientPort = (id: string): number => ports[ids.indexOf(id)] as number
   const peerPort = (id: string): number => ports[ids.length + ids.indexOf(id)] as number
   const children = new Map<string, ChildProcess>()
+  const running = new Map<string, string>()
   const complaints = new Map<string, string>()
   const addresses = ids.map((id) => `ws://127.0.0.1:${clientPort(id)}/client`)
 
-  const launch = async (id: string, args: readonly string[]): Promise<void> => {
+  const launch = async (id: string, args: readonly string[], isApart = false): Promise<void> => {
     const child = fork(
       options.build?.(id) ?? CLI,
       ['node', '--id', id, '--data', data, '--log', 'error', ...args, ...(options.options ?? [])],
       { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], execArgv: options.nodeFlags?.(id) ?? [] },
     )
-    children.set(id, child)
+    children.set(id, directory.own(child))
     complaints.set(id, '')
     child.stderr?.on('data', (chunk: Buffer) =>
       complaints.set(id, (complaints.get(id) + chunk.toString()).slice(-8_000)),
     )
     await new Promise<void>((resolve, reject) => {
-      child.once('message', () => resolve())
+      child.once('message', ({ clientAddress }: { clientAddress: string }) => {
+        if (!isApart) running.set(id, clientAddress)
+        child.once('exit', () => running.delete(id))
+        resolve()
+      })
       // Unlike `exit`, `close` comes after the last output.
       child.once('close', (code, signal) =>
         reject(
@@ -156,6 +163,7 @@ export async function processCluster(options: ProcessClusterOptions): Promise<Pr
         ),
       )
     })
+    await untilHostsKnown(running)
   }
   const argumentsOf = (id: string): readonly string[] => {
     const peers = ids
@@ -183,6 +191,7 @@ export async function processCluster(options: ProcessClusterOptions): Promise<Pr
     addresses,
     arguments: argumentsOf,
     start,
+    startApart: (id, extra = []) => launch(id, [...argumentsOf(id), ...extra], true),
     join: (id, extra = []) =>
       launch(id, ['--join', addresses.join(','), '--storage', options.storage ?? 'fs', ...extra]),
     kill: async (id) => void (await end(id, 'SIGKILL')),
@@ -191,10 +200,7 @@ export async function processCluster(options: ProcessClusterOptions): Promise<Pr
     pid: (id) => children.get(id)?.pid,
     client: () => connect({ addresses, dialer: webSocketDialer() }),
     run: (...args) => runCommand(...args, '--connect', addresses.join(',')),
-    async remove() {
-      await Promise.all([...children.keys()].map((id) => end(id, 'SIGKILL')))
-      await rm(data, { recursive: true, force: true })
-    },
+    remove: () => directory.remove(),
   }
 }
 

@@ -1,8 +1,7 @@
 // Hosts that tests start with `quorate serve`, in a directory of their own.
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { sharedDirectory } from '@quorate/test-support/system/temporary-directory'
 import { freePorts, startCommand } from './processes.ts'
 
 /** A host that accepts clients. */
@@ -31,10 +30,10 @@ export interface ServedHosts {
 
 /** Makes a directory for hosts. */
 export async function servedHosts(): Promise<ServedHosts> {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-served-'))
-  const running: ReturnType<typeof startCommand>[] = []
+  const temporary = sharedDirectory()
+  const directory = temporary.path
   const adopt: ServedHosts['adopt'] = async (child) => {
-    running.push(child)
+    temporary.own(child)
     let log = ''
     child.stderr.on('data', (part: Buffer) => (log += part.toString()))
     const [line] = (await Promise.race([
@@ -69,15 +68,6 @@ export async function servedHosts(): Promise<ServedHosts> {
       )
       return adopt(child)
     },
-    async remove() {
-      await Promise.all(
-        running.map(async (child) => {
-          if (child.exitCode !== null || child.signalCode !== null) return
-          child.kill('SIGKILL')
-          await once(child, 'exit')
-        }),
-      )
-      await rm(directory, { recursive: true, force: true })
-    },
+    remove: () => temporary.remove(),
   }
 }
