@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { defaultExclude, defineConfig } from 'vitest/config'
 import type { TestProjectInlineConfiguration, ViteUserConfig } from 'vitest/config'
@@ -11,7 +11,7 @@ import { BaseSequencer, parseCLI } from 'vitest/node'
 import type { TestSpecification } from 'vitest/node'
 import { root } from './scripts/setup.mjs'
 import { sampleSizes, seedVariables, selectTests, testFiles } from './scripts/tiers.mjs'
-import { clockOf } from './scripts/vitest/test-clocks.mjs'
+import { clockOf, codeOfTest } from './scripts/vitest/test-clocks.mjs'
 import { PATIENCE_MS } from './tests/support/src/time/patience.ts'
 
 const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], {
@@ -59,13 +59,19 @@ const nativeModules = [
   /\/register-hooks\.mjs$/,
 ]
 
-const scripts = fileURLToPath(new URL('scripts/', import.meta.url))
-
-/** The tests of `scripts` leave a compiler and its syntax trees in their worker, which slows every later garbage collection. */
-class ScriptsLast extends BaseSequencer {
+/**
+ * Tests that start processes are the slowest, and must not keep one worker busy after the others have ended.
+ * Tests that load the compiler come last: they leave its syntax trees in their worker, which slows every later garbage collection.
+ */
+class ProcessesFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => Number(moduleId.startsWith(scripts))
-    return (await super.sort(files)).toSorted((a, b) => rank(a) - rank(b))
+    const rank = ({ moduleId }: TestSpecification): number => {
+      const code = codeOfTest(relative(root, moduleId).replaceAll('\\', '/')).join('\n')
+      if (code.includes("from 'typescript'")) return 2
+      return code.includes('node:child_process') ? 0 : 1
+    }
+    const ranked = (await super.sort(files)).map((file) => ({ file, rank: rank(file) }))
+    return ranked.toSorted((a, b) => a.rank - b.rank).map(({ file }) => file)
   }
 }
 
@@ -124,7 +130,7 @@ const shared = {
 
 /** The simulations run first. Tests on the real clock often wait, so more workers keep the cores busy. */
 function projects(): TestProjectInlineConfiguration[] {
-  const workers = { simulated: availableParallelism(), 'real-time': availableParallelism() + 2 }
+  const workers = { simulated: availableParallelism(), 'real-time': availableParallelism() + 3 }
   const clocks = testFiles().map((file) => ({ file, clock: clockOf(file) }))
   return Object.entries(workers).map(([name, count], groupOrder) => ({
     ...shared,
@@ -148,7 +154,7 @@ export default defineConfig({
     ...shared.test,
     globalSetup: 'scripts/vitest/build-command.mjs',
     maxWorkers: availableParallelism(),
-    sequence: { sequencer: ScriptsLast },
+    sequence: { sequencer: ProcessesFirst },
     ...(tier !== undefined && isNative && { projects: projects() }),
   },
 })

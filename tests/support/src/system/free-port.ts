@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { availableParallelism } from 'node:os'
 
 /** As many as `vitest.config.ts` has workers for tests on the real clock. */
-const RANGES = Math.min(availableParallelism() + 2, 34)
+const RANGES = Math.min(availableParallelism() + 3, 35)
 /** Below the ephemeral ports. `TEST_PORTS=FIRST-LAST` keeps concurrent test runs apart. */
 const [LOW = 10_000, HIGH = 32_000] = process.env['TEST_PORTS']?.split('-').map(Number) ?? []
 const SIZE = Math.floor((HIGH - LOW) / RANGES)
