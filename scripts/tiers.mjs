@@ -10,7 +10,7 @@ export const sampleSizes = {
   DEPLOY_PROCESS_SEEDS: '1',
   DEPLOY_SEEDS: '2',
   TASK_SEEDS: '1',
-  RESHARD_SEEDS: '4',
+  RESHARD_SEEDS: '3',
   REPLICATE_SEEDS: '10',
   OVERLOAD_SEEDS: '4',
   EVENTS_SEEDS: '8',

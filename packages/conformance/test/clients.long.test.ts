@@ -16,7 +16,11 @@ describe('clients whose listener or dialer', () => {
 
     async (_name, each) => {
       const failed: string[] = []
-      for (const check of clientChecks) {
+      // CI runs only the check that must fail. The soak run also counts the others that do.
+      const checks = clientChecks.filter(
+        ({ name }) => process.env.SIM_SAMPLE !== '1' || name === each.fails,
+      )
+      for (const check of checks) {
         await check.run(each.harness).catch(() => failed.push(check.name))
       }
       expect(failed).toContain(each.fails)

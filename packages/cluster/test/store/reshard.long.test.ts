@@ -61,7 +61,8 @@ async function untilStep({ status, pass }: World<unknown>, step: number): Promis
   while (((await status('a'))!.reshard?.stepsDone ?? Infinity) < step) await pass(50)
 }
 
-test.each(['raft', 'paxos'])(
+// In CI, `reshard-sweep` covers Paxos.
+test.each(process.env.SIM_SAMPLE === '1' ? ['raft'] : ['raft', 'paxos'])(
   'with %s, no call fails while the shards go from 4 to 16 to 6 to 1',
   (algorithm) =>
     simulated(

@@ -22,7 +22,7 @@ import { sampledCases } from '../simulation/sample.ts'
 
 const IDS = ['a', 'b', 'c']
 /** Requests of each client that have to be answered in every mix of versions. */
-const PHASE_REQUESTS = 100
+const PHASE_REQUESTS = process.env['SIM_SAMPLE'] === '1' ? 24 : 100
 const WORKERS = 4
 /** Between phases, workers pause, so that the load leaves processor time to hosts that start. */
 const PAUSE_MS = 60

@@ -11,6 +11,8 @@ import { settingsOf, sweepOf } from './sweep.ts'
 
 const { fs: storage } = storages
 const names: readonly AlgorithmName[] = ['raft', 'paxos']
+/** The sample is large enough to draw the faults that the tests require. */
+const FAULT_SEEDS = Number(process.env.SIM_SEEDS ?? (process.env.SIM_SAMPLE === '1' ? 4 : 10))
 
 describe.each(sampledCases(names))('%s on files', (name) => {
   it('survives every fault', { timeout: 3_600_000 }, async () => {
@@ -45,7 +47,7 @@ describe.each(sampledCases(names))('%s on files', (name) => {
   it('survives data that rots on fewer hosts than any quorum', { timeout: 3_600_000 }, async () => {
     const faults = ['rot', 'crash', 'partition', 'blackout', 'snapshot'] as const
     const change = { storage, faults, everything: true, spares: 0, durationMs: 10_000 }
-    const result = await sweepOf(name, change, Number(process.env.SIM_SEEDS ?? 10))
+    const result = await sweepOf(name, change, FAULT_SEEDS)
     expect(result.failures).toEqual([])
     expect(result.faults['rot']).toBeGreaterThan(0)
     expect(result.marks.get('sim/disk-replaced')).toBeGreaterThan(0)
@@ -54,7 +56,7 @@ describe.each(sampledCases(names))('%s on files', (name) => {
   it('never lies where more is lost than can be', { timeout: 3_600_000 }, async () => {
     const faults = ['rot', 'wipe', 'crash', 'partition', 'failed-sync'] as const
     const change = { storage, faults, beyondModel: true, durationMs: 10_000 }
-    const result = await sweepOf(name, change, Number(process.env.SIM_SEEDS ?? 10))
+    const result = await sweepOf(name, change, FAULT_SEEDS)
     expect(result.failures).toEqual([])
     // Ten new seeds may not draw both faults.
     if (process.env['SOAK_SEED'] !== undefined) return

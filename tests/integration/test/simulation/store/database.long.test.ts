@@ -3,13 +3,16 @@
 // SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more schedules, or other ones.
 import { describe, expect, it } from 'vitest'
 import { storages } from '../hosts/storage.ts'
+import { sampledCases } from '../sample.ts'
 import { runSchedule } from './run.ts'
 import { draw, kvSweep, report } from './sweep.ts'
 
 const SCHEDULES = 6
 
 describe.each(['raft', 'paxos'] as const)('the store over %s in databases', (name) => {
-  it.each(['slots', 'ranges'] as const)(
+  // CI runs each algorithm with one layout.
+  const layouts = ['slots', 'ranges'] as const
+  it.each(sampledCases(name === 'raft' ? layouts : layouts.toReversed()))(
     'keeps its promises with %s',
     { timeout: 3_600_000 },
     async (layout) => {

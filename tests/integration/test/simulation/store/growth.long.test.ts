@@ -8,6 +8,7 @@ import { rangeTable } from '@quorate/ring'
 import { simCluster } from '@quorate/sim'
 import type { SimClient, SimCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
+import { sampledCases } from '../sample.ts'
 
 const seed = Number(process.env.SOAK_SEED ?? 1)
 const THREE = ['a', 'b', 'c']
@@ -103,7 +104,7 @@ async function withStore(
   expect(isDone, 'all steps have ended').toBe(true)
 }
 
-test.each(['random', 'ascending'])(
+test.each(sampledCases(['ascending', 'random']))(
   `%s keys: shards stay small, hosts even, and no write fails, SOAK_SEED=${seed}`,
   (order) =>
     withStore([], async (growth, client, cluster) => {

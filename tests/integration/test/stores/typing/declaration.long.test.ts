@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { sampledCases } from '../../simulation/sample.ts'
 
 const root = fileURLToPath(new URL('../../../../..', import.meta.url))
 const SCOPED = '@scope/bundle'
@@ -73,7 +74,15 @@ const cases = [
   ['typescript-7', 'pnpm', SCOPED],
 ] as const
 
-test.each(cases.flatMap((one) => (['mts', 'cts'] as const).map((kind) => [...one, kind] as const)))(
+const KINDS = ['mts', 'cts'] as const
+
+/** The older compiler is slow, so CI gives it one kind of file with each package manager. */
+function kindsOf([compiler, manager]: (typeof cases)[number]): readonly string[] {
+  if (compiler !== 'typescript') return KINDS
+  return sampledCases(manager === 'npm' ? KINDS : KINDS.toReversed())
+}
+
+test.each(cases.flatMap((one) => kindsOf(one).map((kind) => [...one, kind] as const)))(
   '%s names the exported types when %s has installed %s, in a .%s file',
   (compiler, manager, name, kind) => {
     const cwd = manager === 'npm' ? join(work, 'npm') : mkdtempSync(join(work, 'project-'))
