@@ -122,7 +122,7 @@ export class Calls {
       clock,
       options,
       {
-        late: (timeoutMs) => unknown(`had no answer in ${timeoutMs} ms`),
+        late: (timeoutMs) => unknown(`had no answer in ${Math.round(timeoutMs)} ms`),
         aborted: (cause) => unknown('was aborted', cause),
         settled(error) {
           if (pending.delete(id) && isWatched) leaders.end()

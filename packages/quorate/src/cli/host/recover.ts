@@ -105,10 +105,10 @@ async function readReport(path: string): Promise<string> {
 function summary(result: RecoveryResult): Lines {
   const { outcome, survivors, elsewhere, groups, maySplitTransactions, usersLost } = result
   const start = `start ${survivors.join(', ')} with the usual command`
-  if (outcome === 'unchanged') {
-    const done = `nothing to do: the survivors have a quorum or are already recovered; ${start}`
-    return groups.length === 0 ? [done, ...(result.warnings ?? [])] : done
-  }
+  // A repeated recovery has no plan.
+  if (outcome === 'unchanged' && groups.length === 0) return result.warnings ?? []
+  if (outcome === 'unchanged')
+    return `nothing to do: the survivors have a quorum or are already recovered; ${start}`
   const rows = groups.map(({ name, host, lastIndex, loss }) => [
     name,
     host,

@@ -78,7 +78,7 @@ export function askHere<T>(
   const unknown = (why: string, cause?: unknown): QuorateError =>
     new QuorateError('OUTCOME_UNKNOWN', `the request to host ${id} ${why}`, { cause })
   const ends: WaitEnds = {
-    late: (timeoutMs) => unknown(`had no answer in ${timeoutMs} ms`),
+    late: (timeoutMs) => unknown(`had no answer in ${Math.round(timeoutMs)} ms`),
     aborted: (cause) => unknown('was aborted', cause),
     settled: ignore,
   }
