@@ -84,16 +84,15 @@ export async function wasRecoveredWithout(
   peers: readonly NodeId[],
 ): Promise<boolean> {
   const record = await read(storage, name)
-  const { recoveredWithout, recoveries, layout } = record
-  if (recoveredWithout !== undefined)
-    return recoveredWithout.some((hosts) => hosts.join() === sorted(lost).join())
+  const { recoveredWithout = [], recoveries = [], layout } = record
+  if (recoveredWithout.some((hosts) => hosts.join() === sorted(lost).join())) return true
   // For a recovery by an earlier release, the only trace is that each of the hosts is gone or has had another disk.
   const wasLost = (host: NodeId): boolean => {
     const { disk, generation = 0 } = diskOf(record, host) ?? {}
     const firstGeneration = layout?.members.includes(host) === false ? 1 : 0
     return !peers.includes(host) || disk === SOME_DISK || generation > firstGeneration
   }
-  return recoveries !== undefined && lost.every(wasLost)
+  return recoveredWithout.length < recoveries.length && lost.every(wasLost)
 }
 
 /** Separates the host from all peers with other `recoveries`, and blocks its start until {@link finishRecovery}. */

@@ -16,6 +16,9 @@ export interface Added {
   readonly part?: Pick<Closeable, 'close'>
 }
 
+/** Registered, because the adapter may come from another copy of this package. */
+const ADAPTED = Symbol.for('quorate.fetchServer')
+
 type Addable = OperatedServer | Pick<Closeable, 'close'>
 
 /**
@@ -40,7 +43,7 @@ export function fetchServer(server: OperatedFetchServer): Pick<Closeable, 'close
     'Bun.serve(…) or Deno.serve(…)',
   )
   const close = async (): Promise<void> => void (await stopOf(server, false))
-  const adapted = { close, fetchServer: server }
+  const adapted = { close, [ADAPTED]: server }
   return adapted
 }
 
@@ -49,7 +52,7 @@ export function added(given: Addable, host: Host): Added {
   const has = (method: string): boolean => typeof Reflect.get(Object(given), method) === 'function'
   const such = 'createServer(…), fetchServer(Bun.serve(…)) or await serveStores({ … })'
   requirePart('the server', given, ['close'], such)
-  if ('fetchServer' in given) return bunOrDeno(given.fetchServer as OperatedFetchServer, host)
+  if (ADAPTED in given) return bunOrDeno(given[ADAPTED] as OperatedFetchServer, host)
   if ('listening' in given) return nodeServer(given, host, 'cutOff')
   const part = given as Pick<Closeable, 'close'> & { readonly server?: OperatedServer }
   if (!has('addHook') || part.server === undefined) return { part }

@@ -157,7 +157,7 @@ async function checkRepeat(
     )
     if (!found.includes(true)) return undefined
   }
-  const warning = `nothing was changed, because this recovery was applied before, and must not run at each start. To give up ${lost.join(', ') || 'the other hosts'} and their writes once more, stop all hosts and recover with --generation ${count + 1} (generation: ${count + 1})`
+  const warning = `nothing was changed, because this looks like a recovery that was applied before, as one in start-up code is. To give up ${lost.join(', ') || 'the other hosts'} and their writes once more, stop all hosts and recover with --generation ${count + 1} (generation: ${count + 1})`
   return { outcome: 'unchanged', survivors, elsewhere: [], groups: [], warnings: [warning] }
 }
 

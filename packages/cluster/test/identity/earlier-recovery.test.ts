@@ -14,7 +14,13 @@ const disks = (generations: Record<string, number>): HostRecord['disks'] =>
 test.each<[string, Partial<HostRecord>, string, boolean]>([
   ['the same hosts in another order', { recoveredWithout: [['b', 'c']] }, 'cb', true],
   ['the hosts of an older recovery', { recoveredWithout: [['b', 'c'], ['d']] }, 'bc', true],
-  ['other hosts', { recoveredWithout: [['b', 'c']] }, 'bd', false],
+  ['other hosts', { recoveredWithout: [['b', 'c']], disks: disks({ b: 1, d: 2 }) }, 'bd', false],
+  [
+    '0.7.0, and a later recovery',
+    { recoveries: ['1', '2'], recoveredWithout: [['x']], disks: disks({ b: 1, c: 1 }) },
+    'bc',
+    true,
+  ],
   ['0.7.0, initial members on their second disks', { disks: disks({ b: 1, c: 1 }) }, 'bc', true],
   ['0.7.0, one host rebuilt and one gone', { disks: disks({ b: 1, x: 0 }) }, 'bx', true],
   ['0.7.0, a later member on its first disk', { disks: disks({ b: 1, d: 1 }) }, 'bd', false],
