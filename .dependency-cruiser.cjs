@@ -198,7 +198,9 @@ module.exports = {
       from: {
         path: '^(apps|tests)/(?!support/)',
         // One table holds the three client protocols to the same guards, and writes their frames by hand.
-        pathNot: '/(?:support/served-protocols|capacity/connection-guards\\.long\\.test)\\.ts$',
+        // Half-open connections are imitated with the transport's own handshake and intervals.
+        pathNot:
+          '/(?:support/served-protocols|capacity/connection-guards\\.long\\.test|support/silent-losses|assemblies/half-open)\\.ts$',
       },
       to: {
         path: '^packages/',

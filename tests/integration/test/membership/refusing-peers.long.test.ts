@@ -8,7 +8,7 @@ import { eventually } from '@quorate/test-support/time/eventually'
 import { PATIENT } from '@quorate/test-support/time/patience'
 import { webSockets } from '@quorate/transport-ws'
 import type { WebSocketsOptions } from '@quorate/transport-ws'
-import { test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { TestContext } from 'vitest'
 import { counter } from '../support/manual-hosts.ts'
 import type { Counter } from '../support/manual-hosts.ts'
@@ -47,9 +47,9 @@ test.concurrent.for([
     const a = await start(context, 'a', { peers: { b: b.url } })
     await refusal(a.host)
     const group = await counterOn(a.host, ['a'])
-    await context.expect(group.with(BEYOND_GRACE).add(1)).rejects.toThrow(reason)
+    await expect(group.with(BEYOND_GRACE).add(1)).rejects.toThrow(reason)
     a.host.setPeer('b', undefined)
-    context.expect(await group.with(PATIENT).add(2)).toBeGreaterThanOrEqual(2)
+    expect(await group.with(PATIENT).add(2)).toBeGreaterThanOrEqual(2)
   },
 )
 
@@ -57,7 +57,7 @@ test.concurrent('a peer that has never listed the host does not prevent a bootst
   const b = await start(context, 'b')
   const a = await start(context, 'a', { peers: { b: b.url } })
   await refusal(a.host)
-  context.expect(await (await counterOn(a.host, ['a'])).with(PATIENT).add(1)).toBe(1)
+  expect(await (await counterOn(a.host, ['a'])).with(PATIENT).add(1)).toBe(1)
 })
 
 test.concurrent('a removed first host does not create its group again', async (context) => {
@@ -72,7 +72,7 @@ test.concurrent('a removed first host does not create its group again', async (c
   const a = await start(context, 'a', { peers: { b: b.url } })
   await refusal(a.host)
   const again = await counterOn(a.host, ['a'])
-  await context.expect(again.with(BEYOND_GRACE).add(1)).rejects.toThrow('may have its data')
+  await expect(again.with(BEYOND_GRACE).add(1)).rejects.toThrow('may have its data')
 })
 
 test.concurrent('a host with data creates further groups beside a refusing peer', async (context) => {
@@ -80,5 +80,5 @@ test.concurrent('a host with data creates further groups beside a refusing peer'
   await (await counterOn(a.host, ['a'])).with(PATIENT).add(1)
   a.host.setPeer('b', (await start(context, 'b', { secret: SECRET, peers: { a: '' } })).url)
   await refusal(a.host)
-  context.expect(await (await counterOn(a.host, ['a'], 'later')).with(PATIENT).add(1)).toBe(1)
+  expect(await (await counterOn(a.host, ['a'], 'later')).with(PATIENT).add(1)).toBe(1)
 })

@@ -15,7 +15,8 @@ test('recoverStore advises an ordinary start, after which the store works', asyn
   const storage = fsStorage(join(directory.path, 'a'))
   const context = { clock: systemClock(), logger: silentLogger, metrics: noMetrics }
   await storage.open({ cluster: 'quorate', host: 'a', ...context })
-  await storage.drop('kv-0').finally(() => storage.close())
+  await storage.drop('kv-0')
+  await storage.close()
 
   await expect(recoverStore({ data: directory.path })).rejects.toThrow('start it as usual')
   const store = directory.own(await openStore(options))
