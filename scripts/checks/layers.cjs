@@ -10,7 +10,7 @@ const layers = {
     'index.ts internal.ts',
     'host offline replicate',
     'program',
-    'compat',
+    'compat disk',
     'replica json',
     'space',
     'lanes',

@@ -12,7 +12,7 @@ export interface Sample {
 const pure = 'packages/raft/src/log.ts'
 const portable = 'packages/runtime/src/api/host.ts'
 const adapter = 'packages/session/src/index.ts'
-const wrapper = 'packages/kv/src/disk/free-space.ts'
+const wrapper = 'packages/runtime/src/disk/free-space.ts'
 const test = 'packages/raft/test/log.test.ts'
 const contract = 'packages/cluster/src/internal.ts'
 const header = '// Why this file exists, and what it is there\n// to keep apart from the rest.\n'

@@ -28,7 +28,7 @@ const wrappers: ReadonlySet<string> = new Set([
   'packages/core/src/shared.ts',
   'packages/core/src/volume-space.ts',
   'packages/core/src/watchdog.ts',
-  'packages/kv/src/disk/free-space.ts',
+  'packages/runtime/src/disk/free-space.ts',
   'packages/kv/src/transactions/async-context.ts',
 ])
 /** The files that may import `systemClock` and `randomSeed`. */

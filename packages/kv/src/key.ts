@@ -5,10 +5,10 @@ import type { ByteWriter, Key } from '@quorate/core'
 import { kvLimits } from './limits.ts'
 import { transientBytes } from './transient-bytes.ts'
 import { tupleOf } from './tuple.ts'
+import type { RawKey } from '@quorate/runtime/internal'
 import type { KvKey } from './tuple.ts'
 
-/** A key with one character, U+0000 to U+00FF, for each byte. */
-export type RawKey = string
+export type { RawKey }
 
 /** The bytes of a key that a caller gave, checked. */
 export function keyBytes(key: Key): Uint8Array {

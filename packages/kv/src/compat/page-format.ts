@@ -1,13 +1,12 @@
 // Reads a shard in the format of release 0.1.0, B+tree pages in numbered records, for its migration.
 import { ByteReader, QuorateError, isQuorateError } from '@quorate/core'
 import type { LogIndex } from '@quorate/core'
+import { PAGES_FORMAT } from '@quorate/runtime/internal'
+import type { CheckedDatabase, Records } from '@quorate/runtime/internal'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { HistoryPage } from '../machine/packed-history.ts'
 import type { Stored } from '../machine/stored.ts'
-import type { CheckedDatabase } from '../disk/checked-database.ts'
-import { PAGES_FORMAT } from '../disk/records.ts'
-import type { Records } from '../disk/records.ts'
 
 /** Longer values are stored in separate records. */
 const INLINE_BYTES_MAX = 64

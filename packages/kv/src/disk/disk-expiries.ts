@@ -1,13 +1,12 @@
 // The expiry index of a shard on disk. The table has every key with a TTL; the served keys that expire first are also
 // in memory.
 import { assert } from '@quorate/core'
+import type { OrderedView, Table } from '@quorate/runtime/internal'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { ExpiryIndex, expiringKey, expiryKey, expiryTime } from '../machine/expiry-index.ts'
 import { holds } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
-import type { OrderedView } from '../machine/ordered-map.ts'
-import type { Table } from './table.ts'
 import { TableWindow } from './table-window.ts'
 
 const LOADED_KEYS = 4 * kvLimits.expiredPerCommandMax

@@ -1,18 +1,16 @@
 // Assembles the keyspace of one generation from its entries, long values and expiry index.
 import type { ByteReader, ByteWriter } from '@quorate/core'
+import { Batch, DiskCaptures, Table } from '@quorate/runtime/internal'
+import type { Generation, Records } from '@quorate/runtime/internal'
 import { dataBytes } from '../machine/growth.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import { keyspaceOf } from '../machine/keyspace.ts'
 import type { Keyspace } from '../machine/keyspace.ts'
-import { DiskCaptures } from './disk-captures.ts'
 import { DiskEntries } from './disk-entries.ts'
 import { DiskExpiries } from './disk-expiries.ts'
 import type { EntryCache } from './entry-cache.ts'
 import { LongValues } from './long-values.ts'
-import { Batch } from './records.ts'
-import type { Generation, Records } from './records.ts'
 import { SavedHistory } from './saved-history.ts'
-import { Table } from './table.ts'
 
 /** A compaction also rewrites neighbouring records, which is not worthwhile for less than this. */
 const RECLAIMED_BYTES_MIN = 4_194_304

@@ -14,6 +14,8 @@ import type {
   LogIndex,
   MaybePromise,
 } from '@quorate/core'
+import { orderedMap } from '@quorate/runtime/internal'
+import type { Generation, Records } from '@quorate/runtime/internal'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { decodeCommand, hasPhaseVersion } from '../machine/command.ts'
@@ -24,7 +26,6 @@ import { rangeOfBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import { keyspace } from '../machine/keyspace.ts'
 import { middleSearch } from '../machine/middle-key.ts'
-import { orderedMap } from '../machine/ordered-map.ts'
 import { beginAnswer, readTimed } from '../machine/query.ts'
 import type { RangeQuery } from '../machine/query.ts'
 import { Machine } from '../machine/shard-machine.ts'
@@ -35,7 +36,6 @@ import type { Stored } from '../machine/stored.ts'
 import { DiskKeys, readCounters } from './disk-keys.ts'
 import type { EntryCache } from './entry-cache.ts'
 import { readPagedState } from '../compat/page-format.ts'
-import type { Generation, Records } from './records.ts'
 
 /**
  * The state is committed after this many commands or bytes of them, which bounds what a restart replays, and after as

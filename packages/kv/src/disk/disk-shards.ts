@@ -3,13 +3,12 @@
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { CheckedDatabase, Records, clearOtherShards, rootPrefix, sealedPut } from '@quorate/runtime/internal'
+import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ShardMachineOptions } from '../machine/shard-machine.ts'
-import { CheckedDatabase, sealedPut } from './checked-database.ts'
-import type { KvDatabase } from './database.ts'
 import { DiskShard } from './disk-shard.ts'
 import { EntryCache } from './entry-cache.ts'
 import { checkMigrationSpace } from '../compat/page-format.ts'
-import { Records, clearOtherShards, rootPrefix } from './records.ts'
 
 const CACHE_BYTES = 134_217_728
 /** Lets a caller that knows the directory name it. */

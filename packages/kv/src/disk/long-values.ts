@@ -1,10 +1,7 @@
 // Long values as numbered records that never change, so that a key scan reads none and a new TTL copies none.
+import { CHECKSUM_BYTES, sealedPut, sortable, unsealed } from '@quorate/runtime/internal'
+import type { Batch, DiskCaptures, Generation, KvDatabaseWrite, Records } from '@quorate/runtime/internal'
 import type { ValueRecords } from '../machine/stored.ts'
-import { CHECKSUM_BYTES, sealedPut, unsealed } from './checked-database.ts'
-import type { KvDatabaseWrite } from './database.ts'
-import type { DiskCaptures } from './disk-captures.ts'
-import { sortable } from './key-encoding.ts'
-import type { Batch, Generation, Records } from './records.ts'
 
 /** The long values of a generation. */
 export class LongValues implements ValueRecords {

@@ -2,6 +2,8 @@
 // could not resume without them. A change refers to the entry that has its value; the value moves into the history
 // only if that entry is replaced while the change is retained.
 import { ByteReader, ByteWriter } from '@quorate/core'
+import { damaged, sealedPut, sortable } from '@quorate/runtime/internal'
+import type { Batch, Generation, Records } from '@quorate/runtime/internal'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { readChange, writeChange } from '../machine/change.ts'
@@ -10,10 +12,7 @@ import type { History } from '../machine/history.ts'
 import { pageOf } from '../machine/packed-history.ts'
 import type { HistoryPage } from '../machine/packed-history.ts'
 import type { Stored } from '../machine/stored.ts'
-import { damaged, sealedPut } from './checked-database.ts'
 import type { DiskEntries } from './disk-entries.ts'
-import { sortable } from './key-encoding.ts'
-import type { Batch, Generation, Records } from './records.ts'
 
 /** Values up to this length are copied: each reference costs a read at every restart. */
 const COPIED_BYTES_MAX = 256

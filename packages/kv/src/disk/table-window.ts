@@ -1,14 +1,10 @@
 // One end of a range of a table, loaded into memory and kept current. The database iterates asynchronously; through a
 // window the state machine scans synchronously, with the same code as in memory.
+import { READ_ROWS_MAX, orderedMap } from '@quorate/runtime/internal'
+import type { OrderedMap, Table } from '@quorate/runtime/internal'
 import type { RawKey } from '../key.ts'
 import { holds } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
-import { orderedMap } from '../machine/ordered-map.ts'
-import type { OrderedMap } from '../machine/ordered-map.ts'
-import type { Table } from './table.ts'
-
-/** The most rows that are read from the database in one step. */
-export const READ_ROWS_MAX = 1_024
 
 /** Which rows a window shows. */
 export interface WindowOptions {

@@ -2,10 +2,10 @@
 import { HostMark, createStoreReplica, logWindowBytes } from '@quorate/cluster/internal'
 import type { HostIdentity } from '@quorate/cluster/internal'
 import { QuorateError, defaultLimits } from '@quorate/core'
-import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
+import type { ConsensusFactory, NodeId, ShardId } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
 import type { SnapshotPolicy } from '@quorate/runtime'
-import { includingProvisional } from '@quorate/runtime/internal'
+import { stopOnFailure } from '@quorate/runtime/internal'
 import type { DiskShard } from '../disk/disk-shard.ts'
 import { openDiskShards } from '../disk/disk-shards.ts'
 import type { DiskShards, DiskShardsOptions } from '../disk/disk-shards.ts'
@@ -13,7 +13,7 @@ import { encodeCommand } from '../machine/command.ts'
 import { dataBytes, snapshotBytes, writesValues } from '../machine/growth.ts'
 import type { HistoryLimits } from '../machine/history.ts'
 import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
-import type { ReplicaMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
+import type { ShardMachineOptions } from '../machine/shard-machine.ts'
 import { initialShardMap } from '../placement/map/initial-map.ts'
 import { shardsOf } from '../replica/initial-placement.ts'
 import type { PlacedShard } from '../replica/initial-placement.ts'
@@ -198,7 +198,9 @@ export class ShardReplicas {
       stateBytes: () => snapshotBytes(machine.info()),
       mayGrow: writesValues,
     })
-    onDisk?.onFailure(stopOnFailure(replica, machine))
+    const tick = (): Uint8Array =>
+      encodeCommand({ type: 'tick', shard, epoch: machine.epoch, timeMs: 0 })
+    onDisk?.onFailure(stopOnFailure(replica, tick))
     onDisk?.claim()
     store.add(shard, replica, machine)
     // Data of 0.1.0 does not record its key hash, so the stored keys are checked against the hash.
@@ -260,31 +262,5 @@ function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
     algorithms: consensus.algorithms,
     create,
     isCommitNotice: (message) => consensus.isCommitNotice?.(message) === true,
-  }
-}
-
-/**
- * Returns the listener for a failure of the database. A replica stops only when it fails to apply a
- * command, and an idle shard may get none for a long time. Its leader would keep leading without
- * being able to read. Proposing a `tick` stops the replica, so that another can take over.
- */
-function stopOnFailure(replica: Replica, machine: ReplicaMachine): () => void {
-  let hasFailed = false
-  let pending = 0
-  const ended = (): void => void pending--
-  const propose = (): void => {
-    pending++
-    const { shard, epoch } = machine
-    const tick = encodeCommand({ type: 'tick', shard, epoch, timeMs: 0 })
-    replica.propose(tick, { forward: true }).then(ended, ended)
-  }
-  // A proposal fails while there is no leader, so it is repeated when the leadership changes.
-  replica.on(
-    'leadership',
-    includingProvisional(() => hasFailed && propose()),
-  )
-  return () => {
-    hasFailed = true
-    if (pending === 0) propose()
   }
 }

@@ -1,9 +1,9 @@
 // The keys of a shard that have a TTL, ordered by expiry time.
+import { orderedMap } from '@quorate/runtime/internal'
+import type { OrderedView } from '@quorate/runtime/internal'
 import type { RawKey } from '../key.ts'
 import { holds } from './key-range.ts'
 import type { KeyRange } from './key-range.ts'
-import { orderedMap } from './ordered-map.ts'
-import type { OrderedView } from './ordered-map.ts'
 import type { Stored } from './stored.ts'
 
 const TIME_BYTES = 7

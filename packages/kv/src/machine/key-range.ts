@@ -2,29 +2,17 @@
 import type { RangeJson } from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
 import type { ByteReader, ByteWriter } from '@quorate/core'
+import type { KeyRange } from '@quorate/runtime/internal'
 import { kvLimits } from '../limits.ts'
 import { rawBound, rawKey, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { ByteRange } from './range-transfer-command.ts'
 
-export type { RangeJson }
-
-/** The keys from `start` up to, not including, `end`. */
-export interface KeyRange {
-  /** Inclusive lower bound; empty for no bound. */
-  readonly start: RawKey
-  /** Exclusive upper bound; `undefined` for no bound. */
-  readonly end: RawKey | undefined
-}
+export { holds } from '@quorate/runtime/internal'
+export type { KeyRange, RangeJson }
 
 /** All keys: what every shard of hash slots serves. */
 export const ALL_KEYS: KeyRange = { start: '', end: undefined }
-
-/** Whether a range holds a key. */
-export function holds(range: KeyRange | undefined, key: RawKey): boolean {
-  if (range === undefined) return false
-  return key >= range.start && (range.end === undefined || key < range.end)
-}
 
 /** Whether a range holds all keys of another. */
 export function covers(range: KeyRange | undefined, part: KeyRange): boolean {

@@ -1,9 +1,9 @@
 // Where a range is split into halves of equal size.
 import type { ByteWriter } from '@quorate/core'
+import type { Visit } from '@quorate/runtime/internal'
 import { rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { KeyRange } from './key-range.ts'
-import type { Visit } from './ordered-map.ts'
 import { valueLength } from './stored.ts'
 import type { Stored } from './stored.ts'
 

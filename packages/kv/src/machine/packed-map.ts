@@ -1,20 +1,12 @@
 // The entries of a shard in memory, packed into pages outside the JavaScript heap. A capture shares all pages,
 // and a shared page is copied before its first change.
 import { BytePool } from '@quorate/core/internal'
+import { orderedMap } from '@quorate/runtime/internal'
+import type { CapturedView, KeyCursor, OrderedMap, OrderedTree, OrderedView, TreeView, Visit } from '@quorate/runtime/internal'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { EntryPage, PAGE_BYTES } from './entry-page.ts'
 import type { KeyRange } from './key-range.ts'
-import { orderedMap } from './ordered-map.ts'
-import type {
-  CapturedView,
-  KeyCursor,
-  OrderedMap,
-  OrderedTree,
-  OrderedView,
-  TreeView,
-  Visit,
-} from './ordered-map.ts'
 import { INLINE_BYTES_MAX } from './stored.ts'
 import type { Stored } from './stored.ts'
 

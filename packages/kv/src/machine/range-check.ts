@@ -1,7 +1,7 @@
 // Validates that a range has not changed since a transaction scanned it, which rules out phantoms.
+import type { OrderedView } from '@quorate/runtime/internal'
 import type { RangeCheck } from './command.ts'
 import { rangeOfBytes } from './key-range.ts'
-import type { OrderedView } from './ordered-map.ts'
 import type { Stored } from './stored.ts'
 
 /** Later than any expiry. */

@@ -1,11 +1,10 @@
 // Finds the ranges that a stopped replica holds, by replaying its whole log: the shard map may be ahead of it or behind.
 import type { StateMachine } from '@quorate/core'
 import type { OfflineGroups } from '@quorate/runtime'
-import { CheckedDatabase } from '../disk/checked-database.ts'
-import type { KvDatabase } from '../disk/database.ts'
+import { CheckedDatabase, Records } from '@quorate/runtime/internal'
+import type { KvDatabase } from '@quorate/runtime/internal'
 import { DiskShard } from '../disk/disk-shard.ts'
 import { EntryCache } from '../disk/entry-cache.ts'
-import { Records } from '../disk/records.ts'
 import { decodeCommand, isTransferStep } from '../machine/command.ts'
 import type { KvCommand } from '../machine/command.ts'
 import { rangeJson } from '../machine/key-range.ts'

@@ -10,7 +10,7 @@ import type {
 import { choose, inRole, lostGroup, reportMap, reshardsOf, roleOf } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
 import type { OfflineGroups, SurvivingReplica } from '@quorate/runtime'
-import type { KvDatabase } from '../disk/database.ts'
+import type { KvDatabase } from '@quorate/runtime/internal'
 import type { KvRecoveryPlan, OfflineKv } from './offline-kv.ts'
 import type { HeldRange } from './range-plan.ts'
 import { planRangeRecovery } from './range-plan.ts'

@@ -10,7 +10,7 @@ import {
 } from '@quorate/cluster/internal'
 import type { GroupId, NodeId, Partitioner, ShardId } from '@quorate/core'
 import type { OfflineGroups } from '@quorate/runtime'
-import type { KvDatabase } from '../disk/database.ts'
+import type { KvDatabase } from '@quorate/runtime/internal'
 import { encodeCommand } from '../machine/command.ts'
 import { rangeFromJson } from '../machine/key-range.ts'
 import { RECOVERY_HANDOVER } from '../machine/ownership.ts'

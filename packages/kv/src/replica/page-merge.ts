@@ -1,10 +1,10 @@
 // Merges the entries of several shards into one page. It reads only the entries of the page, and one more key per shard.
 import type { ByteWriter } from '@quorate/core'
+import type { KeyCursor } from '@quorate/runtime/internal'
 import { rawKey, writeRawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { KeyHeap } from '../key-heap.ts'
 import { kvLimits } from '../limits.ts'
-import type { KeyCursor } from '../machine/ordered-map.ts'
 import { beginAnswer, decodeAnswer } from '../machine/query.ts'
 import type { FoundEntry } from '../machine/query.ts'
 import type { FoundValue } from '../machine/result.ts'

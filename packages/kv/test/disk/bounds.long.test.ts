@@ -1,13 +1,13 @@
 // A shard on disk takes bounded memory for its writes, and gives the space of replaced records back.
 import { createRandom, encodeUtf8 } from '@quorate/core'
+import { Table } from '@quorate/runtime/internal'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { EntryCache } from '../../src/disk/entry-cache.ts'
-import { Table } from '../../src/disk/table.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
 import type { Op } from '../../src/machine/command.ts'
 import { Twins, received } from '../support/disk-shard.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { put, remove } from '../support/machine.ts'
 
 const keyOf = (number: number): string => `key ${String(number).padStart(6, '0')}`

@@ -1,16 +1,15 @@
 // LevelDB must never flush a write that is newer than an open iterator or snapshot.
+import { CheckedDatabase, Records } from '@quorate/runtime/internal'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { ClassicLevel } from 'classic-level'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { CheckedDatabase } from '../../src/disk/checked-database.ts'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
 import { EntryCache } from '../../src/disk/entry-cache.ts'
-import { Records } from '../../src/disk/records.ts'
 import { digest } from '../support/disk-shard.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { Log, put, remove } from '../support/machine.ts'
 
 test.each([

@@ -1,12 +1,12 @@
 // A failed write can leave a part of a record in the log of LevelDB, and what follows it is lost at the next start.
+import { CheckedDatabase, sealedPut } from '@quorate/runtime/internal'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ClassicLevel } from 'classic-level'
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { CheckedDatabase, sealedPut } from '../../src/disk/checked-database.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { bytes } from '../support/machine.ts'
 
 const patient = { timeoutMs: 120_000 }

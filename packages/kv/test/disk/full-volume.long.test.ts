@@ -2,7 +2,7 @@
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 
 const patient = { timeoutMs: 60_000 }
 

@@ -5,7 +5,7 @@ import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { KvOptions } from '../../src/index.ts'
 import { Machine } from '../../src/machine/shard-machine.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 
 const patient = { timeoutMs: 120_000 }
 const KEYS = Array.from({ length: 30 }, (_, at) => `key ${at}`)

@@ -1,14 +1,13 @@
 // A shard that release 0.1.0 has written as B+tree pages is migrated at its first start.
+import { CheckedDatabase, Records } from '@quorate/runtime/internal'
 import fs, { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { CheckedDatabase } from '../../src/disk/checked-database.ts'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
 import { EntryCache } from '../../src/disk/entry-cache.ts'
-import { Records } from '../../src/disk/records.ts'
 import { Twins } from '../support/disk-shard.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 
 /** Written by 0.1.0: 200 keys with short and long values and TTLs, a held capture, and records after the last commit. */
 const released = JSON.parse(

@@ -3,7 +3,7 @@ import { crc32c, encodeUtf8 } from '@quorate/core'
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import type { TestCluster } from '@quorate/test-support/kv/cluster'
 import { expect, onTestFinished, test } from 'vitest'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 
 const patient = { timeoutMs: 120_000 }
 

@@ -1,15 +1,14 @@
 // The layers below a shard on disk: the options and errors of the database, its records, and the memory that shards share.
 import { createRandom, systemClock } from '@quorate/core'
+import { Batch, CheckedDatabase, Records } from '@quorate/runtime/internal'
+import type { Generation } from '@quorate/runtime/internal'
 import { describe, expect, test, vi } from 'vitest'
-import { CheckedDatabase } from '../../src/disk/checked-database.ts'
 import { openDiskShards } from '../../src/disk/disk-shards.ts'
 import type { DiskShards, DiskShardsOptions } from '../../src/disk/disk-shards.ts'
 import { EntryCache } from '../../src/disk/entry-cache.ts'
-import { Batch, Records } from '../../src/disk/records.ts'
-import type { Generation } from '../../src/disk/records.ts'
 import { encodeQuery } from '../../src/machine/query.ts'
 import { Twins, received } from '../support/disk-shard.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { Log, bytes, put, touch } from '../support/machine.ts'
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

@@ -2,7 +2,7 @@
 import { testCluster } from '@quorate/test-support/kv/cluster'
 import { eventually } from '@quorate/test-support/time/eventually'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 
 const patient = { timeoutMs: 120_000 }
 const ROOT = 'kv/root/0'

@@ -1,7 +1,7 @@
 // A shard on disk: what it reads, when it waits, what a restart keeps, and what damage does.
 import { encodeUtf8 } from '@quorate/core'
+import { sealedPut } from '@quorate/runtime/internal'
 import { describe, expect, test, vi } from 'vitest'
-import { sealedPut } from '../../src/disk/checked-database.ts'
 import type { Change } from '../../src/machine/change.ts'
 import type { Op } from '../../src/machine/command.ts'
 import { encodeQuery, timedQuery } from '../../src/machine/query.ts'

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeQuery } from '../../src/machine/query.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { Twins } from '../support/disk-shard.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { bytes, put, remove } from '../support/machine.ts'
 
 const patient = { timeoutMs: 120_000 }

@@ -11,7 +11,7 @@ import { eventually } from '@quorate/test-support/time/eventually'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Kv, KvDatabase } from '../../src/index.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { recorded } from '../support/recorded.ts'
 
 const patient = { timeoutMs: 120_000 }

@@ -1,8 +1,8 @@
 // The ordered map against a sorted array, with captures taken at random that must never change.
+import { orderedMap } from '@quorate/runtime/internal'
+import type { OrderedView } from '@quorate/runtime/internal'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { orderedMap } from '../../src/machine/ordered-map.ts'
-import type { OrderedView } from '../../src/machine/ordered-map.ts'
 
 type Step =
   | { readonly do: 'set'; readonly key: number; readonly value: number }

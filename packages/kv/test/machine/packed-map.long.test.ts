@@ -1,11 +1,11 @@
 // The packed map against a plain ordered map, and the memory that its pages take.
 import { createRandom } from '@quorate/core'
+import { orderedMap } from '@quorate/runtime/internal'
+import type { OrderedView } from '@quorate/runtime/internal'
 import { expect, test } from 'vitest'
 import { PAGE_BYTES } from '../../src/machine/entry-page.ts'
 import { ALL_KEYS } from '../../src/machine/key-range.ts'
 import { keyspace } from '../../src/machine/keyspace.ts'
-import { orderedMap } from '../../src/machine/ordered-map.ts'
-import type { OrderedView } from '../../src/machine/ordered-map.ts'
 import { packedMap } from '../../src/machine/packed-map.ts'
 import type { Stored } from '../../src/machine/stored.ts'
 

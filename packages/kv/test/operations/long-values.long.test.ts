@@ -13,7 +13,7 @@ import { decodeResult } from '../../src/machine/result.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { neededFeature } from '../../src/replica/needed-feature.ts'
 import { received } from '../support/disk-shard.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { Log, bytes, read } from '../support/machine.ts'
 
 const patient = { timeoutMs: 200_000 }

@@ -20,7 +20,7 @@ import { Expiry } from '../../src/replica/shard/expiry.ts'
 import { routeTable } from '../../src/routing/routes.ts'
 import { AskedRouter, refusal } from '../support/asked-router.ts'
 import { collect, stopBefore, transfer } from '../support/bank.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { EVERYTHING } from '../support/machine.ts'
 import { ROOT } from '../support/users.ts'
 

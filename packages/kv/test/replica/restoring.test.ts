@@ -4,7 +4,7 @@ import { eventually } from '@quorate/test-support/time/eventually'
 import { afterEach, expect, test, vi } from 'vitest'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
 import { Machine } from '../../src/machine/shard-machine.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 
 afterEach(() => void vi.restoreAllMocks())
 

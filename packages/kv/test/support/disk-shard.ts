@@ -2,14 +2,13 @@
 import { deepStrictEqual } from 'node:assert'
 import { crc32c } from '@quorate/core'
 import type { DurableStateMachine } from '@quorate/core'
-import { CheckedDatabase } from '../../src/disk/checked-database.ts'
+import { CheckedDatabase, Records } from '@quorate/runtime/internal'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
 import { EntryCache } from '../../src/disk/entry-cache.ts'
-import { Records } from '../../src/disk/records.ts'
 import type { Op } from '../../src/machine/command.ts'
 import type { HistoryLimits } from '../../src/machine/history.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
-import { FakeDatabase } from './fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { Log } from './machine.ts'
 
 export interface TwinOptions {

@@ -12,7 +12,7 @@ import { decodeAnswer, encodeQuery, timedQuery } from '../../src/machine/query.t
 import type { KvQuery } from '../../src/machine/query.ts'
 import { keyNeed, rangeNeed } from '../../src/users/rights.ts'
 import { collect, openBank, stopBefore, transfer } from '../support/bank.ts'
-import { FakeDatabase } from '../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { Log, bytes, put } from '../support/machine.ts'
 
 type Bank = Awaited<ReturnType<typeof openBank>>

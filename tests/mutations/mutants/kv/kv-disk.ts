@@ -21,7 +21,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-capture-holds-nothing',
-    file: 'packages/kv/src/disk/disk-captures.ts',
+    file: 'packages/runtime/src/disk/disk-captures.ts',
     find: 'key >= held.valuesEnd',
     replace: 'key < held.valuesEnd',
     breaks: 'A snapshot or backup can read its state while commands replace it.',
@@ -29,7 +29,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-restore-deletes-captured',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: 'this.#holds.size === 0',
     replace: 'this.#holds.size >= 0',
     breaks: 'A backup can read its state after the replica was restored.',
@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-iterator-outlives-flush',
-    file: 'packages/kv/src/disk/database-scheduler.ts',
+    file: 'packages/runtime/src/disk/database-scheduler.ts',
     find: 'this.#outdated = [...this.#iterators]',
     replace: 'this.#outdated = []',
     breaks: 'LevelDB flushes no write that is newer than an open iterator.',
@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-commit-overtakes-read',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: 'reads.length > 0',
     replace: 'reads.length < 0',
     breaks: 'A range read sees rows and mirrors of one time.',
@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-pin-not-passed-on',
-    file: 'packages/kv/src/disk/disk-captures.ts',
+    file: 'packages/runtime/src/disk/disk-captures.ts',
     find: 'prefix + name, older',
     replace: 'prefix + name, undefined',
     breaks: 'The end of one backup deletes no value of another.',
@@ -71,7 +71,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-reader-chases-inserts',
-    file: 'packages/kv/src/disk/captured-table.ts',
+    file: 'packages/runtime/src/disk/captured-table.ts',
     find: 'if (gap !== undefined) return { rows, range: gap }',
     replace: '',
     breaks: 'A backup ends during a bulk load.',
@@ -79,7 +79,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-old-state-kept',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: 'if (generation === this.#committed) return',
     replace: 'if (this.#committed !== undefined) return',
     breaks: 'A state that a snapshot has replaced is deleted.',
@@ -87,7 +87,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-root-after-failed-write',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: 'if (this.#failure === undefined) await work()',
     replace: 'await work()',
     breaks: 'A root never names records that were not written.',
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-unchecked-read',
-    file: 'packages/kv/src/disk/checked-database.ts',
+    file: 'packages/runtime/src/disk/checked-database.ts',
     find: 'if (new ByteReader(sealed).uint32() === checksumOf(key, value)) return value',
     replace: 'if (new ByteReader(sealed).uint32() >= 0) return value',
     breaks: 'Damaged bytes are never given to a client.',
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-failed-read-forgotten',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: '(this.#failure ??= isQuorateError',
     replace: '(isQuorateError',
     breaks: 'A replica with a damaged record stops.',
@@ -223,7 +223,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-replaced-state-forgotten',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: 'if (current !== undefined) await database.purge(prefix, current.prefix)',
     replace: '',
     breaks: 'A state that a snapshot has replaced takes no room, also after a loss of power.',
@@ -240,7 +240,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-failed-clear-ends-start',
-    file: 'packages/kv/src/disk/checked-database.ts',
+    file: 'packages/runtime/src/disk/checked-database.ts',
     find: "code !== 'LEVEL_CORRUPTION'",
     replace: 'code !== null',
     breaks: 'A damaged block of the database does not keep all shards of a host from starting.',
@@ -248,7 +248,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-write-after-failed-write',
-    file: 'packages/kv/src/disk/checked-database.ts',
+    file: 'packages/runtime/src/disk/checked-database.ts',
     find: 'this.#fail(verb, error)',
     replace: "throw failed('write', error)",
     breaks: 'A failed write of one shard does not cost the acknowledged writes of another.',
@@ -264,7 +264,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-number-used-twice',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: 'sealedPut(this.#nextKey, next.view()),',
     replace: '',
     breaks: 'A damaged key does not make a read return a record that was deleted.',
@@ -272,7 +272,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-damaged-next-refuses',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: '    } catch {\n      return UNREACHED',
     replace: '    } catch (error) {\n      throw error',
     breaks: 'A damaged record of the next number does not keep a shard from a host.',
@@ -280,7 +280,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-uncommitted-only-cleared',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: 'purge(prefix, current.prefix)',
     replace: 'purge(prefix, prefix + sortable(current.id - 1))',
     breaks: 'A loss of power brings back no records that a start has deleted.',
@@ -290,7 +290,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-dropped-state-forgotten',
-    file: 'packages/kv/src/disk/records.ts',
+    file: 'packages/runtime/src/disk/records.ts',
     find: 'purge(prefix, current.prefix)',
     replace: 'purge(prefix + sortable(current.id - 1), current.prefix)',
     breaks: 'The records of a dropped shard go, also if the shard returns before a loss of power.',

@@ -5,7 +5,7 @@ import { hashRing } from '@quorate/ring'
 import { StillHosts } from '@quorate/test-support/kv/still-hosts'
 import { pass, tracked } from '@quorate/test-support/time/turns'
 import { expect, test } from 'vitest'
-import { FakeDatabase } from '../../support/fake-database.ts'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 
 /** Moves a replica of a shard from `a` to `b`, whose database holds up the restore until it is told. */
 async function moveToWaitingDatabase(members = ['a'], keepEntries = 1_000) {

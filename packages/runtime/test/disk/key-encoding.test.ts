@@ -1,7 +1,7 @@
 // Database keys are printable ASCII, and keep or reverse the order of the bytes.
 import { expect, test } from 'vitest'
 import { ascending, descending, sortable } from '../../src/disk/key-encoding.ts'
-import { holds } from '../../src/machine/key-range.ts'
+import { holds } from '../../src/disk/key-range.ts'
 
 const EDGES = ['\0', '"', '#', '|', '}', '~', '\xff']
 const BYTES = Array.from({ length: 256 }, (_, byte) => String.fromCharCode(byte))

@@ -10,9 +10,9 @@ import { freeBytesOf, isVolumeFull } from './free-space.ts'
 export const CHECKSUM_BYTES = 4
 /** A range is deleted in steps of this many keys, between which other writes run. */
 export const DELETED_KEYS_MAX = 4_096
-const NO_BYTES = new Uint8Array(0)
-const pool = new BytePool()
-const keyBytes = new Uint8Array(256)
+const NO_BYTES = /* @__PURE__ */ new Uint8Array(0)
+const pool = /* @__PURE__ */ new BytePool()
+const keyBytes = /* @__PURE__ */ new Uint8Array(256)
 
 /** A key with its value. */
 export type Row = readonly [key: string, value: Uint8Array]

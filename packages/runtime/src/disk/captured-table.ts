@@ -1,14 +1,13 @@
 // A table as it was at one time: its current rows, corrected by an undo table with the first before-image of each row
 // that has changed since. See ADR 71.
-import type { RawKey } from '../key.ts'
-import { holds } from '../machine/key-range.ts'
-import type { KeyRange } from '../machine/key-range.ts'
-import { orderedMap } from '../machine/ordered-map.ts'
+import { holds } from './key-range.ts'
+import type { KeyRange, RawKey } from './key-range.ts'
+import { orderedMap } from './ordered-map.ts'
 import type { Table, TablePage } from './table.ts'
-import { READ_ROWS_MAX } from './table-window.ts'
+import { READ_ROWS_MAX } from './table.ts'
 
 /** The before-image of an inserted row. No row is empty. */
-const ABSENT = new Uint8Array(0)
+const ABSENT = /* @__PURE__ */ new Uint8Array(0)
 const GAPS_MAX = 256
 const PROBE_ROWS = 16
 

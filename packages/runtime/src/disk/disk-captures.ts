@@ -9,7 +9,7 @@ import { Table } from './table.ts'
 
 /** Matches a pin after the prefix of its generation. It ends with the name of its value. */
 const PIN = /^u\w+\/(v\w+)$/
-const NO_BYTES = new Uint8Array(0)
+const NO_BYTES = /* @__PURE__ */ new Uint8Array(0)
 
 /** An open capture. */
 export interface DiskCapture {

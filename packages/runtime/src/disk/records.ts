@@ -13,7 +13,7 @@ const FORMAT = 2
 const UNREACHED = 2 ** 47
 /** Follows every letter and digit. */
 const END = '~'
-const NO_BYTES = new Uint8Array(0)
+const NO_BYTES = /* @__PURE__ */ new Uint8Array(0)
 
 /** The records of one state. */
 export interface Generation {

@@ -2,10 +2,9 @@
 //
 // Each record has a mirror, which holds its checksum under a key that sorts in descending order. Every read compares
 // the two: with one damaged key LevelDB returns an older record or none, which no checksum in the record can show.
-import type { RawKey } from '../key.ts'
-import type { KeyRange } from '../machine/key-range.ts'
-import { orderedMap } from '../machine/ordered-map.ts'
-import type { OrderedMap, OrderedView } from '../machine/ordered-map.ts'
+import type { KeyRange, RawKey } from './key-range.ts'
+import { orderedMap } from './ordered-map.ts'
+import type { OrderedMap, OrderedView } from './ordered-map.ts'
 import { CHECKSUM_BYTES, damaged, sealedPut, unsealed } from './checked-database.ts'
 import type { Row } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
@@ -13,9 +12,11 @@ import { ascending, descending } from './key-encoding.ts'
 import type { KeyOrder } from './key-encoding.ts'
 import type { Batch, Generation, Records } from './records.ts'
 
+/** The most rows that are read from the database in one step. */
+export const READ_ROWS_MAX = 1_024
 /** The memory of a buffered change besides its key and value, roughly. */
 const CHANGE_BYTES = 320
-const NO_BYTES = new Uint8Array(0)
+const NO_BYTES = /* @__PURE__ */ new Uint8Array(0)
 
 interface Buffered {
   readonly write: KvDatabaseWrite

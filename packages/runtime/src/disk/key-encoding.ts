@@ -1,7 +1,6 @@
 // Keys as printable ASCII, in ascending or descending order. Database keys are strings, and `getSync` of
 // classic-level 3.0 can truncate a key at a multi-byte character.
-import type { RawKey } from '../key.ts'
-import type { KeyRange } from '../machine/key-range.ts'
+import type { KeyRange, RawKey } from './key-range.ts'
 
 /** Encoded keys consist of the characters 0x22 to 0x7d. Subtraction from this sum reverses their order. */
 const MIRROR_SUM = 0x22 + 0x7d
