@@ -35,7 +35,6 @@ export async function compose(setup: Setup) {
     replaceAfterMs: 8000, // then a lost host's replicas are rebuilt
   })
   const links = hostStore(cluster, linkStore(partitioner))
-  // Probes, metrics and shutdown.
   const ops = operate({ cluster, stores: [links], metrics, logUnhandledRejections: true })
   return { host, transport, cluster, links, ops }
 }
