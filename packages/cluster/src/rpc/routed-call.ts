@@ -37,6 +37,9 @@ const DELAY_MAX_MS = 250
 /** The refusals of a group that nobody serves. */
 const OUTAGES: ReadonlySet<string> = new Set(['NOT_LEADER', 'UNAVAILABLE', 'NO_QUORUM', 'CLOSED'])
 
+/** An attempt that times out this close to the call's deadline has probably been cut short by it. */
+const LAST_ATTEMPT_MS = 100
+
 /** The last replay that each route has reported. A write that waits for its session makes no attempt of its own. */
 const replays = new WeakMap<object, { readonly notice: string; readonly atMs: number }>()
 
@@ -372,7 +375,7 @@ export class RoutedCall<T, Request> implements Expiring {
   /** @param decided - the response of the shard itself, valid for this request and its retries */
   #onError(target: NodeId, error: ReplyError, decided: boolean): void {
     const { route } = this.#spec
-    this.#last = error
+    this.#remember(error)
     if (this.#spec.isFinal?.(error) === true) return this.#end(this.#refusal(error))
     if (this.#isEnding) return this.#signal?.aborted === true ? this.#onAbort() : this.#timeOut()
     switch (error.code) {
@@ -487,8 +490,16 @@ export class RoutedCall<T, Request> implements Expiring {
     this.#context.refresh?.()
   }
 
+  /** The last attempt has little time, and often fails for that alone. An earlier error then explains the call's timeout better. */
+  #remember(error: ReplyError): void {
+    const isCutShort =
+      (error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN') &&
+      this.#until - this.#context.clock.now() < LAST_ATTEMPT_MS
+    if (!isCutShort || this.#last?.code !== 'UNAVAILABLE') this.#last = error
+  }
+
   #retryLater(error: ReplyError): void {
-    this.#last = error
+    this.#remember(error)
     this.#redirects = 0
     this.#cursor++
     // Every member is tried once before the wait grows.
