@@ -11,6 +11,7 @@ export const sampleSizes = {
   DEPLOY_SEEDS: '2',
   TASK_SEEDS: '1',
   RESHARD_SEEDS: '3',
+  DIFFERENTIAL_SEEDS: '1',
   REPLICATE_SEEDS: '10',
   OVERLOAD_SEEDS: '4',
   EVENTS_SEEDS: '8',

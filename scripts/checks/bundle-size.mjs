@@ -16,8 +16,8 @@ const budgets = {
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 18 * kB,
   'paxos/src/index.ts': 23 * kB,
-  'runtime/src/index.ts': 94 * kB,
-  'cluster/src/index.ts': 133 * kB,
+  'runtime/src/index.ts': 95 * kB,
+  'cluster/src/index.ts': 135 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 

@@ -6,6 +6,9 @@ export type { ProgramEnvironment } from './program/replica/context.ts'
 export { LocalProgram } from './program/store/local-program.ts'
 export type { LocalContext } from './program/store/local-program.ts'
 export { ProgramMachine } from './program/state/machine.ts'
+export { inMemory } from './program/state/state-storage.ts'
+export type { Restorable, StagedPages } from './program/state/state-storage.ts'
+export { RecordDatabase } from './program/disk/record-database.ts'
 export {
   EXPIRED,
   MOVED,
@@ -87,14 +90,33 @@ export { SUPERVISED } from './bootstrap/supervised.ts'
 export { SKIPS_MAX } from './program/calls/call-order.ts'
 export { sha256 } from './program/store/tasks/sha256.ts'
 export { FAILURES_MAX } from './program/store/timers/failure-expiry.ts'
-export { CHECKSUM_BYTES, CheckedDatabase, damaged, sealedPut, unsealed } from './disk/checked-database.ts'
-export type { KvDatabase, KvDatabaseEncodings, KvDatabaseRange, KvDatabaseWrite } from './disk/database.ts'
+export {
+  CHECKSUM_BYTES,
+  CheckedDatabase,
+  damaged,
+  sealedPut,
+  unsealed,
+} from './disk/checked-database.ts'
+export type {
+  KvDatabase,
+  KvDatabaseEncodings,
+  KvDatabaseRange,
+  KvDatabaseWrite,
+} from './disk/database.ts'
 export { DiskCaptures } from './disk/disk-captures.ts'
 export { sortable } from './disk/key-encoding.ts'
 export { holds } from './disk/key-range.ts'
 export type { KeyRange, RawKey } from './disk/key-range.ts'
 export { orderedMap } from './disk/ordered-map.ts'
-export type { CapturedView, KeyCursor, OrderedMap, OrderedTree, OrderedView, TreeView, Visit } from './disk/ordered-map.ts'
+export type {
+  CapturedView,
+  KeyCursor,
+  OrderedMap,
+  OrderedTree,
+  OrderedView,
+  TreeView,
+  Visit,
+} from './disk/ordered-map.ts'
 export { Batch, PAGES_FORMAT, Records, clearOtherShards, rootPrefix } from './disk/records.ts'
 export type { Generation } from './disk/records.ts'
 export { READ_ROWS_MAX, Table } from './disk/table.ts'

@@ -2,6 +2,8 @@
 // switches to it at the same entry.
 import { QuorateError } from '@quorate/core'
 import type { Command, LogIndex, MaybePromise, StateMachine } from '@quorate/core'
+import { inMemory } from '@quorate/runtime/internal'
+import type { Restorable, StagedPages } from '@quorate/runtime/internal'
 import { PAGE_BYTES, pagesOf, recordsOf } from '../backup/records.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { decodeWithData } from '../protocol/admin.ts'
@@ -27,6 +29,8 @@ interface Header {
 }
 
 interface Hooks {
+  /** Where the pages of an upload wait. Default: in memory. */
+  newPages?(): StagedPages
   /** Gets the index of the entry that has replaced the state. */
   onRestored(index: LogIndex): void
   /** Whether a reshard has sealed the shard, or is still filling it. */
@@ -36,7 +40,7 @@ interface Hooks {
 }
 
 /** Wraps a state machine whose `restore` is atomic, and leaves the state unchanged if it throws. */
-export class RestorableMachine implements StateMachine {
+export class RestorableMachine implements Restorable {
   readonly restoresAtomically: boolean = true
   /** Whether a command or restore was ever applied. */
   hasData = false
@@ -44,11 +48,30 @@ export class RestorableMachine implements StateMachine {
   readonly #hooks: Hooks
   #upload = ''
   #committed = ''
-  #pages: Uint8Array[] = []
+  #pages: StagedPages
 
   constructor(inner: StateMachine, hooks: Hooks) {
     this.#hooks = hooks
     this.#inner = inner
+    this.#pages = this.#newPages()
+  }
+
+  get progress(): Restorable['progress'] {
+    const json: Header = {
+      hasData: this.hasData,
+      upload: this.#upload,
+      committed: this.#committed,
+      pages: this.#pages.length,
+    }
+    return { json, pages: this.#pages }
+  }
+
+  set progress({ json, pages }: Restorable['progress']) {
+    const { hasData, upload, committed } = json as Header
+    this.hasData = hasData
+    this.#upload = upload
+    this.#committed = committed
+    this.#pages = pages
   }
 
   apply(commands: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
@@ -84,17 +107,16 @@ export class RestorableMachine implements StateMachine {
     if (upload === this.#committed) return null
     if (op === 'stage' && page === 0 && upload !== this.#upload) {
       this.#upload = upload
-      this.#pages = []
+      this.#pages = this.#newPages()
     }
     if (upload !== this.#upload || (op !== 'discard' && page > this.#pages.length))
       return 'another restore has begun'
     if (op === 'stage') {
-      this.#pages[page] = new Uint8Array(data ?? [])
+      await this.#pages.set(page, new Uint8Array(data ?? []))
       return null
     }
-    const pages = this.#pages
-      .splice(0)
-      .filter((_, at) => !skipped.some(([from, until]) => at >= from && at < until))
+    const pages = listed(this.#pages, skipped)
+    this.#pages = this.#newPages()
     if (op === 'discard') return null
     if (this.#hooks.isResharded?.() === true)
       return 'a reshard has begun: restore again once it is complete'
@@ -115,14 +137,9 @@ export class RestorableMachine implements StateMachine {
   }
 
   snapshot(): AsyncIterable<Uint8Array> {
-    const header: Header = {
-      hasData: this.hasData,
-      upload: this.#upload,
-      committed: this.#committed,
-      pages: this.#pages.length,
-    }
+    const { json, pages } = this.progress
     return pagesOf(
-      concatenated([toJson(header), ...this.#pages], sliced(this.#inner.snapshot(), PAGE_BYTES)),
+      concatenated([toJson(json)], listed(pages), sliced(this.#inner.snapshot(), PAGE_BYTES)),
       PAGE_BYTES,
     )
   }
@@ -131,14 +148,24 @@ export class RestorableMachine implements StateMachine {
     const records = recordsOf(chunks)
     const next = async (): Promise<Uint8Array> => (await records.next()).value as Uint8Array
     const header = fromJson(await next()) as Header
-    const pages: Uint8Array[] = []
-    while (pages.length < header.pages) pages.push(await next())
+    const pages = this.#newPages()
+    while (pages.length < header.pages) await pages.set(pages.length, await next())
     await this.#inner.restore(records)
-    this.hasData = header.hasData
-    this.#upload = header.upload
-    this.#committed = header.committed
-    this.#pages = pages
+    this.progress = { json: header, pages }
   }
+
+  #newPages(): StagedPages {
+    return this.#hooks.newPages?.() ?? inMemory.newPages()
+  }
+}
+
+/** The pages that are staged now, each read when its turn comes. */
+function listed(pages: StagedPages, skipped: RestoreStep['skipped'] = []): Iterable<Uint8Array> {
+  const { length } = pages
+  return (function* () {
+    for (let at = 0; at < length; at++)
+      if (!skipped.some(([from, until]) => at >= from && at < until)) yield pages.get(at)
+  })()
 }
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>

@@ -189,7 +189,7 @@ export class StoreMonitor {
     meters.leaders.set(led.length)
     const total = (countsOf: (machine: ProgramMachine) => Iterable<number>): number =>
       led.flatMap(({ program }) => [...countsOf(program.machine)]).reduce((a, b) => a + b, 0)
-    meters.pendingTimers.set(total(({ timers }) => [timers.size]))
+    meters.pendingTimers.set(total(({ timers }) => [timers.total]))
     meters.pendingTasks.set(total(({ tasks }) => [tasks.size]))
     meters.failedTimers.set(total((machine) => machine.failureCounts.timer.values()))
     meters.failedTasks.set(total((machine) => machine.failureCounts.task.values()))

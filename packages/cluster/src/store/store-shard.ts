@@ -1,6 +1,6 @@
 // One replica of a custom store. It handles commands, queries, verification and backups.
 import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8 } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
+import type { CallOptions, Replica } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
 import {
   ProgramMachine,
@@ -8,8 +8,9 @@ import {
   linesOf,
   messageOf,
   snapshotPolicyOf,
+  stopOnFailure,
 } from '@quorate/runtime/internal'
-import type { ProgramEnvironment } from '@quorate/runtime/internal'
+import type { ProgramEnvironment, RecordDatabase } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
@@ -33,6 +34,10 @@ import { ShardHandover } from './reshard/shard-handover.ts'
 
 /** A replica that lags for longer is not compared: the shards after this one wait meanwhile. */
 const LAG_MAX_MS = 15_000
+/** A restart reads the whole log, and truncating it copies no records that are on disk. */
+const DISK_SNAPSHOTS = { everyBytes: 4_194_304, everyEntries: 10_000 }
+/** No comparison expects this token, so the mark changes nothing. */
+const IDLE_MARK = 'database-failed'
 
 /** What the shards of a store share on one host. */
 export interface StoreContext {
@@ -40,6 +45,8 @@ export interface StoreContext {
   readonly spec: StoreSpec
   readonly monitor: StoreMonitor
   readonly routes: HostRoutes
+  /** Where the records are; `undefined` if they are in memory. */
+  readonly database: RecordDatabase | undefined
   handle(): KindHandle
 }
 
@@ -60,28 +67,40 @@ export async function openStoreShard(
   // After a reshard, the definition may have any number of shards.
   const { hash } = routes.layouts() ?? {}
   const partitioner = hash === undefined ? spec.partitioner : tableOf(hash, shards)
-  const machine = new ProgramMachine(spec.program, host.clock, {
+  const placement = {
     shard: opening.shard,
-    shardOf: (key) => partitioner.shardOf(key),
+    shardOf: (key: string) => partitioner.shardOf(key),
     isAdded: routes.isAdded(id),
-  })
+  }
+  const disk = await context.database?.open(id, opening.shard, spec.program)
+  const machine = new ProgramMachine(spec.program, host.clock, placement, disk)
   const digests = new StateDigests(machine, host.clock)
   const stateMachine = new RestorableMachine(machine, {
+    newPages: () => machine.storage.newPages(),
     onRestored: (index) => machine.revise(index),
     isResharded: () => machine.handover !== undefined,
     onMark: (index, token) => digests.mark(index, decodeUtf8(token)),
   })
-  const snapshots = snapshotPolicyOf(machine, spec.snapshots)
+  const snapshots = snapshotPolicyOf(machine, { ...(disk && DISK_SNAPSHOTS), ...spec.snapshots })
   const environment = { ...environmentOf(context, opening), ...monitor.hooks(opening) }
   const hasDefaultWindow = host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax
-  const replica = await opening.createReplica({
-    stateMachine,
-    snapshots,
-    logFields: environment.logFields,
-    logWindowBytesMax: hasDefaultWindow
-      ? logWindowBytes(memoryLimits(), opening.set.shards)
-      : undefined,
-  })
+  let replica: Replica
+  try {
+    replica = await opening.createReplica({
+      stateMachine: disk ? await disk.start(machine, stateMachine) : stateMachine,
+      snapshots,
+      logFields: environment.logFields,
+      logWindowBytesMax: hasDefaultWindow
+        ? logWindowBytes(memoryLimits(), opening.set.shards)
+        : undefined,
+      // The JSON of records takes about half of their heap.
+      ...(disk && { stateBytes: () => machine.tree.bytes / 2 }),
+    })
+  } catch (error) {
+    await disk?.close()
+    throw error
+  }
+  disk?.claim(stopOnFailure(replica, () => tagged(TAGS.mark, encodeUtf8(IDLE_MARK))))
   const program = new ProgramReplica(environment, machine, replica)
   const unwatch = monitor.watch(opening, replica, program)
   const waits = new RevisionWaits(host, replica, program)
@@ -105,6 +124,7 @@ export async function openStoreShard(
     async close() {
       for (const part of [program, backup, digests, waits, keys, handover]) part.close()
       unwatch()
+      if (disk !== undefined) await disk.close()
     },
     bytes: () => machine.tree.bytes,
     hasCaughtUp: () => !program.awaitsMigration,

@@ -195,6 +195,8 @@ test.each(SEEDS)('every command, timer and task takes effect once (SOAK_SEED=%i)
       seed,
       loggerOf: () => logger,
       runMs: 400_000,
+      // Most schedules mix hosts of both kinds.
+      onDisk: ['a', 'b', 'c', 'd'].filter((_, at) => ((seed * 11) >> at) % 2 === 1),
       limits: seed % 3 === 0 ? { commandBytesMax: 2_048 } : {},
     },
   )

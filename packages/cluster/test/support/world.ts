@@ -1,16 +1,26 @@
 // Runs a scenario on simulated hosts, each with a cluster and by default a store of counters.
 import type { ConsensusFactory } from '@quorate/core'
+import { sleep } from '@quorate/core/internal'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { RecordDatabase } from '@quorate/runtime/internal'
 import type { ProgramMachine } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
 import type { HostStart, SimCluster, SimClusterOptions } from '@quorate/sim'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { createCluster, shardedStore } from '../../src/index.ts'
 import type { Cluster, ClusterOptions, SetStatus, StandaloneCluster } from '../../src/index.ts'
+import type { LocalSets } from '../../src/sets/local-sets.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
 import type { StoreShard } from '../../src/store/store-shard.ts'
 
 const seed = Number(process.env.SOAK_SEED ?? 1)
+
+/** The hosts that keep records on disk unless a scenario says otherwise, such as `SIM_ON_DISK=a,c`. */
+const ON_DISK = process.env.SIM_ON_DISK?.split(',') ?? []
+/** A few records of each shard, so that most reads go to the database. */
+const CACHE_BYTES = 4_096
+const SYNC_MS = 2
 
 const listeners = new WeakMap<Cluster, HostStart['listener']>()
 
@@ -41,6 +51,8 @@ export const openCounters = (cluster: Cluster, shards = 4) =>
 export interface World<Part> {
   readonly sim: SimCluster
   readonly on: (id: string) => { readonly cluster: StandaloneCluster; readonly part: Part }
+  /** The database of a host that keeps its records on disk. */
+  readonly databaseOf: (id: string) => FakeDatabase
   readonly start: (...ids: string[]) => Promise<void>
   readonly pass: (ms: number) => Promise<void>
   /** Repeats assertions until they hold. */
@@ -56,9 +68,14 @@ export async function simulated<Part>(
   algorithm = 'raft',
   quotas: Readonly<Record<string, number>> = {},
   optionsOf: (host: string, consensus: ConsensusFactory) => Partial<ClusterOptions> = () => ({}),
-  { runMs = 200_000, ...simOptions }: Partial<SimClusterOptions & { runMs: number }> = {},
+  {
+    runMs = 200_000,
+    onDisk = ON_DISK,
+    ...simOptions
+  }: Partial<SimClusterOptions & { runMs: number; onDisk: readonly string[] }> = {},
 ): Promise<void> {
   const running = new Map<string, ReturnType<World<Part>['on']>>()
+  const databases = new Map<string, FakeDatabase>()
   const members = ['a', 'b', 'c']
   const sim = await simCluster({
     seed,
@@ -80,6 +97,13 @@ export async function simulated<Part>(
         replaceAfterMs: 5_000,
         ...optionsOf(host.id, consensus),
       })
+      if (onDisk.includes(host.id)) {
+        const database = databases.get(host.id)?.afterCrash() ?? new FakeDatabase()
+        database.beforeWrite = () => sleep(host.clock, SYNC_MS)
+        databases.set(host.id, database)
+        const { localSets } = cluster as StandaloneCluster & { localSets: LocalSets }
+        localSets.recordDatabase = new RecordDatabase(database, CACHE_BYTES)
+      }
       listeners.set(cluster, given.listener)
       running.set(host.id, { cluster, part: await open(cluster) })
     },
@@ -109,7 +133,17 @@ export async function simulated<Part>(
   const status: World<Part>['status'] = async (id) => (await on(id).cluster.status()).sets[0]
   let isDone = false
   start(...members)
-    .then(() => scenario({ sim, on, start, pass, eventually, status }))
+    .then(() =>
+      scenario({
+        sim,
+        on,
+        databaseOf: (id) => databases.get(id)!,
+        start,
+        pass,
+        eventually,
+        status,
+      }),
+    )
     .then(
       () => (isDone = true),
       (error: unknown) => sim.fail(error),

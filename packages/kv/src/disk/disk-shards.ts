@@ -3,7 +3,13 @@
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import { CheckedDatabase, Records, clearOtherShards, rootPrefix, sealedPut } from '@quorate/runtime/internal'
+import {
+  CheckedDatabase,
+  Records,
+  clearOtherShards,
+  rootPrefix,
+  sealedPut,
+} from '@quorate/runtime/internal'
 import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ShardMachineOptions } from '../machine/shard-machine.ts'
 import { DiskShard } from './disk-shard.ts'

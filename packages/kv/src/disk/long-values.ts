@@ -1,6 +1,12 @@
 // Long values as numbered records that never change, so that a key scan reads none and a new TTL copies none.
 import { CHECKSUM_BYTES, sealedPut, sortable, unsealed } from '@quorate/runtime/internal'
-import type { Batch, DiskCaptures, Generation, KvDatabaseWrite, Records } from '@quorate/runtime/internal'
+import type {
+  Batch,
+  DiskCaptures,
+  Generation,
+  KvDatabaseWrite,
+  Records,
+} from '@quorate/runtime/internal'
 import type { ValueRecords } from '../machine/stored.ts'
 
 /** The long values of a generation. */

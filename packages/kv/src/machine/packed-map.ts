@@ -2,7 +2,15 @@
 // and a shared page is copied before its first change.
 import { BytePool } from '@quorate/core/internal'
 import { orderedMap } from '@quorate/runtime/internal'
-import type { CapturedView, KeyCursor, OrderedMap, OrderedTree, OrderedView, TreeView, Visit } from '@quorate/runtime/internal'
+import type {
+  CapturedView,
+  KeyCursor,
+  OrderedMap,
+  OrderedTree,
+  OrderedView,
+  TreeView,
+  Visit,
+} from '@quorate/runtime/internal'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { EntryPage, PAGE_BYTES } from './entry-page.ts'

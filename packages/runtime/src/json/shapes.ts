@@ -20,6 +20,9 @@ interface Shape {
   objects: number
 }
 
+/** The counts of {@link Shapes}, as JSON. */
+export type SavedShapes = readonly [savedBytes: number, shapes: readonly (readonly Shape[])[]]
+
 /** Makes a subclass add its fields to an existing object. */
 const Existing = function (object: object) {
   return object
@@ -56,6 +59,16 @@ export class Shapes {
     const shape = Reshaped.has(object) ? undefined : this.#find(names)
     if (shape === undefined || shape.objects === 0) return
     if (--shape.objects > 0) this.savedBytes -= shape.savedBytes
+  }
+
+  get saved(): SavedShapes {
+    return [this.savedBytes, [...this.#byFirstName.values()]]
+  }
+
+  set saved([savedBytes, shapes]: SavedShapes) {
+    this.savedBytes = savedBytes
+    this.#byFirstName.clear()
+    for (const variants of shapes) this.#byFirstName.set(variants[0]?.names[0], [...variants])
   }
 
   /** Adds the objects of a member, and returns the estimate of its heap. */

@@ -16,6 +16,17 @@ export type Item = readonly [depth: number, key: string, value: unknown]
 function* itemsOf(capture: Capture, root: object): Generator<readonly Item[]> {
   const items: Item[] = []
   let size = 0
+  for (const [item, itemSize] of sizedItemsOf(capture, root)) {
+    items.push(item)
+    if ((size += itemSize) <= LINE_SIZE) continue
+    yield items.splice(0)
+    size = 0
+  }
+  yield items
+}
+
+/** Each item, and what it counts toward the size of its line. */
+export function* sizedItemsOf(capture: Capture, root: object): Generator<readonly [Item, number]> {
   const opened = (parent: Container): [Container, Iterator<string | number, unknown>] => [
     parent,
     capture.keysOf(parent)[Symbol.iterator](),
@@ -32,15 +43,10 @@ function* itemsOf(capture: Capture, root: object): Generator<readonly Item[]> {
     const value = capture.member(parent, key)
     const valueSize = capture.sizeOf(value, LINE_SIZE, STATE_DEPTH_MAX)
     const isSplit = valueSize > LINE_SIZE && isContainer(value)
-    items.push([open.length - 1, `${key}`, isSplit ? emptyLike(value) : capture.restored(value)])
-    size += `${key}`.length + valueSize
-    if (size > LINE_SIZE) {
-      yield items.splice(0)
-      size = 0
-    }
+    const listed = isSplit ? emptyLike(value) : capture.restored(value)
+    yield [[open.length - 1, `${key}`, listed], `${key}`.length + valueSize]
     if (isSplit) open.push(opened(value))
   }
-  yield items
 }
 
 /** The lines of an object whose members may belong to the captured tree. */

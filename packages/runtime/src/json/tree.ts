@@ -3,11 +3,15 @@ import { Capture } from './capture.ts'
 import type { Change, Move } from './changes.ts'
 import { KeyIndex } from './key-index.ts'
 import { Shapes } from './shapes.ts'
+import type { SavedShapes } from './shapes.ts'
 import { emptyLike, footprint, withoutPrototypes } from './values.ts'
 import type { Container } from './values.ts'
 
 /** V8 reserves this many further elements when an array grows. */
 const SPARE_ELEMENTS = 16
+
+/** What {@link Tree.bytes} follows from, as JSON. */
+export type TreeSizes = readonly [footprint: number, shapes: SavedShapes]
 
 export class Tree {
   readonly root: Container = emptyLike({})
@@ -17,6 +21,21 @@ export class Tree {
   /** Weak, because an iterator that is never started cannot release its capture. */
   #captures: WeakRef<Capture>[] = []
   readonly #shapes = new Shapes()
+  readonly #isCache: boolean
+
+  /** @param isCache - whether the members of `state` are evicted and read again. The sizes count them all the time. */
+  constructor({ isCache = false }: { readonly isCache?: boolean } = {}) {
+    this.#isCache = isCache
+  }
+
+  get sizes(): TreeSizes {
+    return [this.footprint, this.#shapes.saved]
+  }
+
+  set sizes([total, shapes]: TreeSizes) {
+    this.footprint = total
+    this.#shapes.saved = shapes
+  }
 
   /** An estimate of its heap. Like the heap, it depends on how the state was built, so replicas may differ. */
   get bytes(): number {
@@ -35,8 +54,11 @@ export class Tree {
 
   /** Sets a member, or deletes it if `value` is `undefined`. Use `apply` once the tree may have captures. */
   put(target: Container, key: string | number, value: unknown): void {
-    if (!Array.isArray(target) && (value === undefined || target[key] === undefined))
-      this.#shapes.reshape(target)
+    const isReshaped = !Array.isArray(target) && (value === undefined || target[key] === undefined)
+    // An eviction would lose the mark of a reshaped object, so a cache counts the object under its new shape instead.
+    const isRecounted = isReshaped && this.#isCache && this.#isSmall(target)
+    if (isRecounted) this.#shapes.remove(target, Object.keys(target))
+    else if (isReshaped) this.#shapes.reshape(target)
     const before = this.#exchange(target, key, value)
     this.#subtract(target, key, before)
     this.footprint += footprint(target, key, value, this.#shapes.add)
@@ -46,6 +68,7 @@ export class Tree {
       delete target[key]
       this.index.deleted(target, `${key}`)
     } else if (before === undefined) this.index.added(target, `${key}`)
+    if (isRecounted) this.#shapes.add(target, Object.keys(target))
   }
 
   /** Reads the members of the root as they are now, however late the result is iterated. */
@@ -61,6 +84,10 @@ export class Tree {
     } finally {
       this.#captures = this.#captures.filter((each) => (each.deref() ?? capture) !== capture)
     }
+  }
+
+  #isSmall(target: Container): boolean {
+    return target !== this.root && target !== this.root['state'] && !this.index.isLarge(target)
   }
 
   #arrange(target: Container, length: number, moves: readonly Move[]): void {

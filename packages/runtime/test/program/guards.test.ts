@@ -91,7 +91,7 @@ test('a claim or declaration is ignored if it is outdated or adds nothing', () =
 test('a step or snapshot of a newer release stops the replica', async () => {
   const { machine, apply } = declared()
   expect(() => apply({ type: 'page', base: 1 }, '[["new"]]\n')).toThrow('newer release')
-  const chunks = Array.from(machine.snapshot(), (chunk) =>
+  const chunks = Array.from(machine.snapshot() as Iterable<Uint8Array>, (chunk) =>
     encodeUtf8(decodeUtf8(chunk).replace(/("format"\D+)2/, '$19')),
   )
   await expect(machine.restore(Readable.from(chunks))).rejects.toThrow('newer release')

@@ -38,10 +38,10 @@ class Shard {
   }
 
   async restart(): Promise<void> {
-    const snapshot = [...this.machine.snapshot()]
+    const snapshot = [...(this.machine.snapshot() as Iterable<Uint8Array>)]
     this.machine = this.#newMachine()
     await this.machine.restore(snapshot)
-    assert.deepEqual([...this.machine.snapshot()], snapshot)
+    assert.deepEqual([...(this.machine.snapshot() as Iterable<Uint8Array>)], snapshot)
   }
 
   #newMachine(): ProgramMachine {
@@ -159,7 +159,7 @@ test('a feed has the changes behind its scan, and is lost when the state is repl
     2,
     `9 ${put('k', 3)}9 [["row","charges","[\\"k\\",null]",8]]\n`,
   ])
-  await shard.machine.restore([...shard.machine.snapshot()])
+  await shard.machine.restore([...(shard.machine.snapshot() as Iterable<Uint8Array>)])
   expect(feed.isLost).toBe(true)
 })
 

@@ -68,7 +68,7 @@ const queries = {
   },
 }
 const textOf = (machine: ProgramMachine): string =>
-  [...machine.snapshot()].map((chunk) => decodeUtf8(chunk)).join('')
+  [...(machine.snapshot() as Iterable<Uint8Array>)].map((chunk) => decodeUtf8(chunk)).join('')
 
 function machineOf(changes: Partial<Program>): ProgramMachine {
   const program = programOf(

@@ -74,7 +74,9 @@ function shardOf(isPerKey: boolean, seed: number, changes: Partial<Program> = {}
     },
     async restored(next?: Partial<Program>) {
       const copy = shardOf(isPerKey, seed + 1, next)
-      await copy.context.machine.restore(streamOf([...machine.snapshot()]))
+      await copy.context.machine.restore(
+        streamOf([...(machine.snapshot() as Iterable<Uint8Array>)]),
+      )
       return copy
     },
   }

@@ -112,8 +112,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-disk-damaged-leader-stays',
     file: 'packages/kv/src/embedded/shard-replicas.ts',
-    find: 'onDisk?.onFailure(stopOnFailure(replica, machine))',
-    replace: 'stopOnFailure(replica, machine)',
+    find: 'onDisk?.onFailure(stopOnFailure(replica, tick))',
+    replace: 'stopOnFailure(replica, tick)',
     breaks: 'A leader that cannot read a value lets another replica answer.',
     killedBy: [{ file: store, name: 'a leader with a damaged value' }],
   },

@@ -1,5 +1,9 @@
 // A database in a map, whose writes a test can delay, fail and lose.
-import type { KvDatabase, KvDatabaseRange, KvDatabaseWrite } from '../../../../packages/runtime/src/disk/database.ts'
+import type {
+  KvDatabase,
+  KvDatabaseRange,
+  KvDatabaseWrite,
+} from '../../../../packages/runtime/src/disk/database.ts'
 
 export class FakeDatabase implements KvDatabase {
   readonly values: Map<string, Uint8Array>

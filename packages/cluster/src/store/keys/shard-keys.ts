@@ -1,5 +1,5 @@
 // Lists the keys of one replica in order. The first listing builds an index in short steps, and each change then updates
-// it, so a store that is never listed has no index.
+// it, so a store that is never listed has no index. Records on disk need none.
 import { QuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { ProgramMachine } from '@quorate/runtime/internal'
@@ -35,6 +35,9 @@ export class ShardKeys {
   /** A page of the local state. The caller passes a read barrier first. */
   async list(range: KeyRange): Promise<StoreKeysPage> {
     const machine = this.#machine
+    // The key `after` and the key that shows another page are read too.
+    const stored = machine.records.sortedKeys(firstOf(range), range.limit + 2)
+    if (stored !== undefined) return pageOf(await firstKeys(stored, range), range)
     while (!this.#isClosed) {
       if (this.#index === undefined) {
         const index: Index = { records: machine.records, sorted: new SortedKeys() }
@@ -42,7 +45,7 @@ export class ShardKeys {
         index.building = this.#build(index).then(() => (index.building = undefined))
       }
       const pending = this.#index.building ?? machine.applying
-      if (pending === undefined) return pageOf(this.#index.sorted, range)
+      if (pending === undefined) return pageOf(this.#index.sorted.from(firstOf(range)), range)
       await pending
     }
     throw new QuorateError('UNAVAILABLE', 'the replica was closed during the listing')
@@ -70,10 +73,26 @@ export class ShardKeys {
   }
 }
 
-function pageOf(sorted: SortedKeys, { prefix, after, limit }: KeyRange): StoreKeysPage {
+function firstOf({ prefix, after }: KeyRange): string {
+  return after !== undefined && after > prefix ? after : prefix
+}
+
+async function firstKeys(
+  scan: Iterable<string | Promise<void>>,
+  { prefix, limit }: KeyRange,
+): Promise<readonly string[]> {
+  const keys: string[] = []
+  for (const key of scan) {
+    if (typeof key !== 'string') await key
+    else if (!key.startsWith(prefix) || keys.push(key) === limit + 2) break
+  }
+  return keys
+}
+
+function pageOf(sorted: Iterable<string>, { prefix, after, limit }: KeyRange): StoreKeysPage {
   const keys: string[] = []
   let length = 0
-  for (const key of sorted.from(after !== undefined && after > prefix ? after : prefix)) {
+  for (const key of sorted) {
     if (!key.startsWith(prefix)) break
     if (key === after) continue
     if (keys.length === limit || length > PAGE_LENGTH_MAX)

@@ -58,6 +58,9 @@ export class ShardHandover {
     }
     if (request.op !== 'read' || request.isAfterSeal)
       await this.#replica.readBarrier('quorum', options)
+    const loading = request.op === 'read' ? this.#feed?.records.loading : undefined
+    // A feed whose records were replaced is refused below.
+    if (loading !== undefined) await loading.catch(() => {})
     while (machine.applying !== undefined) await machine.applying
     if (request.op === 'stage') return encodeAnswerJson(machine.handover?.stage ?? 'serving')
     return request.op === 'follow' ? encodeAnswerJson(this.#follow(request)) : this.#read(request)

@@ -16,7 +16,7 @@ import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 /** A page ends once its ids, keys and details of failures have this many characters. */
 const IDS_LENGTH_MAX = 65_536
 
-/** Responds with a linearizable page. It runs no function of the store, so any version of the state will do. */
+/** Responds with a page, which is linearizable for records in memory. It runs no function of the store, so any version of the state will do. */
 export async function listShardTimers(
   replica: ReadReplica,
   { machine }: Pick<ProgramReplica, 'machine'>,
@@ -33,7 +33,16 @@ export async function listShardTimers(
     (afterId === undefined || isAfter(row, { id: afterId, key: cursor.key })) &&
     matchesFilter(row, filter)
   // One more row than the limit shows whether another page follows.
-  const rows = firstById(timerRows(machine, key), matches, limit + 1).map((row) => ({
+  const first = new FirstById(limit + 1)
+  for (const row of timerRows(machine, key)) {
+    if (!(row instanceof Promise)) {
+      if (matches(row)) first.add(row)
+      continue
+    }
+    for (let pending: Promise<void> | undefined = row; pending; pending = machine.applying)
+      await pending
+  }
+  const rows = first.rows().map((row) => ({
     ...withKeptWork(machine, row),
     shard,
   }))
@@ -70,19 +79,26 @@ function isAfter(row: TimerRow, other: Pick<TimerRef, 'id' | 'key'>): boolean {
 }
 
 /** Holds at most twice `count` rows, since a shard can have hundreds of thousands. */
-function firstById(
-  rows: Iterable<TimerRow>,
-  matches: (row: TimerRow) => boolean,
-  count: number,
-): readonly TimerRow[] {
-  const kept: TimerRow[] = []
-  const trim = (): TimerRow | undefined =>
-    kept.sort((a, b) => (isAfter(a, b) ? 1 : -1)).splice(count)[0]
-  let firstDropped: TimerRow | undefined
-  for (const row of rows) {
-    if ((firstDropped !== undefined && isAfter(row, firstDropped)) || !matches(row)) continue
-    if (kept.push(row) === 2 * count) firstDropped = trim()
+class FirstById {
+  readonly #count: number
+  readonly #kept: TimerRow[] = []
+  #firstDropped: TimerRow | undefined
+
+  constructor(count: number) {
+    this.#count = count
   }
-  trim()
-  return kept
+
+  add(row: TimerRow): void {
+    if (this.#firstDropped !== undefined && isAfter(row, this.#firstDropped)) return
+    if (this.#kept.push(row) === 2 * this.#count) this.#firstDropped = this.#trim()
+  }
+
+  rows(): readonly TimerRow[] {
+    this.#trim()
+    return this.#kept
+  }
+
+  #trim(): TimerRow | undefined {
+    return this.#kept.sort((a, b) => (isAfter(a, b) ? 1 : -1)).splice(this.#count)[0]
+  }
 }

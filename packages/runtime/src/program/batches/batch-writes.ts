@@ -69,7 +69,7 @@ export class BatchWrites {
   /** Stores a copy of a record, which must be JSON, or deletes the record. */
   putRecord(key: string, record: StoredRecord | undefined): void {
     const records = this.#machine.state
-    const [before, wasInPlace] = [records[key], key in records]
+    const [before, wasInPlace] = [this.#machine.records.get(key), key in records]
     const text = record && JSON.stringify(record)
     const after: unknown = text && withoutPrototypes(JSON.parse(text))
     // As in a draft, a deleted key stays in place, so that the undo restores the order of the keys.

@@ -270,6 +270,8 @@ export class Executor {
         this.#perform(round, round.running[0])
       round.batch.undo()
     })
+    // A failed read has become the error of a function, which must not be logged.
+    machine.records.checkSound()
     return round
   }
 

@@ -405,10 +405,12 @@ export class ProgramReplica {
    * wakes a hibernating group, which would otherwise not replace a dead leader.
    */
   #timerDueInMs(): number {
-    const nextAt = Math.min(this.machine.timers.nextAt, this.machine.callers.nextExpiry)
+    const nextAt = Math.min(this.machine.timers.wakeAt, this.machine.callers.nextExpiry)
     if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
     const nowMs = this.#context.timeMs?.()
     if (nowMs === undefined) return POLL_MS
+    // Followers load too, or they would take the timers that the leader has fired for overdue. A failure stops the replica.
+    if (nextAt <= nowMs) this.machine.loadDue(nowMs).catch(ignore)
     return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
   }
 

@@ -49,7 +49,7 @@ import type { Change } from '../../json/changes.ts'
 import { Draft } from '../../json/draft.ts'
 import { addFields, missingFields } from '../../json/new-fields.ts'
 import type { Field } from '../../json/new-fields.ts'
-import { decodeTree, encodeTree } from '../../json/snapshot.ts'
+import { encodeTree } from '../../json/snapshot.ts'
 import { Tree } from '../../json/tree.ts'
 import { copyOf, emptyLike } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
@@ -85,6 +85,8 @@ import type { StoredTimers } from '../store/timers/stored-timers.ts'
 import { recordForm } from '../store/records/record-form.ts'
 import { sharedForm } from './shared-form.ts'
 import type { StateForm } from './state-form.ts'
+import { inMemory } from './state-storage.ts'
+import type { StateStorage } from './state-storage.ts'
 import type { FailureCounts } from '../store/timers/failure-index.ts'
 
 /** The result of a request that was proposed for replay after the group had switched to effects. */
@@ -159,20 +161,26 @@ export class ProgramMachine implements StateMachine {
   /** For the identities of timers and tasks, and for backoff, in the batches that this host runs. */
   random: Random = createRandom(0)
   readonly placement: Placement
+  readonly storage: StateStorage
   readonly #recordListeners = new Set<(key: string | undefined) => void>()
   readonly #clock: Pick<Clock, 'defer'>
   /** A `ledger.initial` that has all fields of this program. */
   #declared: Container | undefined
 
-  constructor(program: Program, clock: Pick<Clock, 'defer'>, placement: Placement = ONLY_SHARD) {
+  constructor(
+    program: Program,
+    clock: Pick<Clock, 'defer'>,
+    placement: Placement = ONLY_SHARD,
+    storage: StateStorage = inMemory,
+  ) {
+    this.storage = storage
     this.placement = placement
     this.program = program
     this.form = FORMS[program.form]
     this.#clock = clock
     this.tree.put(this.tree.root, 'state', this.#unusedState())
-    if (placement.isAdded !== true) return
-    this.handover = UNFILLED
-    this.#replaceTree(this.#unusedState())
+    if (placement.isAdded === true) this.handover = UNFILLED
+    if (placement.isAdded === true || storage !== inMemory) this.#replaceTree(this.#unusedState())
   }
 
   get tasks(): TaskIndex {
@@ -280,19 +288,28 @@ export class ProgramMachine implements StateMachine {
     return (JSON.parse(response) as Response).value as T
   }
 
-  snapshot(): Iterable<Uint8Array> {
+  /** Reads the timers and receipts that are due from disk, if they are there. {@link onChange} follows. */
+  async loadDue(nowMs: number): Promise<void> {
+    await Promise.all([this.records.loadDue(nowMs), this.callers.loadDue(nowMs)])
+  }
+
+  snapshot(): Iterable<Uint8Array> | AsyncIterable<Uint8Array> {
+    const members = this.snapshotMembers()
+    if (members['format'] !== 1) return this.storage.encode(this.tree, members)
+    // Replayed commands bypass the tree, so its captures and its index do not hold.
+    return [...new Tree().captured((capture) => encodeTree(capture, members))]
+  }
+
+  /** The root of a snapshot. It shares objects with the tree. */
+  snapshotMembers(): Container {
     const { ledger, tree, state, handover } = this
     const sessions = this.sessions.save()
-    if (ledger !== undefined || handover !== undefined) {
-      const format = this.form.snapshotFormat
-      const timers = tree.root['timers'] ?? {}
-      const saved = { format, sessions, ...(ledger && { ledger }), state, timers }
-      Object.assign(saved, this.callers.save(format), handover && { format: 6, handover })
-      return tree.captured((capture) => encodeTree(capture, saved))
-    }
-    // Replayed commands bypass the tree, so its captures and its index do not hold.
-    const saved = { format: 1, sessions, state: sessions.opened > 0 ? state : null }
-    return [...new Tree().captured((capture) => encodeTree(capture, saved))]
+    if (ledger === undefined && handover === undefined)
+      return { format: 1, sessions, state: sessions.opened > 0 ? state : null }
+    const format = this.form.snapshotFormat
+    const timers = tree.root['timers'] ?? {}
+    const members = { format, sessions, ...(ledger && { ledger }), state, timers }
+    return Object.assign(members, this.callers.save(format), handover && { format: 6, handover })
   }
 
   /**
@@ -300,7 +317,7 @@ export class ProgramMachine implements StateMachine {
    * then queries see the old state, and a snapshot that is refused changes nothing.
    */
   async restore(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<void> {
-    const tree = await decodeTree(inTurns(this.#clock, chunks))
+    const { tree, records, callers } = await this.storage.decode(inTurns(this.#clock, chunks))
     const { root } = tree
     const { format, sessions, ledger, handover } = root as unknown as Saved
     if (!(ledger === undefined ? [1, 6] : [2, 3, 4, 5, 6]).includes(format))
@@ -308,10 +325,7 @@ export class ProgramMachine implements StateMachine {
     if (root['state'] !== null) this.#checkForm([3, 5, 6].includes(format) ? 'perKey' : 'initial')
     for (const key of ['format', 'sessions', 'ledger', 'handover']) tree.put(root, key, undefined)
     if (root['state'] === null) tree.put(root, 'state', this.#unusedState())
-    const timers = new TimersAndTasks((root['timers'] ?? {}) as StoredTimers)
-    const records = new RecordIndex(tree, timers)
     await this.form.load(records, this.#clock)
-    const callers = new CallerTables(tree)
     await callers.load(this.#clock)
     this.callers = callers
     Object.assign(this, { tree, ledger, handover, records, sessions: new Sessions(sessions) })
@@ -407,12 +421,11 @@ export class ProgramMachine implements StateMachine {
   }
 
   #replaceTree(state: Container): void {
-    const [tree, timers] = [new Tree(), emptyLike({})]
-    tree.put(tree.root, 'state', state)
-    tree.put(tree.root, 'timers', timers)
-    this.tree = tree
-    this.callers = new CallerTables(tree)
-    this.records = new RecordIndex(tree, new TimersAndTasks(timers as StoredTimers))
+    const parts = this.storage.partsOf((tree) => {
+      tree.put(tree.root, 'state', state)
+      tree.put(tree.root, 'timers', emptyLike({}))
+    })
+    Object.assign(this, parts)
     this.#useTimers()
     this.reportRecord(undefined)
   }

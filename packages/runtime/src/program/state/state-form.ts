@@ -44,7 +44,10 @@ export interface StateForm {
   change(runner: Runner, key: string | undefined, write: (scope: Scope) => void): void
 
   /** The keys of the scopes that may have timers, or timers of `onlyKey`. */
-  timerScopes(machine: ShardState, onlyKey: string | undefined): Iterable<string | undefined>
+  timerScopes(
+    machine: ShardState,
+    onlyKey: string | undefined,
+  ): Iterable<string | undefined | Promise<void>>
 }
 
 /** What a form uses of `ProgramMachine`. */

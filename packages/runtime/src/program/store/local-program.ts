@@ -50,7 +50,7 @@ export class LocalProgram {
   async upgraded(program: Program): Promise<LocalProgram> {
     const next = new LocalProgram(program, this.#context)
     const { machine } = next
-    await machine.restore([...this.machine.snapshot()])
+    await machine.restore(this.machine.snapshot())
     if (machine.version < program.version) next.#raiseVersion()
     else if (!machine.fitsProgram) next.#apply(machine.declaration)
     for (const key of Array.from(machine.records.keys()))

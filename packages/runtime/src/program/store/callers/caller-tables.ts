@@ -5,6 +5,7 @@ import type { Clock, Unsubscribe } from '@quorate/core'
 import type { Tree } from '../../../json/tree.ts'
 import { emptyLike, footprint } from '../../../json/values.ts'
 import type { Container } from '../../../json/values.ts'
+import type { KeyScan } from '../records/record-index.ts'
 
 const ROWS_PER_TURN = 8_192
 
@@ -40,7 +41,7 @@ export function chargeOf(id: string, row: Row): number {
 export class CallerTables {
   /** What the receipts count toward the quota. */
   receiptBytes = 0
-  readonly #tree: Tree
+  protected readonly tree: Tree
   readonly #bytesByUser = new Map<string | null, number>()
   readonly #chargesByKey = new Map<string | null, Set<string>>()
   readonly #receiptsByExpiry = new Map<number, Set<string>>()
@@ -48,11 +49,11 @@ export class CallerTables {
   #nextExpiry: number | undefined
 
   constructor(tree: Tree) {
-    this.#tree = tree
+    this.tree = tree
   }
 
   get exist(): boolean {
-    return this.#tree.root['receipts'] !== undefined
+    return this.tree.root['receipts'] !== undefined
   }
 
   /** When the first receipt expires; `Infinity` without any. */
@@ -66,7 +67,7 @@ export class CallerTables {
   }
 
   get(table: Table, id: string): Row {
-    return ((this.#tree.root[table] as Container | undefined)?.[id] ?? null) as Row
+    return ((this.tree.root[table] as Container | undefined)?.[id] ?? null) as Row
   }
 
   bytesOf(user: string | null): number {
@@ -78,9 +79,19 @@ export class CallerTables {
     return this.#chargesByKey.get(key)
   }
 
+  /** The ids of a table, in no order. */
+  scan(table: Table): KeyScan {
+    return this.tree.index.iterate((this.tree.root[table] ?? {}) as Container)
+  }
+
+  /** Begins to read the receipts that have expired, unless they are at hand. */
+  loadDue(_nowMs: number): Promise<void> | undefined {
+    return undefined
+  }
+
   /** The members of a snapshot that has the format `base` without the tables. */
   save(base: number): object {
-    const { receipts, charges } = this.#tree.root
+    const { receipts, charges } = this.tree.root
     return this.exist ? { format: FORMAT_WITH_TABLES[base], receipts, charges } : {}
   }
 
@@ -88,7 +99,7 @@ export class CallerTables {
   async load(clock: Pick<Clock, 'defer'>): Promise<void> {
     let count = 0
     for (const table of this.exist ? TABLES : []) {
-      for (const id of this.#tree.index.iterate(this.#tree.root[table] as Container)) {
+      for (const id of this.tree.index.iterate(this.tree.root[table] as Container)) {
         this.#index(table, id, 1)
         if (++count % ROWS_PER_TURN === 0) await new Promise<void>((next) => clock.defer(next))
       }
@@ -103,12 +114,16 @@ export class CallerTables {
 
   /** Applies a committed step. */
   put(table: Table, id: string, row: Row): void {
-    const tree = this.#tree
+    const { tree } = this
     if (!this.exist) for (const name of TABLES) tree.put(tree.root, name, emptyLike({}))
-    this.#index(table, id, -1)
-    tree.apply(row === null ? ['delete', [table], id] : ['set', [table], id, row])
-    this.#index(table, id, 1)
+    this.store(table, id, row)
     for (const listener of this.#listeners) listener(table, id)
+  }
+
+  protected store(table: Table, id: string, row: Row): void {
+    this.#index(table, id, -1)
+    this.tree.apply(row === null ? ['delete', [table], id] : ['set', [table], id, row])
+    this.#index(table, id, 1)
   }
 
   #index(table: Table, id: string, sign: 1 | -1): void {

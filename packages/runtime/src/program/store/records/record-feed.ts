@@ -5,7 +5,6 @@
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import { deleteText, setText } from '../../../json/changes.ts'
 import type { Tree } from '../../../json/tree.ts'
-import type { Container } from '../../../json/values.ts'
 import { firstPage } from '../../state/entries.ts'
 import type { Step } from '../../state/entries.ts'
 import type { ProgramMachine } from '../../state/machine.ts'
@@ -27,6 +26,8 @@ export type FeedSelection =
 export class RecordFeed {
   /** Whether some items have not been read once. */
   isScanning = true
+  /** Set if the last read has ended early, because the next keys are on disk. The next read should wait for it. */
+  loading: Promise<void> | undefined
   readonly close: Unsubscribe
   readonly #machine: ProgramMachine
   readonly #tree: Tree
@@ -75,9 +76,14 @@ export class RecordFeed {
   /** The next text, which may end within a line. Each line has the number of a new shard, a space, and a line of steps. */
   read(lengthMax: number): string {
     let text = this.#unsent
+    this.loading = undefined
     const changed = this.#changedItems()
     for (let length = text.length; length < lengthMax;) {
       const { done, value } = (this.isScanning ? this.#scan : changed).next()
+      if (value instanceof Promise) {
+        this.loading = value
+        break
+      }
       if (done !== true) {
         const [line, cost] = this.#lineOf(value)
         text += line
@@ -90,12 +96,15 @@ export class RecordFeed {
     return page
   }
 
-  *#allItems(): Generator<Item, void> {
-    const { root, index } = this.#tree
-    for (const member of MEMBERS)
-      for (const id of index.iterate((root[member] ?? {}) as Container))
+  *#allItems(): Generator<Item | Promise<void>, void> {
+    const { records, callers } = this.#machine
+    for (const member of MEMBERS) {
+      for (const id of member === 'state' ? records.scan() : callers.scan(member)) {
+        if (typeof id !== 'string') yield id
         // Otherwise the scan would chase new keys, and might never end.
-        if (!this.#changed[member].has(id)) yield [member, id]
+        else if (!this.#changed[member].has(id)) yield [member, id]
+      }
+    }
   }
 
   *#changedItems(): Generator<Item, void> {

@@ -48,7 +48,8 @@ export const recordForm: StateForm = {
   },
   runCommand: (runner, kind, call) => runOnRecord(runner, kind, call, checked(call.key)),
   change: (runner, key, write) => changeRecord(runner, checked(key), write),
-  timerScopes: ({ records }, onlyKey) => (onlyKey === undefined ? records.withTimers : [onlyKey]),
+  timerScopes: ({ records }, onlyKey) =>
+    onlyKey === undefined ? records.keysWithTimers() : [onlyKey],
 }
 
 function checked(key: string | undefined): string {

@@ -9,48 +9,82 @@ import type { StoredRecord, StoredRecords } from './record.ts'
 
 const KEYS_PER_TURN = 8_192
 
+/**
+ * Keys that may have to be read from disk. A promise among them resolves once more are at hand; a caller that cannot wait
+ * for it asks again later. Records may change during the scan, which misses none that stays.
+ */
+export type KeyScan = Generator<string | Promise<void>, void>
+
 /** The records of one tree. It stays empty in a store with `initial`. */
 export class RecordIndex {
   /** The number of keys that exist. */
   size = 0
   /** The keys that may have timers. */
-  readonly withTimers: Set<string> = new Set()
+  protected readonly withTimers: Set<string> = new Set()
   /** The keys whose migration has failed. */
   readonly failed: Set<string> = new Set()
   /** The timers and tasks of all records. */
   readonly queue: TimersAndTasks
-  readonly #tree: Tree
-  readonly #sizeByVersion = new Map<number, number>()
+  protected readonly tree: Tree
+  protected readonly sizeByVersion: Map<number, number> = new Map()
 
   constructor(tree: Tree, queue: TimersAndTasks) {
-    this.#tree = tree
+    this.tree = tree
     this.queue = queue
   }
 
   get(key: string): StoredRecord | undefined {
-    return this.#records[key]
+    return this.records[key]
   }
 
   /** Whether a key exists. A deleted key can still have a record for its tasks. */
   has(key: string): boolean {
-    return this.#records[key]?.state !== undefined
+    return this.get(key)?.state !== undefined
   }
 
-  /** The keys of all records, in no order. Records may change during the iteration; it misses none that stays. */
+  /** Like {@link scan}, but only for records in memory. */
   keys(): Generator<string, void> {
-    return this.#tree.index.iterate(this.#records)
+    return this.tree.index.iterate(this.records)
   }
+
+  /** The keys of all records, in no order. */
+  scan(): KeyScan {
+    return this.keys()
+  }
+
+  /** The keys whose records may be outdated for a version. */
+  keysToSweep(_version: number): KeyScan {
+    return this.scan()
+  }
+
+  /** The keys that may have timers, tasks or failures. */
+  *keysWithTimers(): KeyScan {
+    yield* this.withTimers
+  }
+
+  /** The existing keys from `first` on, if the records are stored in order. `count` is the number that the caller expects to read. */
+  sortedKeys(_first: string, _count: number): KeyScan | undefined {
+    return undefined
+  }
+
+  /** Begins to bring the next due timers into the queue, unless it has them. */
+  loadDue(_nowMs: number): Promise<void> | undefined {
+    return undefined
+  }
+
+  /** Throws if a read has failed, so that a batch may have missed a record. */
+  checkSound(): void {}
 
   /** The number of records that have yet to reach `version`, including the failed ones. */
   countBehind(version: number): number {
-    return this.size - (this.#sizeByVersion.get(version) ?? 0)
+    return this.size - (this.sizeByVersion.get(version) ?? 0)
   }
 
   /** Reads the records of a snapshot. */
   async load(clock: Pick<Clock, 'defer'>): Promise<void> {
     let count = 0
     for (const key of this.keys()) {
-      this.#enter(key)
+      this.enter(key)
       if (++count % KEYS_PER_TURN === 0) await new Promise<void>((resolve) => clock.defer(resolve))
     }
   }
@@ -59,38 +93,46 @@ export class RecordIndex {
   apply(change: Change): string {
     const path = change[1]
     const key = path[1] ?? (change[2] as string)
-    if (path[2] === 'state') this.#tree.apply(change)
+    if (path[2] === 'state') this.tree.apply(change)
     else if (path[2] === 'timers') {
       const id = path[3] ?? (change[2] as string)
       const record = this.get(key) as StoredRecord
       this.#leaveTimer(record, id)
-      this.#tree.apply(change)
+      this.tree.apply(change)
       this.#enterTimer(key, record, id)
     } else {
       this.#leave(key)
-      this.#tree.apply(change)
-      this.#enter(key)
+      this.tree.apply(change)
+      this.enter(key)
     }
     return key
   }
 
-  get #records(): StoredRecords {
-    return this.#tree.root['state'] as StoredRecords
+  protected get records(): StoredRecords {
+    return this.tree.root['state'] as StoredRecords
   }
 
-  #enter(key: string): void {
+  protected enter(key: string): void {
+    this.#count(this.get(key), 1)
+    this.enterQueues(key)
+  }
+
+  protected enterQueues(key: string): void {
     const record = this.get(key)
     if (record === undefined) return
-    this.#count(record, 1)
     if (record.failure !== undefined) this.failed.add(key)
     if (record.timers !== undefined) this.withTimers.add(key)
     for (const id in record.timers) this.#enterTimer(key, record, id)
   }
 
   #leave(key: string): void {
+    this.#count(this.get(key), -1)
+    this.leaveQueues(key)
+  }
+
+  protected leaveQueues(key: string): void {
     const record = this.get(key)
     if (record === undefined) return
-    this.#count(record, -1)
     this.failed.delete(key)
     this.queue.failures.remove(key)
     this.withTimers.delete(key)
@@ -107,9 +149,10 @@ export class RecordIndex {
     this.queue.leave(timers?.[id])
   }
 
-  #count({ version, state }: StoredRecord, change: number): void {
-    if (state === undefined) return
+  #count(record: StoredRecord | undefined, change: number): void {
+    if (record?.state === undefined) return
+    const { version } = record
     this.size += change
-    this.#sizeByVersion.set(version, (this.#sizeByVersion.get(version) ?? 0) + change)
+    this.sizeByVersion.set(version, (this.sizeByVersion.get(version) ?? 0) + change)
   }
 }

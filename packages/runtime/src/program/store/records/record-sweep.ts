@@ -13,7 +13,7 @@ import type { MigrateRequest } from '../../calls/messages.ts'
 import { catchUp } from '../../batches/proposer.ts'
 import type { SendRequests } from '../../calls/request-batcher.ts'
 import { fieldsToAdd } from './default-fields.ts'
-import type { RecordIndex } from './record-index.ts'
+import type { KeyScan, RecordIndex } from './record-index.ts'
 import { needsMigration } from './record.ts'
 
 const SCANNED_PER_STEP_MAX = 4_096
@@ -42,7 +42,7 @@ interface Pass {
   readonly records: WeakRef<RecordIndex>
   readonly version: number
   /** `undefined` once all keys are scanned. */
-  keys: Iterator<string, void> | undefined
+  keys: KeyScan | undefined
   /** The requests that have yet to succeed. */
   requests: string[]
 }
@@ -76,7 +76,8 @@ export class RecordSweep implements BackgroundWork {
     try {
       const pass = this.#currentPass() ?? (await this.#begin())
       await this.#context.machine.applying
-      this.#scan(pass)
+      const reading = this.#scan(pass)
+      if (reading !== undefined) await reading
       return pass.requests.length === 0 ? 0 : await this.#steps.queue.run(() => this.#step(pass))
     } catch (error) {
       const { host, logFields } = this.#context
@@ -107,23 +108,27 @@ export class RecordSweep implements BackgroundWork {
   async #begin(): Promise<Pass> {
     await catchUp(this.#context, WITHIN)
     const { records, version } = this.#context.machine
-    this.#pass = { records: new WeakRef(records), version, keys: records.keys(), requests: [] }
+    const keys = records.keysToSweep(version)
+    this.#pass = { records: new WeakRef(records), version, keys, requests: [] }
     return this.#pass
   }
 
-  #scan(pass: Pass): void {
+  /** Returns the read of further keys, if it has to stop for that. */
+  #scan(pass: Pass): Promise<void> | undefined {
     const { requests } = pass
     let room = pageLength(this.#context.host.limits.commandBytesMax) / 2 - requests.join().length
     for (let count = 0; count < SCANNED_PER_STEP_MAX; count++) {
-      if (pass.keys === undefined || requests.length >= REQUESTS_MAX || room <= 0) return
+      if (pass.keys === undefined || requests.length >= REQUESTS_MAX || room <= 0) break
       const { done, value: key } = pass.keys.next()
       if (done === true) pass.keys = undefined
+      else if (typeof key !== 'string') return key
       else if (this.#isOutdated(key)) {
         const request = JSON.stringify({ type: 'migrate', key } satisfies MigrateRequest)
         requests.push(request)
         room -= request.length
       }
     }
+    return undefined
   }
 
   #isOutdated(key: string): boolean {

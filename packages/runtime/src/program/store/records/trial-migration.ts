@@ -36,7 +36,7 @@ export function recordRunOf(
 /** Yields the results of each slice. Commands may change the records between two slices. */
 export async function* tryRecords(
   context: ProgramContext,
-  keys: Iterable<string> = context.machine.records.keys(),
+  keys: Iterable<string | Promise<void>> = context.machine.records.scan(),
 ): AsyncGenerator<readonly TrialResult[]> {
   const { host, slow, replica } = context
   const untried: string[] = []
@@ -51,19 +51,23 @@ export async function* tryRecords(
     untried.splice(0, results.length)
     return results
   }
-  for (const key of keys)
-    for (untried.push(key); untried.length >= SLICE.records;) yield await next()
+  for (const key of keys) {
+    if (typeof key !== 'string') await key
+    else for (untried.push(key); untried.length >= SLICE.records;) yield await next()
+  }
   while (untried.length > 0) yield await next()
 }
 
 /** Whether the migration passes for nearly all of `size` records, spread from the oldest to the newest. */
 export async function passesSample(context: ProgramContext, size: number): Promise<boolean> {
-  const keys = [...context.machine.records.keys()]
-  const stride = Math.max(1, keys.length / size)
-  const sample = Array.from(
-    { length: Math.min(size, keys.length) },
-    (_, at) => keys[Math.floor((at + 0.5) * stride)] as string,
-  )
+  const { records } = context.machine
+  const stride = Math.max(1, records.size / size)
+  const sample: string[] = []
+  let count = 0
+  for (const key of records.scan()) {
+    if (typeof key !== 'string') await key
+    else if (count++ === Math.floor((sample.length + 0.5) * stride)) sample.push(key)
+  }
   let failed = 0
   for await (const results of tryRecords(context, sample)) {
     const failures = results.filter((result) => typeof result === 'object')
@@ -110,5 +114,7 @@ async function trySlice(
         return
     }
   })
+  // A failed read says nothing about the migration.
+  machine.records.checkSound()
   return hasFinished ? results : []
 }

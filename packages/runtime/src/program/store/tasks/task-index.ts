@@ -83,11 +83,29 @@ export class TaskIndex {
 export class TimersAndTasks extends TimerQueue {
   readonly tasks: TaskIndex = new TaskIndex()
   readonly failures: FailureIndex = new FailureIndex()
+  /** The number of timers that are only on disk, and the time before which none of them is due. */
+  unloaded = 0
+  unloadedAt: number = Infinity
 
   constructor(timers: StoredTimers) {
     super()
     for (const id in timers) this.enter(timers[id], id)
     this.failures.update(undefined, timers)
+  }
+
+  /** The number of timers, including those on disk. */
+  get total(): number {
+    return this.size + this.unloaded
+  }
+
+  /** When a timer must be fired or loaded; `Infinity` without any. */
+  get wakeAt(): number {
+    return Math.min(this.nextAt, this.unloadedAt)
+  }
+
+  /** A queued timer waits for the earlier ones that are still on disk. */
+  override due(nowMs: number, countMax: number): readonly TimerId[] {
+    return super.due(Math.min(nowMs, this.unloadedAt), countMax)
   }
 
   enter(timer: TimersMember | undefined, id: string, key?: string): void {

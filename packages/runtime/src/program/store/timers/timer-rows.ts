@@ -46,12 +46,15 @@ export function withKeptWork(machine: ProgramMachine, row: TimerRow): TimerRow {
     : { ...row, args }
 }
 
+/** A promise among the rows resolves once more can be read, as in a `KeyScan`. */
 export function* timerRows(
   machine: ProgramMachine,
   onlyKey: string | undefined,
-): Generator<TimerRow> {
-  for (const key of machine.form.timerScopes(machine, onlyKey))
-    yield* rowsOf(machine.timersOf(key), machine.shard, key)
+): Generator<TimerRow | Promise<void>> {
+  for (const key of machine.form.timerScopes(machine, onlyKey)) {
+    if (key instanceof Promise) yield key
+    else yield* rowsOf(machine.timersOf(key), machine.shard, key)
+  }
 }
 
 function* rowsOf(timers: StoredTimers, shard: ShardId, recordKey?: string): Generator<TimerRow> {

@@ -1,0 +1,80 @@
+// Reads a snapshot into new tables, as `decodeTree` reads it into memory, but holds only one record at a time.
+import { ItemReader } from '../../json/snapshot.ts'
+import { emptyLike, isContainer, withoutPrototypes } from '../../json/values.ts'
+import type { Container } from '../../json/values.ts'
+import type { StateParts } from '../state/state-storage.ts'
+import type { Row } from '../store/callers/caller-tables.ts'
+import type { DiskCallers } from './disk-callers.ts'
+import type { DiskRecords } from './disk-records.ts'
+import { isMember } from './snapshot-rows.ts'
+
+/** Changes are written once they take this much memory. */
+export const BUFFERED_BYTES_MAX = 1_048_576
+
+/** The parts of a state on disk. */
+export interface DiskParts extends StateParts {
+  readonly records: DiskRecords
+  readonly callers: DiskCallers
+}
+
+/** The last changes stay buffered, for the commit that makes the tables the shard's state. */
+export async function fillTables(
+  parts: DiskParts,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<void> {
+  const { members } = parts.records
+  const { storage, generation } = members
+  const [reader, items] = [new ItemReader(), new Items(parts)]
+  for await (const chunk of chunks) {
+    for (const item of reader.read(chunk)) items.add(...item)
+    if (members.changedBytes < BUFFERED_BYTES_MAX) continue
+    await storage.writing
+    storage.check()
+    storage.fill(generation, members.save())
+  }
+  items.endRow()
+  reader.end()
+}
+
+/** Puts items into the tree, and moves each complete row on to the tables. */
+class Items {
+  readonly #parts: DiskParts
+  /** The container at each depth. */
+  readonly #parents: unknown[]
+  #member = ''
+  /** The key of the row that deeper items belong to. */
+  #row: string | undefined
+
+  constructor(parts: DiskParts) {
+    this.#parts = parts
+    this.#parents = [parts.tree.root]
+  }
+
+  add(depth: number, key: string, value: unknown): void {
+    const { tree } = this.#parts
+    if (depth <= 1) this.endRow()
+    if (depth === 0) this.#member = key
+    const isLarge = isMember(this.#member)
+    if (depth === 0 && isContainer(value) && key in tree.root) this.#parents[1] = tree.root[key]
+    else if (depth === 0 && isContainer(value) && isLarge) {
+      tree.put(tree.root, key, (this.#parents[1] = emptyLike({})))
+      for (const id of Object.keys(value)) this.add(1, id, value[id])
+    } else {
+      const parent = this.#parents[depth] as Container
+      tree.put(parent, key, (this.#parents[depth + 1] = withoutPrototypes(value)))
+      if (depth === 1 && isLarge) this.#row = key
+    }
+  }
+
+  endRow(): void {
+    const { tree, records, callers } = this.#parts
+    const [member, id] = [this.#member, this.#row]
+    this.#row = undefined
+    if (id === undefined || !isMember(member)) return
+    if (member === 'state') return records.adopt(id)
+    const table = tree.root[member] as Container
+    const row = table[id] as Row
+    tree.put(table, id, undefined)
+    callers.adopt(member, id, row)
+  }
+}

@@ -1,0 +1,324 @@
+// A shard on disk with a tiny cache gives the same responses, log entries and snapshots as a shard in memory, through
+// crashes, migrations and exchanged snapshots. DIFFERENTIAL_SEEDS sets the number of runs, and SOAK_SEED the first.
+import { createRandom, decodeUtf8 } from '@quorate/core'
+import type { Random } from '@quorate/core'
+import { assert, expect, test } from 'vitest'
+import type { Batch } from '../../src/program/batches/batch.ts'
+import { programOf } from '../../src/program/program.ts'
+import type { Program } from '../../src/program/program.ts'
+import type { ProgramMachine } from '../../src/program/state/machine.ts'
+import { RecordFeed } from '../../src/program/store/records/record-feed.ts'
+import { timerRows } from '../../src/program/store/timers/timer-rows.ts'
+import { TwinShards, linesOf, textsOf } from './twin-shards.ts'
+
+const FIRST = Number(process.env['SOAK_SEED'] ?? 1)
+const SEEDS = Array.from(
+  { length: Number(process.env['DIFFERENTIAL_SEEDS'] ?? 8) },
+  (_, at) => FIRST + at,
+)
+const [KEYS, STEPS, CRASH_EVERY, EXCHANGE_EVERY] = [900, 4_000, 500, 1_500]
+const TEXTS = [
+  '',
+  'plain',
+  'é"\\\n\t',
+  '漢字😀',
+  '\ud800',
+  '\0',
+  '[1,"k",{}]',
+  '__proto__',
+  '7',
+  '0',
+]
+
+interface State {
+  count: number
+  bag: Record<string, unknown>
+  list: unknown[]
+  big?: unknown
+}
+interface Context {
+  readonly exists: boolean
+  schedule(id: string, delayMs: number, name: string, value: unknown): void
+  cancel(id: string): boolean
+  task(name: string, args: unknown[], outcome: object): string
+  delete(): void
+}
+type Request = Parameters<Batch['run']>[0]
+
+const commands = {
+  set: (state: State, name: string, value: unknown) => void (state.bag[name] = value),
+  unset: (state: State, name: string) => delete state.bag[name],
+  count: (state: State) => ++state.count,
+  push: (state: State, value: unknown) => state.list.push(value),
+  shift: (state: State) => state.list.shift(),
+  look: (state: State) => Object.keys(state.bag),
+  fail(state: State) {
+    throw new Error(`refused ${++state.count}`)
+  },
+  grow: (state: State, length: number) => void (state.big = 'x😀'.repeat(length)),
+  many: (state: State, length: number) =>
+    void (state.big = Array.from({ length }, (_, at) => at % 3)),
+  later(this: Context, _: State, ...timer: Parameters<Context['schedule']>) {
+    this.schedule(...timer)
+  },
+  cancel(this: Context, _: State, id: string) {
+    return this.cancel(id)
+  },
+  task(this: Context, _: State, value: unknown) {
+    return this.task('work', [value], { done: 'push' })
+  },
+  remove(this: Context) {
+    this.delete()
+  },
+}
+const queries = {
+  all(this: Context, state: State) {
+    return [state, this.exists]
+  },
+}
+
+function release(version: number): Program {
+  const initial = { count: 0, bag: {}, list: [], ...(version > 1 && { added: { x: 1 } }) }
+  const migrate = (state: State): void => {
+    if (state.count === 2) throw new Error('not migrated')
+    state.count *= 10
+  }
+  return {
+    ...programOf({ initial, commands, queries }, 'perKey'),
+    version,
+    hasContext: true,
+    migrations: { 2: migrate, 3: null },
+    migrationDefaults: 'after',
+    idempotencyWindowMs: 30_000,
+  }
+}
+
+const sorted = (items: Iterable<unknown>): string[] =>
+  Array.from(items, (item) => JSON.stringify(item)).sort()
+
+async function drained<T>(scan: Iterable<T | Promise<void>>): Promise<T[]> {
+  const items: T[] = []
+  for (const item of scan) {
+    if (item instanceof Promise) await item
+    else items.push(item)
+  }
+  return items
+}
+
+async function feedOf(machine: ProgramMachine): Promise<string[]> {
+  const feed = new RecordFeed(machine, () => 0)
+  let text = ''
+  while (feed.isScanning) {
+    text += feed.read(1e9)
+    await feed.loading
+  }
+  feed.close()
+  return text.split('\n').sort()
+}
+
+class Run {
+  readonly seen = { timers: 0, unloadedTimers: 0, expired: 0, replayed: 0, slowSnapshots: 0 }
+  readonly #twins: TwinShards
+  readonly #random: Random
+  readonly #callers: { readonly user: string | undefined; readonly session: string }[] = []
+  #seq = 0
+  #version = 1
+  /** A snapshot on disk that is read while the records change, and the lines that it must have. */
+  #slow: { readonly expected: string[]; readonly lines: AsyncIterator<Uint8Array> } | undefined
+
+  constructor(twins: TwinShards, random: Random) {
+    this.#twins = twins
+    this.#random = random
+  }
+
+  async run(): Promise<void> {
+    const twins = this.#twins
+    for (const user of [undefined, 'kim', 'lou']) {
+      const response = await this.#request({ type: 'open', nonce: 1, user })
+      this.#callers.push({ user, session: (JSON.parse(response) as { value: string }).value })
+    }
+    for (let count = 0; count < KEYS; count++) await this.#call('set', 'first', this.#value())
+    for (let step = 1; step <= STEPS; step++) {
+      twins.nowMs += this.#random.below(60)
+      await this.#step()
+      if (step % 40 === 0) await this.#readSlowly()
+      if (step % CRASH_EVERY !== 0) continue
+      this.#slow = undefined
+      this.seen.replayed += await twins.crash()
+      await this.#compareAll()
+      if (step % EXCHANGE_EVERY !== 0) continue
+      await twins.exchange(release(++this.#version))
+      await twins.append({ ...twins.memory.declaration, type: 'raise' })
+      await this.#compareAll()
+    }
+  }
+
+  async #step(): Promise<unknown> {
+    const [twins, random, key] = [this.#twins, this.#random, this.#key()]
+    const dice = random.below(1_000)
+    if (dice < 200) return this.#call('set', this.#pick(TEXTS), this.#value())
+    if (dice < 280) return this.#call('push', this.#value())
+    if (dice < 500)
+      return this.#call(
+        this.#pick(['count', 'shift', 'look', 'fail', 'remove', 'unset']),
+        this.#pick(TEXTS),
+      )
+    if (dice < 620) {
+      const name = random.below(20) === 0 ? 'fail' : this.#pick(['push', 'remove'])
+      return this.#call('later', this.#pick(['a', 'b']), random.below(40_000), name, this.#value())
+    }
+    if (dice < 630) return this.#call('cancel', 'a')
+    if (dice < 640) return this.#call('task', this.#value())
+    // Around the size of a snapshot's line.
+    if (dice < 642) return this.#call('grow', 19_000 + random.below(4_000))
+    if (dice < 644) return this.#call('many', 4_500 + random.below(1_500))
+    if (dice < 840) return twins.equal((machine) => machine.answer({ name: 'all', args: [], key }))
+    if (dice < 870)
+      return twins.equal(({ records, timers, tasks }) => [
+        records.get(key),
+        records.size,
+        timers.total,
+        tasks.size,
+      ])
+    if (dice < 880) return this.#expireReceipts()
+    if (dice < 900) {
+      const state = random.below(5) === 0 ? null : { count: random.below(4), bag: {}, list: [] }
+      return this.#request({
+        type: 'write',
+        overwrite: true,
+        documents: [{ key, version: this.#version, state }],
+      })
+    }
+    if (dice < 940) return this.#request({ type: 'migrate', key })
+    if (dice >= 950) return this.#fireTimers()
+    const [due] = twins.equal(({ tasks }) => sorted(tasks.due('work', twins.nowMs, Infinity)))
+    const idempotencyKey = JSON.parse(due ?? '""') as string
+    return this.#request({ type: 'task', step: 'succeed', idempotencyKey, lease: 'x', result: 1 })
+  }
+
+  #call(name: string, ...args: unknown[]): Promise<string> {
+    const caller = this.#pick(this.#callers)
+    return this.#request({
+      type: 'call',
+      ...caller,
+      ...(caller.user !== undefined && { bytesMax: 3e6 }),
+      ...(this.#random.below(5) === 0 && { idempotencyKey: String(this.#random.below(10)) }),
+      seq: ++this.#seq,
+      floor: this.#seq,
+      key: this.#key(),
+      name,
+      args,
+    })
+  }
+
+  /** The growth of an operator's write is an estimate of the heap, in which replicas may differ. */
+  #request(request: object): Promise<string> {
+    const text = JSON.stringify(request)
+    return this.#twins.batch((batch) =>
+      batch.run(JSON.parse(text) as Request).replace(/,"growth":-?\d+}$/, '}'),
+    )
+  }
+
+  /** Timers with equal times have no defined order, so the shard on disk chooses. Neither may have one left. */
+  async #fireTimers(): Promise<void> {
+    const { disk, memory, nowMs } = this.#twins
+    this.seen.unloadedTimers = Math.max(this.seen.unloadedTimers, disk.timers.unloaded)
+    for (let rounds = 0; disk.timers.wakeAt <= nowMs; rounds++) {
+      assert.isBelow(rounds, 1_000, 'rounds until no timer is due')
+      await disk.loadDue(nowMs)
+      const [due] = disk.timers.due(nowMs, 1)
+      if (due === undefined) continue
+      assert.strictEqual(disk.timers.nextAt, memory.timers.nextAt)
+      await this.#twins.batch((batch) => batch.fire(due.id, due.key))
+      this.seen.timers++
+    }
+    assert.isAbove(memory.timers.nextAt, nowMs)
+  }
+
+  async #expireReceipts(): Promise<void> {
+    const { disk, memory, nowMs } = this.#twins
+    while (disk.callers.nextExpiry <= nowMs) {
+      await disk.loadDue(nowMs)
+      const ids = [...disk.callers.expired(nowMs)]
+      for (const id of ids) {
+        const [expiresAt] = memory.callers.get('receipts', id) as readonly [number, string, string]
+        assert.isAtMost(expiresAt, nowMs)
+      }
+      const steps = JSON.stringify(ids.map((id) => ['row', 'receipts', id, null]))
+      await this.#twins.append(
+        { type: 'page', base: memory.requireLedger().revision },
+        `${steps}\n`,
+      )
+      this.seen.expired += ids.length
+    }
+    assert.isAbove(memory.callers.nextExpiry, nowMs)
+  }
+
+  async #readSlowly(): Promise<void> {
+    const { disk, memory } = this.#twins
+    if (this.#slow === undefined) {
+      const lines = (disk.snapshot() as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]()
+      this.#slow = { lines, expected: textsOf(await linesOf(memory.snapshot())) }
+      return
+    }
+    const next = await this.#slow.lines.next()
+    assert.strictEqual(next.done ? undefined : decodeUtf8(next.value), this.#slow.expected.shift())
+    if (next.done !== true) return
+    this.#slow = undefined
+    this.seen.slowSnapshots++
+  }
+
+  async #compareAll(): Promise<void> {
+    const twins = this.#twins
+    const { disk, memory } = twins
+    assert.deepEqual(
+      textsOf(await linesOf(disk.snapshot())),
+      textsOf(await linesOf(memory.snapshot())),
+    )
+    assert.deepEqual(await feedOf(disk), await feedOf(memory))
+    assert.deepEqual(
+      sorted(await drained(timerRows(disk, undefined))),
+      sorted(timerRows(memory, undefined)),
+    )
+    const keys = [...memory.records.keys()].filter((key) => memory.records.has(key))
+    assert.deepEqual(await drained(disk.records.sortedKeys('', 100)!), keys.sort())
+    twins.equal(({ tree, callers }) => [
+      tree.footprint,
+      callers.receiptBytes,
+      ...['kim', 'lou', null].map((user) => callers.bytesOf(user)),
+    ])
+    twins.equal(({ records, timers }) => [
+      sorted(records.failed),
+      records.countBehind(this.#version),
+      timers.failures.summary.all.length,
+    ])
+    assert.isBelow(Object.keys(disk.state).length, memory.records.size / 2)
+  }
+
+  #key(): string {
+    const n = this.#random.below(this.#random.below(4) === 0 ? 20 : KEYS)
+    if (n < TEXTS.length) return TEXTS[n]!
+    return n % 3 === 0 ? `${n}` : `${n % 7 === 1 ? TEXTS[n % TEXTS.length] : 'key'}/${n}`
+  }
+
+  #value(levels: number = 3): unknown {
+    const random = this.#random
+    const kind = random.below(levels > 0 ? 7 : 4)
+    if (kind === 0) return this.#pick([null, true, false, 0, -1.5e-7, 1.8e21])
+    if (kind < 4) return this.#pick(TEXTS).repeat(random.below(4))
+    const members = Array.from({ length: random.below(4) }, () => this.#value(levels - 1))
+    return kind === 4
+      ? members
+      : Object.fromEntries(members.map((member) => [this.#pick(TEXTS), member]))
+  }
+
+  #pick<T>(choices: readonly T[]): T {
+    return choices[this.#random.below(choices.length)]!
+  }
+}
+
+test.each(SEEDS)('a shard on disk equals a shard in memory (SOAK_SEED=%i)', async (seed) => {
+  const run = new Run(await TwinShards.of(release(1), seed), createRandom(seed).fork('steps'))
+  await run.run()
+  expect(Object.entries(run.seen).filter(([, count]) => count === 0)).toEqual([])
+})

@@ -1,0 +1,78 @@
+// What a shard of records on disk does with damage, deleted records and replaced tables.
+import { expect, test, vi } from 'vitest'
+import { programOf } from '../../src/program/program.ts'
+import type { Program } from '../../src/program/program.ts'
+import { TwinShards } from './twin-shards.ts'
+
+const program: Program = programOf(
+  {
+    initial: { text: '' },
+    commands: {},
+    queries: { text: (state: { text: string }) => state.text },
+  },
+  'perKey',
+)
+const KEYS = Array.from({ length: 40 }, (_, at) => `key-${at}`)
+
+function write(twins: TwinShards, textOf: (key: string) => string | undefined): Promise<void> {
+  const steps = KEYS.map((key) => {
+    const text = textOf(key)
+    return text === undefined
+      ? ['delete', ['state'], key]
+      : ['set', ['state'], key, { version: 1, state: { text } }]
+  })
+  const { revision } = twins.memory.requireLedger()
+  return twins.append({ type: 'page', base: revision }, `${JSON.stringify(steps)}\n`)
+}
+
+async function restarted(): Promise<TwinShards> {
+  const twins = await TwinShards.of(program, 1)
+  await write(twins, (key) => `text of ${key}.`)
+  await twins.flush()
+  expect(await twins.crash()).toBe(0)
+  return twins
+}
+
+test('a restart reads no record, and any key can be asked for', async () => {
+  const { disk } = await restarted()
+  expect([disk.records.size, Object.keys(disk.state)]).toEqual([KEYS.length, []])
+  expect(disk.records.get('key-7')?.state).toEqual({ text: 'text of key-7.' })
+  expect(disk.records.get('é'.repeat(200_000))).toBeUndefined()
+})
+
+test.each(['flipped', 'missing'])(
+  'a %s row gives an error, and refuses every later batch',
+  async (fault) => {
+    const twins = await restarted()
+    const { values } = twins.database
+    const [name, row] = [...values].find(([, value]) =>
+      Buffer.from(value).includes('text of key-7.'),
+    )!
+    if (fault === 'missing') values.delete(name)
+    else row[row.length - 6]! ^= 1
+    expect(twins.disk.answer({ name: 'text', args: [], key: 'key-7' })).toContain('STORAGE_CORRUPT')
+    expect(() => twins.disk.records.checkSound()).toThrow('delete the database and the log')
+    await expect(write(twins, () => 'later')).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+  },
+)
+
+test('deleting most of the records compacts the shard', async () => {
+  const twins = await restarted()
+  const compact = vi.spyOn(twins.database, 'compactRange')
+  await write(twins, () => 'x'.repeat(200_000))
+  await twins.flush()
+  expect(compact).not.toHaveBeenCalled()
+  await write(twins, () => undefined)
+  await twins.flush()
+  await expect.poll(() => compact.mock.calls.length).toBe(1)
+  expect(twins.database.under('s1/0/').length).toBeLessThan(4)
+})
+
+test('a scan of replaced records fails, and does not stop the shard', async () => {
+  const twins = await restarted()
+  const scan = twins.disk.records.scan()
+  await twins.disk.restore(twins.memory.snapshot())
+  await twins.flush()
+  await expect(scan.next().value).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  expect(twins.disk.records.has('key-7')).toBe(true)
+})
