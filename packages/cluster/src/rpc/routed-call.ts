@@ -81,6 +81,8 @@ export class RoutedCall<T, Request> implements Expiring {
   #attempt = 0
   /** The attempt that is waited for. */
   #waiting: { readonly target: NodeId; readonly sentMs: number; checks: number } | undefined
+  /** Whether the latest attempt began after half of the call's time. */
+  #beganLate = false
   /** Whether an attempt of a write may have been applied; it makes no difference that a read was. */
   #mayHaveRun: boolean
   #renewed = false
@@ -261,6 +263,7 @@ export class RoutedCall<T, Request> implements Expiring {
     }
     this.#attempts.isRetry = this.#attempt > 0
     this.#attempt++
+    this.#beganLate = remaining < this.#timeoutMs / 2
     const waiting = { target, sentMs: now, checks: 0 }
     this.#waiting = waiting
     const reachesTarget = this.#spec.anyHost !== true || exchange.nearest([target]) === target
@@ -493,6 +496,7 @@ export class RoutedCall<T, Request> implements Expiring {
   /** The last attempt has little time, and often fails for that alone. An earlier error then explains the call's timeout better. */
   #remember(error: ReplyError): void {
     const isCutShort =
+      this.#beganLate &&
       (error.code === 'TIMEOUT' || error.code === 'OUTCOME_UNKNOWN') &&
       this.#until - this.#context.clock.now() < LAST_ATTEMPT_MS
     if (!isCutShort || this.#last?.code !== 'UNAVAILABLE') this.#last = error

@@ -81,30 +81,37 @@ test.each([
   expect(await outcomes[999]).toBe('done')
 })
 
-test('a timeout names the cause of the earlier attempts, not the lack of time of the last one', async () => {
-  const clock = new ManualClock()
-  const calls = new RoutedCalls<number>({
-    clock,
-    exchange: {
-      nearest: () => 'a',
-      send(_to, timeoutMs, respond) {
-        const isShort = timeoutMs < 600
-        const error = isShort
-          ? new QuorateError('OUTCOME_UNKNOWN', 'no answer')
-          : new QuorateError('UNAVAILABLE', 'wrong address')
-        clock.setTimer(isShort ? 1_999 - clock.now() : 400, () => respond(errorReply(1, error)))
+test.each([
+  { lastMs: 600, cause: 'wrong address' },
+  { lastMs: 1_900, cause: 'no answer' },
+])(
+  'a timeout whose last attempt has under $lastMs of 2000 ms names the cause $cause',
+  async ({ lastMs, cause }) => {
+    const clock = new ManualClock()
+    const calls = new RoutedCalls<number>({
+      clock,
+      exchange: {
+        nearest: () => 'a',
+        send(_to, timeoutMs, respond) {
+          const isShort = timeoutMs < lastMs
+          const error = isShort
+            ? new QuorateError('OUTCOME_UNKNOWN', 'no answer')
+            : new QuorateError('UNAVAILABLE', 'wrong address')
+          clock.setTimer(isShort ? 1_999 - clock.now() : 400, () => respond(errorReply(1, error)))
+        },
       },
-    },
-  })
-  const route = { shard: 0, epoch: 1, leader: 'a', members: ['a'] }
-  const spec = {
-    route,
-    what: 'a join',
-    write: false,
-    anyReplica: false,
-    read: () => ({ value: 0 }),
-  }
-  const call = calls.run({ ...spec, request: () => 2_000 - clock.now() }, { timeoutMs: 2_000 })
-  clock.advance(2_100)
-  await expect(call).rejects.toThrow('was not done within 2000 ms: wrong address')
-})
+    })
+    const route = { shard: 0, epoch: 1, leader: 'a', members: ['a'] }
+    const spec = {
+      route,
+      what: 'a join',
+      write: false,
+      anyReplica: false,
+      attemptMs: 2_000,
+      read: () => ({ value: 0 }),
+    }
+    const call = calls.run({ ...spec, request: () => 2_000 - clock.now() }, { timeoutMs: 2_000 })
+    clock.advance(2_100)
+    await expect(call).rejects.toThrow(`was not done within 2000 ms: ${cause}`)
+  },
+)
