@@ -61,7 +61,13 @@ export async function* tryRecords(
 /** Whether the migration passes for nearly all of `size` records, spread from the oldest to the newest. */
 export async function passesSample(context: ProgramContext, size: number): Promise<boolean> {
   const { records } = context.machine
-  const stride = Math.max(1, records.size / size)
+  // `records.size` omits the deleted keys that still have tasks or failures.
+  let total = 0
+  for (const key of records.scan()) {
+    if (typeof key !== 'string') await key
+    else total++
+  }
+  const stride = Math.max(1, total / size)
   const sample: string[] = []
   let count = 0
   for (const key of records.scan()) {
