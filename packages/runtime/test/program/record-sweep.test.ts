@@ -10,7 +10,11 @@ import { RecordSweep } from '../../src/program/store/records/record-sweep.ts'
 
 test('the shards of a host pause for twice the duration of the last step, up to a second', async () => {
   const clock = settlingClock()
-  const records = { size: 1, keys: () => ['key'].values(), get: () => ({ version: 1, state: {} }) }
+  const records = {
+    size: 1,
+    keysToSweep: () => ['key'].values(),
+    get: () => ({ version: 1, state: {} }),
+  }
   const context = {
     host: { clock, limits: defaultLimits },
     machine: { records, version: 2 },
