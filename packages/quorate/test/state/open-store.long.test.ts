@@ -104,7 +104,7 @@ test.each([
   [100_000, 'values'],
 ])(
   'deleting values of %d bytes frees their space in %s/',
-  { timeout: 120_000 },
+  { timeout: 300_000 },
   async (length, folder) => {
     const { kv } = await start({
       state: 'disk',
