@@ -43,6 +43,8 @@ export const LONG_STEPS: Steps = {
   'growth-disk-random': `${GROWTH} --seconds 50 --state disk`,
   'growth-disk-ascending': `${GROWTH} --seconds 0 --state disk --keys ascending`,
   'custom-store-small-rows': 'custom-store --row-bytes 100',
+  'records-on-disk': 'records-on-disk',
+  'records-on-disk-cluster': 'records-on-disk --parts cluster',
   'idle-groups': 'idle-groups',
   'round-trips': 'round-trips',
   'large-cluster': 'large-cluster --hosts 50 --shards 1200',

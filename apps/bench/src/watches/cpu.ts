@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { round } from '../record.ts'
 
 /** The user and system time of a process, in hundredths of a second. */
-function cpuTicks(pid: number): number {
+export function cpuTicks(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
     .replace(/^.*\) /, '')
     .split(' ')
