@@ -128,7 +128,10 @@ groups:
           summary: A replica of a shard that {{ $labels.instance }} leads had different data than the majority
 
       - alert: QuorateDiskNearlyFull
-        expr: quorate_storage_free_bytes < 2e9 or quorate_storage_ballast_bytes == 0
+        expr: |
+          quorate_storage_free_bytes < 2e9
+            or quorate_storage_ballast_bytes == 0
+            or min without (store) (quorate_store_disk_free_bytes) < 2e9
         for: 5m
         labels: { severity: critical }
         annotations:

@@ -123,3 +123,9 @@ export type {
   Unchecked,
 } from './store/typing/values.ts'
 export type { StoreCallOptions } from './store/command-options.ts'
+export type {
+  KvDatabase,
+  KvDatabaseEncodings,
+  KvDatabaseRange,
+  KvDatabaseWrite,
+} from '@quorate/runtime/internal'

@@ -259,3 +259,6 @@ export {
   reportDifferences,
   scheduleComparisons,
 } from './sets/comparisons.ts'
+export { PairedDatabase, checkWithoutDatabase, saveForMemory } from './hosts/paired-database.ts'
+export type { PairingContext } from './hosts/paired-database.ts'
+export { StoreDatabase, storesOnDisk } from './store/store-database.ts'

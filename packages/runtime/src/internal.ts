@@ -8,6 +8,7 @@ export type { LocalContext } from './program/store/local-program.ts'
 export { ProgramMachine } from './program/state/machine.ts'
 export { inMemory } from './program/state/state-storage.ts'
 export type { Restorable, StagedPages } from './program/state/state-storage.ts'
+export type { DiskState } from './program/disk/disk-state.ts'
 export { RecordDatabase } from './program/disk/record-database.ts'
 export {
   EXPIRED,
@@ -104,6 +105,9 @@ export type {
   KvDatabaseWrite,
 } from './disk/database.ts'
 export { DiskCaptures } from './disk/disk-captures.ts'
+export { REOPEN_FREE_BYTES, freeBytesOf } from './disk/free-space.ts'
+export { Garbage } from './disk/garbage.ts'
+export { AMPLE_FREE_BYTES } from './disk/level-compactions.ts'
 export { sortable } from './disk/key-encoding.ts'
 export { holds } from './disk/key-range.ts'
 export type { KeyRange, RawKey } from './disk/key-range.ts'

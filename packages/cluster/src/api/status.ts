@@ -109,7 +109,7 @@ export interface StoreShardStatus {
   readonly bytes: number
 }
 
-/** The memory of all custom stores on a host. */
+/** The memory and disk space of all custom stores on a host. */
 export interface StoreUsage {
   /** Estimated heap usage, in bytes. */
   readonly bytes: number
@@ -117,6 +117,17 @@ export interface StoreUsage {
    * Size at which the stores refuse to grow, even within the quota; absent if there is no limit.
    */
   readonly bytesMax?: number | undefined
+  /** Present if the host keeps records on disk. Those do not count in `bytes`, unless they have tasks or failed work. */
+  readonly disk?:
+    | {
+        /** The names of the stores whose records are on disk. */
+        readonly stores: readonly string[]
+        /** Free space on the fullest volume with a database, in bytes; absent if unknown. */
+        readonly freeBytes?: number | undefined
+        /** Whether commands that add data are refused for lack of that space. */
+        readonly spaceLow: boolean
+      }
+    | undefined
 }
 
 /** The redundancy of data that a service places itself, counted in its own items. */

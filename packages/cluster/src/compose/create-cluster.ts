@@ -315,7 +315,6 @@ function checkOptions(options: ClusterOptions): void {
 type OwnParts = HostClusterParts & { readonly store: BareStore }
 
 class OwnCluster extends HostCluster implements StandaloneCluster {
-  readonly identity: HostIdentity
   readonly #parts: OwnParts
   #stopping: Promise<void> | undefined
   #closing: Promise<void> | undefined
@@ -323,7 +322,6 @@ class OwnCluster extends HostCluster implements StandaloneCluster {
   constructor(parts: OwnParts) {
     super(parts)
     this.#parts = parts
-    this.identity = parts.identity
     this.operated.owner = this
   }
 

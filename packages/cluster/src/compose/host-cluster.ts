@@ -55,6 +55,7 @@ export class HostCluster implements Cluster {
   readonly name: string
   readonly host: Host
   readonly admin: Required<ClusterAdmin>
+  readonly identity: HostIdentity
   /** See `readinessRuleOf`. */
   readonly readiness: ReadinessRule
   /** Its gauges, outage log and probes. */
@@ -70,6 +71,7 @@ export class HostCluster implements Cluster {
     this.#parts = parts
     this.name = name
     this.host = host
+    this.identity = parts.identity
     this.operated = new OperatedStore(parts)
     this.operated.register(this)
     this.readiness = this.operated.readiness

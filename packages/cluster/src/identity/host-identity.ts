@@ -211,6 +211,11 @@ export class HostIdentity implements KvIdentity {
     this.#loaded = this.#load()
   }
 
+  /** Whether the host was started with `rejoin`. */
+  get isRejoinGiven(): boolean {
+    return this.#context.rejoin || this.#handle?.rejoin === true
+  }
+
   get record(): HostRecord {
     return this.#writer.latest
   }
@@ -310,6 +315,14 @@ export class HostIdentity implements KvIdentity {
     const count = (this.record.backup?.count ?? 0) + 1
     const atMs = Math.floor(this.#context.store.host.clock.wallNow())
     this.#writer.latest = { ...this.record, backup: { count, atMs } }
+    return this.#writer.flush()
+  }
+
+  /** Durably records the token of a custom store's database, or that the store has none. */
+  recordDatabase(store: string, token: string | undefined): Promise<void> {
+    const others = this.record.databases?.filter(([name]) => name !== store) ?? []
+    const all = token === undefined ? others : [...others, [store, token] as const]
+    this.#writer.latest = { ...this.record, databases: all.length > 0 ? all : undefined }
     return this.#writer.flush()
   }
 
@@ -462,7 +475,10 @@ export class HostIdentity implements KvIdentity {
     const migrated = (stored?.state ?? 'new') === 'new' ? migratedRecord(contents) : undefined
     const empty: HostRecord = { state: 'new', disk, cluster: [], disks: [] }
     const latest = migrated
-      ? withUnknownDisks(migrated, [host.id, ...options.members])
+      ? withUnknownDisks({ ...migrated, databases: stored?.databases }, [
+          host.id,
+          ...options.members,
+        ])
       : (stored ?? empty)
     this.#initial = latest
     const { layout, isResharded, disks } = latest

@@ -4,7 +4,7 @@ import type { HostStorage, NodeId } from '@quorate/core'
 import { readHostRecord, writeHostRecord } from '@quorate/runtime'
 import type { Layout } from './layout.ts'
 import { migratedRecord } from './migrate.ts'
-import { SOME_DISK, decodeRecord, diskOf, encodeIdentity } from './record.ts'
+import { SOME_DISK, decodeRecord, diskOf, encodeRecord } from './record.ts'
 import type { HostRecord } from './record.ts'
 
 /** What a stopped host has recorded about its cluster. */
@@ -119,7 +119,7 @@ export async function beginRecovery(
   await writeHostRecord(
     storage,
     name,
-    encodeIdentity({ ...record, ...cleared, recoveries, recoveredWithout, state: 'recovering' }),
+    encodeRecord({ ...record, ...cleared, recoveries, recoveredWithout, state: 'recovering' }),
   )
 }
 
@@ -128,7 +128,7 @@ export async function finishRecovery(storage: HostStorage, name: string): Promis
   const record = await read(storage, name)
   // The recovered map may lack the shards of a reshard, and a later reshard then uses their numbers again.
   const heldShards = record.heldShards === undefined ? undefined : 0
-  await writeHostRecord(storage, name, encodeIdentity({ ...record, heldShards, state: 'joining' }))
+  await writeHostRecord(storage, name, encodeRecord({ ...record, heldShards, state: 'joining' }))
 }
 
 function sorted(hosts: readonly NodeId[]): readonly NodeId[] {

@@ -61,6 +61,8 @@ export interface HostRecord {
   /** Whether the keys have been resharded. The options of hosts may then name any number of shards. */
   readonly isResharded?: true | undefined
   readonly backup?: LastBackup | undefined
+  /** The custom stores that have their records in a database, each with the token of that database. */
+  readonly databases?: readonly (readonly [store: string, token: string])[] | undefined
   /** In state `foreign`: the cause and the remedy. */
   readonly reason?: string | undefined
   /** Why the host must not start before a recovery: a history conflict or a rollback. Its data stays usable for that recovery. */
@@ -189,10 +191,21 @@ export function encodeIdentity(value: HostRecord | Hello): Uint8Array {
   return encodeUtf8(JSON.stringify(value))
 }
 
+/** Releases up to 0.7.0 cannot read records on disk. They refuse to start with `halted`, and print it. The text is stored, so it must not change. */
+const NEEDS_DATABASE =
+  'it keeps records on disk, which this release cannot read: start the newer release again. To downgrade, first start that once with --records memory (records: "memory", or leaveDatabase)'
+
+/** The bytes of a record on disk. */
+export function encodeRecord(record: HostRecord): Uint8Array {
+  const { halted = record.databases && NEEDS_DATABASE } = record
+  return encodeIdentity({ ...record, halted })
+}
+
 /** @throws QuorateError `STORAGE_CORRUPT` */
 export function decodeRecord(bytes: Uint8Array): HostRecord {
   const record = parse<HostRecord>(bytes)
-  if (isRecord(record)) return record
+  if (isRecord(record))
+    return record.halted === NEEDS_DATABASE ? { ...record, halted: undefined } : record
   const message = 'the host record is unreadable: empty the data directory, and the host rejoins'
   throw new QuorateError('STORAGE_CORRUPT', message)
 }

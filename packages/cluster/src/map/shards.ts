@@ -51,9 +51,13 @@ export function indexInSet(shard: ShardId): ShardId {
   return shard % STRIDE
 }
 
+export function setIdOf(shard: ShardId): number {
+  return Math.floor(shard / STRIDE)
+}
+
 /** The set of a shard, also if it is deleted. */
 export function setOf({ sets }: ShardMap, shard: ShardId): PlacedSet | undefined {
-  return sets && setsById(sets).get(Math.floor(shard / STRIDE))
+  return sets && setsById(sets).get(setIdOf(shard))
 }
 
 /** The sets that are not deleted. */

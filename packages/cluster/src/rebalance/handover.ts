@@ -49,7 +49,7 @@ export interface ShardHandovers {
   /** Deletes the data of a sealed shard. */
   clear(shard: ShardId): Promise<void>
   /** @throws QuorateError `NO_SPACE` unless the quota of each host has room for so many more bytes */
-  checkQuota(growths: ReadonlyMap<NodeId, number>): Promise<void>
+  checkQuota(growths: ReadonlyMap<NodeId, number>, reshard: Reshard): Promise<void>
 }
 
 /** Resolves with the highest revision of the old shards, which is at least `floorMin`. */

@@ -54,8 +54,8 @@ export class RecordHandovers implements ShardHandovers {
     return this.propose(shard, { type: 'clear' })
   }
 
-  checkQuota(growths: ReadonlyMap<NodeId, number>): Promise<void> {
-    return this.#sets.quota.checkGrowths(growths)
+  checkQuota(growths: ReadonlyMap<NodeId, number>, { store = '' }: Reshard): Promise<void> {
+    return this.#sets.quota.checkGrowths(store, growths)
   }
 
   /** @throws QuorateError `CONFLICT` if the entry has not taken effect */

@@ -19,6 +19,7 @@ import { LostReshards } from './lost-reshards.ts'
 import type { RateLimiter } from './rate-limiter.ts'
 import { RecordHandovers } from './record-handovers.ts'
 import { checkReshardSpace } from './reshard-space.ts'
+import type { SpaceContext } from './reshard-space.ts'
 import { stepState } from './step-state.ts'
 import { obstacleOf } from './stuck-moves.ts'
 import type { Obstacle } from './stuck-moves.ts'
@@ -107,8 +108,8 @@ export class Resharder {
   ): Promise<void> {
     const { groups, fits } = this.#context
     const bytesOf = async (shard: ShardId): Promise<number> => (await groups.view(shard)).bytes
-    const checkQuota: ShardHandovers['checkQuota'] = (growths) =>
-      this.#shardsOf(reshard).checkQuota(growths)
+    const checkQuota: SpaceContext['checkQuota'] = (growths) =>
+      this.#shardsOf(reshard).checkQuota(growths, reshard)
     return checkReshardSpace({ bytesOf, fits, checkQuota }, map, reshard, steps)
   }
 

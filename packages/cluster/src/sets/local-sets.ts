@@ -2,7 +2,6 @@
 // before the host has decided how to start, so that stores can register at once.
 import { createEmitter } from '@quorate/core'
 import type { Emitter, GroupId, NodeId, ShardId } from '@quorate/core'
-import type { RecordDatabase } from '@quorate/runtime/internal'
 import type { ClusterService } from '../api/cluster.ts'
 import type { OpenShard, ShardCallOptions, ShardKind, ShardSet } from '../api/sets.ts'
 import type { HostWithout } from '../hosts/features.ts'
@@ -20,6 +19,7 @@ import { memoized } from '../memoized.ts'
 import type { ReshardCheck } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
+import type { DatabaseOptions } from '../store/store-database.ts'
 import { SetMonitor } from './set-monitor.ts'
 import { StoreQuota } from './store-quota.ts'
 import type { StoreQuotaOptions } from './store-quota.ts'
@@ -55,8 +55,8 @@ export class LocalSets {
   readonly reshardChecks: Map<string, () => ReshardCheck> = new Map()
   /** Sends a request to the leader of a shard, or to one host. The cluster sets it. */
   call!: (shard: ShardId, payload: Uint8Array, options: ShardCallOptions) => Promise<Uint8Array>
-  /** Where the stores with `perKey` that are hosted from now on keep their records; `undefined` for memory (ADR 118). */
-  recordDatabase: RecordDatabase | undefined
+  /** The defaults for the stores with `perKey` that are hosted from now on. */
+  databaseOptions: DatabaseOptions = {}
   readonly quota: StoreQuota
   readonly events: Emitter<{ change: undefined }>
   readonly store: PlacedStore

@@ -70,6 +70,7 @@ export function setReport(
     leads,
     stores,
     limits: sets.quota.limits,
+    disk: sets.quota.disk.report(),
   }
 }
 

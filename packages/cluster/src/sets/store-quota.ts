@@ -1,5 +1,5 @@
 // Limits the memory of custom stores. The host that runs a command refuses growth while any voter of the shard is full, so
-// replicas apply whatever is committed.
+// replicas apply whatever is committed. Records on disk are limited by the free space of their volume instead.
 import { QuorateError } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { memoryLimits } from '@quorate/core/internal'
@@ -17,9 +17,11 @@ import { allShards } from '../map/shards.ts'
 import type { NumberedShard } from '../map/shards.ts'
 import { isOutOfService } from '../protocol/reshard.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
+import { DiskUsage } from './disk-usage.ts'
+import type { StoreVolume } from './disk-usage.ts'
 import { quotaMeters } from './quota-meters.ts'
 import type { QuotaMeters } from './quota-meters.ts'
-import type { StoreLimits } from './store-report.ts'
+import type { DiskReport, StoreLimits } from './store-report.ts'
 import { StoreSizes } from './store-sizes.ts'
 
 const POLL_MS = { active: 1_000, idle: 10_000, timeout: 500 }
@@ -34,7 +36,7 @@ const FAILURES_YIELD_RATIO = 0.95
 /** From this part of a host's usage, idempotency keys are named as a cause. */
 const RECEIPTS_RATIO = 0.05
 const HEAP_REMEDY =
-  'add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
+  'add hosts, keep records on disk (--records disk), or restart the host with more memory and a larger heap (--max-old-space-size)'
 
 /** What the quota of custom stores follows from. */
 export interface StoreQuotaOptions {
@@ -54,6 +56,7 @@ export interface QuotaReport {
   /** The shards that it leads, with their bytes. */
   readonly leads: readonly (readonly [ShardId, number])[]
   readonly limits?: StoreLimits | undefined
+  readonly disk?: DiskReport | undefined
 }
 
 /** What a local replica holds beside its state. */
@@ -74,13 +77,16 @@ interface Space {
 
 /** The limits and the usage of all hosts, as far as this host knows them. Shards have their numbers in the map. */
 export class StoreQuota {
-  readonly limits: StoreLimits
+  limits: StoreLimits
   readonly peers: PeerLimits<StoreLimits>
+  readonly disk: DiskUsage
   readonly #store: PlacedStore
   readonly #keys: StoreQuotaOptions['keys']
   /** Absent with keys, which report the shared quota. */
   readonly #meters: QuotaMeters | undefined
-  readonly #sizes = new StoreSizes()
+  readonly #sizes = new StoreSizes((host, store) => this.#isOnDisk(host, store))
+  /** The sizes of the stores that are being moved from disk into memory. */
+  readonly #returning = new Map<string, Promise<number>>()
   /** The growth of the batch that each shard has in flight. */
   readonly #reserved = new Map<ShardId, number>()
   /** The shards whose size a local replica reports. */
@@ -101,6 +107,7 @@ export class StoreQuota {
   constructor(store: PlacedStore, { quotaBytes, keys }: StoreQuotaOptions) {
     this.#store = store
     this.#keys = keys
+    this.disk = new DiskUsage(store.host)
     this.#meters = keys ? undefined : quotaMeters(store.host.metrics, store.name)
     this.peers = new PeerLimits(store.host, store.name, 'limits')
     this.limits = {
@@ -118,9 +125,33 @@ export class StoreQuota {
     this.#polledMs = -Infinity
   }
 
-  /** The bytes of custom stores that a host holds. */
+  /** The bytes of custom stores that a host holds in memory. */
   bytesOn(host: NodeId): number {
-    return this.#sizes.bytesOn(host)
+    return this.#sizes.bytesOn(host) + this.disk.pinnedBytesOn(host)
+  }
+
+  /** Declares that this host has the records of a store on a volume, or in memory. */
+  setDisk(store: string, volume: StoreVolume | undefined): void {
+    this.limits = { ...this.limits, onDisk: this.disk.set(store, volume) }
+    this.#sizes.recount()
+  }
+
+  /**
+   * Checks that a store fits in memory, together with the others that are leaving the disk at the same time.
+   *
+   * @throws QuorateError `INVALID_OPTIONS`, or what the sizing of one of those stores throws
+   */
+  async checkReturn(store: string, sizing: Promise<number>): Promise<void> {
+    const { id } = this.#store.host
+    this.#returning.set(store, sizing)
+    await sizing
+    const sizes = await Promise.all(this.#returning.values())
+    const bytes = sizes.reduce((sum, each) => sum + each, 0)
+    const { quotaBytes = Infinity, bytesMax = Infinity } = this.limits
+    const limit = Math.min(bytesMax, quotaBytes - (this.#keys?.bytesOn(id) ?? 0))
+    if (bytes === 0 || bytes <= limit) return
+    const message = `host ${id} cannot move its records into memory: they need ${mebibytes(bytes)}, and its quota leaves ${mebibytes(Math.max(0, limit))}; keep them on disk, delete records, or raise the heap (--max-old-space-size) and the quota`
+    throw new QuorateError('INVALID_OPTIONS', message)
   }
 
   /**
@@ -146,7 +177,9 @@ export class StoreQuota {
   /** The usage of this host; `undefined` if it holds nothing. */
   usage(): StoreUsage | undefined {
     const bytes = this.bytesOn(this.#store.host.id)
-    return bytes === 0 ? undefined : { bytes, bytesMax: this.limits.bytesMax }
+    const disk = this.disk.status()
+    if (bytes === 0 && disk === undefined) return undefined
+    return { bytes, bytesMax: this.limits.bytesMax, ...(disk && { disk }) }
   }
 
   /** Describes the quota of this host, with the remedy, if keys and custom stores have used it up. */
@@ -159,11 +192,16 @@ export class StoreQuota {
       : this.#describe(id, space)
   }
 
-  /** Records the size of a local replica, which ends its reservation. */
-  resized(shard: ShardId, bytes: number): void {
+  /**
+   * Records the size of a local replica, which ends its reservation.
+   *
+   * @param pinnedBytes - the heap of a replica on disk, besides its cache
+   */
+  resized(shard: ShardId, bytes: number, pinnedBytes: number = 0): void {
     this.#reserve(shard, 0)
     // A replica that is moving here may still be empty.
     if (!this.#isLocal(shard)) return this.closed(shard)
+    this.disk.pin(shard, pinnedBytes)
     this.#measured.add(shard)
     this.#unpolledBytes += Math.abs(this.#sizes.set(shard, bytes))
   }
@@ -171,6 +209,7 @@ export class StoreQuota {
   /** From now on, the size of a shard comes from its leader. */
   closed(shard: ShardId): void {
     this.#measured.delete(shard)
+    this.disk.pin(shard, 0)
   }
 
   /**
@@ -188,6 +227,11 @@ export class StoreQuota {
       // The caller runs under a time limit, which must not stop a request halfway.
       if (this.#polledMs === -Infinity || this.#unpolledBytes > limit * EXCESS_RATIO)
         queueMicrotask(() => this.#poll())
+      if (this.#sizes.isOnDisk(host, shard)) {
+        this.disk.checkSpace(host, this.#sizes.shards.get(shard)?.store ?? '')
+        // Only tasks and failed work take its heap. While there are few, it does not matter what else has filled the quota.
+        if (this.disk.pinnedBytesOn(host) < limit * EXCESS_RATIO) continue
+      }
       const fits = (held: number): boolean =>
         held < limit && held + pending <= limit * (1 + EXCESS_RATIO)
       // Failures are about to be dropped, so no command is refused because of them.
@@ -210,16 +254,16 @@ export class StoreQuota {
     for (const [shard, bytes] of sizes) {
       const growth = bytes - (this.#sizes.shards.get(shard)?.bytes ?? 0)
       for (const host of this.#sizes.votersOf(shard))
-        growths.set(host, (growths.get(host) ?? 0) + growth)
+        if (!this.#sizes.isOnDisk(host, shard)) growths.set(host, (growths.get(host) ?? 0) + growth)
     }
     // The backup of a full host must fit on an equal host.
     this.#checkGrowths(growths, 1 + 4 * EXCESS_RATIO)
   }
 
-  /** @throws QuorateError `NO_SPACE` unless each host has room for so many more bytes */
-  async checkGrowths(growths: ReadonlyMap<NodeId, number>): Promise<void> {
+  /** @throws QuorateError `NO_SPACE` unless each host has room for so many more bytes of a store */
+  async checkGrowths(store: string, growths: ReadonlyMap<NodeId, number>): Promise<void> {
     await this.#refresh()
-    this.#checkGrowths(growths, 1)
+    this.#checkGrowths(new Map([...growths].filter(([host]) => !this.#isOnDisk(host, store))), 1)
   }
 
   /** @throws QuorateError `NO_SPACE` if a shard that is moving here does not fit */
@@ -233,10 +277,12 @@ export class StoreQuota {
 
   /** Which of the shards that are moving here do not fit, and whether any shard of another host would not. */
   room(): { readonly refused: readonly ShardId[]; readonly isFull: boolean } {
-    const others = [...this.#sizes.shards].filter(([shard]) => !this.#isLocal(shard))
+    const { id } = this.#store.host
+    const others = [...this.#sizes.shards].filter(
+      ([shard]) => !this.#isLocal(shard) && !this.#sizes.isOnDisk(id, shard),
+    )
     const refused: ShardId[] = []
     if (others.length === 0) return { refused, isFull: false }
-    const { id } = this.#store.host
     const isReplacing =
       this.#store.suspects().size > 0 || Object.values(this.#hosts).includes('draining')
     const { used, limit } = this.#spaceOn(id, isReplacing ? REPLACEMENT_RATIO : 1)
@@ -297,7 +343,7 @@ export class StoreQuota {
   receiptAdvice(host: NodeId, used: number): string {
     const byStore = new Map<string, number>()
     for (const [shard, { store, receiptBytes }] of this.replicas)
-      if (this.#sizes.votersOf(shard).includes(host))
+      if (this.#sizes.votersOf(shard).includes(host) && !this.#isOnDisk(host, store))
         byStore.set(store, (byStore.get(store) ?? 0) + receiptBytes())
     const [store, bytes] = [...byStore].sort((a, b) => b[1] - a[1])[0] ?? ['', 0]
     if (bytes <= RECEIPTS_RATIO * used) return ''
@@ -308,6 +354,14 @@ export class StoreQuota {
   #noSpace(host: NodeId, space: Space, bytes: number): QuorateError {
     const message = `quota exceeded: ${bytes} more bytes do not fit, as ${this.#describe(host, space)}`
     return new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
+  }
+
+  #limitsOf(host: NodeId): StoreLimits | undefined {
+    return host === this.#store.host.id ? this.limits : this.peers.get(host)
+  }
+
+  #isOnDisk(host: NodeId, store: string): boolean {
+    return this.#limitsOf(host)?.onDisk?.includes(store) === true
   }
 
   #isLocal(shard: ShardId): boolean {
@@ -322,11 +376,12 @@ export class StoreQuota {
 
   /** The copies of a reshard count toward the full limit, but not toward a part of it. */
   #spaceOn(host: NodeId, ratio = 1): Space {
-    const limits = host === this.#store.host.id ? this.limits : this.peers.get(host)
+    const limits = this.#limitsOf(host)
     let [storeCopies, keyCopies] = [0, 0]
     for (const [shard, { voters }] of this.#copies) {
       if (ratio >= 1 || !voters.includes(host)) continue
-      storeCopies += this.#sizes.shards.get(shard)?.bytes ?? 0
+      if (!this.#sizes.isOnDisk(host, shard))
+        storeCopies += this.#sizes.shards.get(shard)?.bytes ?? 0
       keyCopies += this.#keys?.bytesOf(shard) ?? 0
     }
     const quota = partOf(limits?.quotaBytes ?? Infinity, ratio, storeCopies + keyCopies)
@@ -355,7 +410,11 @@ export class StoreQuota {
         { op: 'set-report' },
         POLL_MS.timeout,
       )
+      const before = this.peers.get(id)?.onDisk
       this.peers.set(id, report.limits ?? {})
+      if (String(before) !== String(report.limits?.onDisk)) this.#sizes.recount()
+      this.disk.reported(id, report.disk)
+      if (report.disk?.low.length) this.#unpolledBytes ||= 1
       for (const [shard, bytes] of report.leads)
         if (!this.#measured.has(shard) && this.#sizes.set(shard, bytes) !== 0)
           this.#unpolledBytes ||= 1

@@ -38,8 +38,18 @@ export interface RecordReport extends RecordCounts {
 export interface StoreLimits {
   /** For keys and custom stores together. */
   readonly quotaBytes?: number | undefined
-  /** For custom stores alone, which are on the heap wherever the keys are. */
+  /** For the heap of custom stores alone, wherever the keys are. */
   readonly bytesMax?: number | undefined
+  /** The stores whose records are on disk, and do not count. */
+  readonly onDisk?: readonly string[] | undefined
+}
+
+/** What limits the stores that a host has on disk. */
+export interface DiskReport {
+  /** The heap of their records with tasks or failed work. */
+  readonly pinnedBytes: number
+  /** Those whose volume is nearly full. */
+  readonly low: readonly string[]
 }
 
 /** Whether a set holds the shards of a custom store. */

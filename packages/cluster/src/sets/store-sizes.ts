@@ -6,6 +6,7 @@ import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import { isStoreSet } from './store-report.ts'
 
 interface SizedShard {
+  readonly store: string
   readonly held: ShardPlacement
   bytes: number
 }
@@ -13,17 +14,33 @@ interface SizedShard {
 export class StoreSizes {
   /** By their number in the map. */
   shards: ReadonlyMap<ShardId, SizedShard> = new Map()
+  /** The bytes that each host holds in memory. */
   readonly #totals = new Map<NodeId, number>()
+  readonly #isOnDisk: (host: NodeId, store: string) => boolean
+
+  /** @param isOnDisk - call {@link recount} when its results change */
+  constructor(isOnDisk: (host: NodeId, store: string) => boolean) {
+    this.#isOnDisk = isOnDisk
+  }
 
   /** Follows the shard map, and keeps the known sizes. */
   install(placement: ShardMap): void {
     const before = this.shards
     const placed = liveSets(placement)
       .filter(isStoreSet)
-      .flatMap((set) => shardsOfSet(set))
-    this.shards = new Map(placed.map(([shard, held]) => [shard, { held, bytes: 0 }]))
+      .flatMap((set) => shardsOfSet(set).map(([shard, held]) => ({ store: set.name, shard, held })))
+    this.shards = new Map(
+      placed.map(({ shard, ...sized }) => [
+        shard,
+        { ...sized, bytes: before.get(shard)?.bytes ?? 0 },
+      ]),
+    )
+    this.recount()
+  }
+
+  recount(): void {
     this.#totals.clear()
-    for (const [shard, { bytes }] of before) this.set(shard, bytes)
+    for (const sized of this.shards.values()) this.#add(sized, sized.bytes)
   }
 
   /** Records a size, and returns the growth. Shards of other sets are ignored. */
@@ -32,7 +49,7 @@ export class StoreSizes {
     if (sized === undefined) return 0
     const growth = bytes - sized.bytes
     sized.bytes = bytes
-    for (const host of sized.held.voters) this.#totals.set(host, this.bytesOn(host) + growth)
+    this.#add(sized, growth)
     return growth
   }
 
@@ -42,5 +59,15 @@ export class StoreSizes {
 
   votersOf(shard: ShardId): readonly NodeId[] {
     return this.shards.get(shard)?.held.voters ?? []
+  }
+
+  /** Whether a host keeps a shard on disk, or would. */
+  isOnDisk(host: NodeId, shard: ShardId): boolean {
+    return this.#isOnDisk(host, this.shards.get(shard)?.store ?? '')
+  }
+
+  #add({ store, held }: SizedShard, bytes: number): void {
+    for (const host of held.voters)
+      if (!this.#isOnDisk(host, store)) this.#totals.set(host, this.bytesOn(host) + bytes)
   }
 }

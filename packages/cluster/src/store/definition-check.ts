@@ -4,7 +4,7 @@
 // Only a shard map that a quorum has confirmed can refuse a start. The local copy may still list a store that was deleted, and
 // a host that refused to start would never learn of that. A conflict that arises after the start only fails readiness and health: a
 // deployment may change a store that was never called, and its first call on one new host must not stop all old hosts.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { Unsubscribe } from '@quorate/core'
 import { addHealthCheck, includingProvisional } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
@@ -41,6 +41,7 @@ export class DefinitionCheck {
   #hasPassed = false
   #hasReported = false
   #hasSameHash: boolean | undefined
+  #refusal: QuorateError | undefined
 
   constructor(context: CheckContext) {
     this.#context = context
@@ -69,6 +70,15 @@ export class DefinitionCheck {
 
   close(): void {
     for (const unsubscribe of this.#subscriptions) unsubscribe?.()
+    this.#subscriptions = []
+  }
+
+  /** Treats a database that the store cannot use as a conflict at the start. */
+  refuse(cause: unknown): void {
+    this.#refusal = isQuorateError(cause)
+      ? cause
+      : new QuorateError('STORAGE_FAILED', String(cause), { cause })
+    if (this.#subscriptions.length > 0) this.#report(this.#refusal, true)
   }
 
   fits(set: ShardSet): boolean {
@@ -166,7 +176,7 @@ export class DefinitionCheck {
   }
 
   #conflictWith(set: ShardSet | undefined): QuorateError | undefined {
-    if (set === undefined) return undefined
+    if (set === undefined || this.#refusal !== undefined) return this.#refusal
     const { name, partitioner, program } = this.#context.spec
     const { hashing, ...mark } = set.settings as StoreSettings
     const [stored, given] = [markedForm(mark), program.form]

@@ -3,7 +3,7 @@
 import { QuorateError } from '@quorate/core'
 import type { Command, LogIndex, MaybePromise, StateMachine } from '@quorate/core'
 import { inMemory } from '@quorate/runtime/internal'
-import type { Restorable, StagedPages } from '@quorate/runtime/internal'
+import type { ProgramMachine, Restorable, StagedPages } from '@quorate/runtime/internal'
 import { PAGE_BYTES, pagesOf, recordsOf } from '../backup/records.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { decodeWithData } from '../protocol/admin.ts'
@@ -37,6 +37,19 @@ interface Hooks {
   isResharded?(): boolean
   /** Returns the result of a mark. */
   onMark(index: LogIndex, token: Uint8Array): Uint8Array
+}
+
+/** The state machine of a shard of a custom store. */
+export function restorableProgram(
+  machine: ProgramMachine,
+  onMark: Hooks['onMark'],
+): RestorableMachine {
+  return new RestorableMachine(machine, {
+    newPages: () => machine.storage.newPages(),
+    onRestored: (index) => machine.revise(index),
+    isResharded: () => machine.handover !== undefined,
+    onMark,
+  })
 }
 
 /** Wraps a state machine whose `restore` is atomic, and leaves the state unchanged if it throws. */

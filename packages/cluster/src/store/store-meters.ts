@@ -63,6 +63,16 @@ export function storeMeters(metrics: Metrics, store: string): StoreMeters {
       'commands and migrations refused for a quota',
     ),
     bytes: gauge('quorate_store_bytes', 'estimated heap of the replicas on this host'),
+    setDisk(bytes, freeBytes) {
+      gauge(
+        'quorate_store_disk_bytes',
+        'estimated heap that the records on disk would take in memory',
+      ).set(bytes)
+      if (freeBytes < Infinity)
+        gauge('quorate_store_disk_free_bytes', 'free space on the volume of the database').set(
+          freeBytes,
+        )
+    },
     limit: metrics.gauge(
       'quorate_store_limit_bytes',
       'the limit for all custom stores on this host; 0 if it has none',

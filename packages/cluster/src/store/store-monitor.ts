@@ -46,6 +46,7 @@ export class StoreMonitor {
   readonly #host: string
   readonly #sets: LocalSets
   readonly #meters: StoreMeters
+  readonly #measureDatabase: () => number | undefined
   readonly #watched = new Set<Watched>()
   readonly #counts = { commands: 0, queries: 0, errors: 0 }
   /** The shards that serve according to a map; absent for a store that has never been resharded. */
@@ -53,7 +54,9 @@ export class StoreMonitor {
     | { readonly map: ShardMap; readonly shards: ReadonlySet<ShardId> | undefined }
     | undefined
 
-  constructor(cluster: Cluster, spec: StoreSpec) {
+  /** @param measureDatabase - returns the free bytes of its volume; `undefined` for a store in memory */
+  constructor(cluster: Cluster, spec: StoreSpec, measureDatabase: () => number | undefined) {
+    this.#measureDatabase = measureDatabase
     this.#spec = spec
     this.#host = cluster.host.id
     this.#clock = cluster.host.clock
@@ -184,7 +187,15 @@ export class StoreMonitor {
       machine.handover ? [] : machine.version || [],
     )
     const led = this.#running().filter(({ replica }) => replica.consensus().role === 'leader')
-    meters.bytes.set(replicas.reduce((sum, [, , bytes]) => sum + bytes, 0))
+    const bytes = replicas.reduce((sum, [, , each]) => sum + each, 0)
+    const freeBytes = this.#measureDatabase()
+    if (freeBytes === undefined) meters.bytes.set(bytes)
+    else {
+      meters.bytes.set(
+        this.#running().reduce((sum, { program }) => sum + program.machine.records.pinnedBytes, 0),
+      )
+      meters.setDisk(bytes, freeBytes)
+    }
     meters.replicas.set(replicas.length)
     meters.leaders.set(led.length)
     const total = (countsOf: (machine: ProgramMachine) => Iterable<number>): number =>
@@ -223,7 +234,8 @@ export class StoreMonitor {
   }
 
   #resized({ number, program }: Watched): void {
-    this.#sets.quota.resized(number, program.machine.tree.bytes)
+    const { tree, records } = program.machine
+    this.#sets.quota.resized(number, tree.bytes, records.pinnedBytes)
   }
 }
 

@@ -10,20 +10,22 @@ import {
   snapshotPolicyOf,
   stopOnFailure,
 } from '@quorate/runtime/internal'
-import type { ProgramEnvironment, RecordDatabase } from '@quorate/runtime/internal'
+import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { logWindowBytes } from '../hosts/memory-limits.ts'
+import { shardNumber } from '../map/shards.ts'
 import { VERSION } from '../version.ts'
 import type { KeyRange } from './keys/key-range.ts'
 import { ShardKeys } from './keys/shard-keys.ts'
 import { StateDigests } from './state-digests.ts'
 import { RevisionWaits } from './queries/revision-waits.ts'
 import { answerRecords } from './records/shard-records.ts'
-import { RestorableMachine } from './restorable-machine.ts'
+import { restorableProgram } from './restorable-machine.ts'
 import { shardBackup } from './shard-backup.ts'
 import type { StoreSpec } from './spec.ts'
+import type { StoreDatabase } from './store-database.ts'
 import type { StoreMonitor } from './store-monitor.ts'
 import { TAGS, tagged } from './tags.ts'
 import { cancelShardTimer, listShardTimers } from './timers/shard-timers.ts'
@@ -46,7 +48,7 @@ export interface StoreContext {
   readonly monitor: StoreMonitor
   readonly routes: HostRoutes
   /** Where the records are; `undefined` if they are in memory. */
-  readonly database: RecordDatabase | undefined
+  readonly database: StoreDatabase | undefined
   handle(): KindHandle
 }
 
@@ -72,15 +74,12 @@ export async function openStoreShard(
     shardOf: (key: string) => partitioner.shardOf(key),
     isAdded: routes.isAdded(id),
   }
-  const disk = await context.database?.open(id, opening.shard, spec.program)
+  const disk = await context.database?.open(shardNumber(id, opening.shard), spec.program)
   const machine = new ProgramMachine(spec.program, host.clock, placement, disk)
   const digests = new StateDigests(machine, host.clock)
-  const stateMachine = new RestorableMachine(machine, {
-    newPages: () => machine.storage.newPages(),
-    onRestored: (index) => machine.revise(index),
-    isResharded: () => machine.handover !== undefined,
-    onMark: (index, token) => digests.mark(index, decodeUtf8(token)),
-  })
+  const stateMachine = restorableProgram(machine, (index, token) =>
+    digests.mark(index, decodeUtf8(token)),
+  )
   const snapshots = snapshotPolicyOf(machine, { ...(disk && DISK_SNAPSHOTS), ...spec.snapshots })
   const environment = { ...environmentOf(context, opening), ...monitor.hooks(opening) }
   const hasDefaultWindow = host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax

@@ -3,7 +3,6 @@ import type { ConsensusFactory } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import { RecordDatabase } from '@quorate/runtime/internal'
 import type { ProgramMachine } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
 import type { HostStart, SimCluster, SimClusterOptions } from '@quorate/sim'
@@ -102,7 +101,7 @@ export async function simulated<Part>(
         database.beforeWrite = () => sleep(host.clock, SYNC_MS)
         databases.set(host.id, database)
         const { localSets } = cluster as StandaloneCluster & { localSets: LocalSets }
-        localSets.recordDatabase = new RecordDatabase(database, CACHE_BYTES)
+        localSets.databaseOptions = { database, databaseCacheBytes: CACHE_BYTES }
       }
       listeners.set(cluster, given.listener)
       running.set(host.id, { cluster, part: await open(cluster) })

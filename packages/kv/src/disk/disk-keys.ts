@@ -1,6 +1,6 @@
 // Assembles the keyspace of one generation from its entries, long values and expiry index.
 import type { ByteReader, ByteWriter } from '@quorate/core'
-import { Batch, DiskCaptures, Table } from '@quorate/runtime/internal'
+import { Batch, DiskCaptures, Garbage, Table } from '@quorate/runtime/internal'
 import type { Generation, Records } from '@quorate/runtime/internal'
 import { dataBytes } from '../machine/growth.ts'
 import type { KeyRange } from '../machine/key-range.ts'
@@ -11,9 +11,6 @@ import { DiskExpiries } from './disk-expiries.ts'
 import type { EntryCache } from './entry-cache.ts'
 import { LongValues } from './long-values.ts'
 import { SavedHistory } from './saved-history.ts'
-
-/** A compaction also rewrites neighbouring records, which is not worthwhile for less than this. */
-const RECLAIMED_BYTES_MIN = 4_194_304
 
 const COUNTERS = ['size', 'bytes', 'mortal', 'nextValue', 'peakBytes'] as const
 
@@ -34,12 +31,9 @@ export class DiskKeys {
   readonly entries: DiskEntries
   readonly expiries: DiskExpiries
   readonly history: SavedHistory
+  readonly garbage: Garbage
   readonly #records: Records
   readonly #cache: EntryCache
-  /** The largest saved size since the last compaction was requested, plus what was kept for captures. */
-  #peakBytes: number
-  /** The peaks before the compactions that have not ended. A restart repeats those compactions. */
-  readonly #compacting: number[] = []
 
   constructor(
     records: Records,
@@ -50,7 +44,7 @@ export class DiskKeys {
   ) {
     this.#records = records
     this.#cache = cache
-    this.#peakBytes = peakBytes
+    this.garbage = new Garbage(() => this.#liveBytes, peakBytes)
     this.generation = generation
     const values = new LongValues(records, generation, nextValue)
     const captures = new DiskCaptures(records, generation)
@@ -73,28 +67,6 @@ export class DiskKeys {
     return bytes + captures.changedBytes > this.#cache.changedBytesMax(this.#records.shard)
   }
 
-  /**
-   * Whether a third of the data has been deleted. LevelDB compacts only as it is written to, and deletes write almost
-   * nothing. With this share a compaction rewrites at most twice the bytes that it reclaims.
-   */
-  get hasShrunk(): boolean {
-    const live = this.#liveBytes
-    return this.#peakBytes - live >= Math.max(RECLAIMED_BYTES_MIN, live / 2)
-  }
-
-  /** Whether a compaction is worthwhile on a full volume, whatever it rewrites. */
-  get hasGarbage(): boolean {
-    return this.#peakBytes - this.#liveBytes >= RECLAIMED_BYTES_MIN / 4
-  }
-
-  /** Reclaims the disk space of committed deletes in the background. */
-  compact(): void {
-    this.#compacting.push(this.#peakBytes)
-    this.#peakBytes = this.#liveBytes
-    const dequeue = (): void => void this.#compacting.shift()
-    this.#records.compact().then(dequeue, dequeue)
-  }
-
   /** Takes the unwritten changes. */
   save(): Batch {
     const batch = new Batch()
@@ -102,7 +74,7 @@ export class DiskKeys {
     table.save(batch)
     values.save(batch, captures)
     this.expiries.table.save(batch)
-    this.#peakBytes = Math.max(this.#peakBytes, this.#liveBytes) + captures.save(batch)
+    this.garbage.saved(captures.save(batch))
     return batch
   }
 
@@ -116,7 +88,7 @@ export class DiskKeys {
   /** Appends its part of the root. */
   writeCounters(writer: ByteWriter): void {
     const { size, bytes, mortal } = this.keyspace
-    const peakBytes = Math.max(this.#peakBytes, this.#compacting[0] ?? 0)
+    const { peakBytes } = this.garbage
     const counters = { size, bytes, mortal, nextValue: this.entries.values.nextId, peakBytes }
     for (const name of COUNTERS) writer.varint(counters[name])
   }

@@ -118,7 +118,7 @@ export class DiskShard extends Machine {
     this.#records.claim()
     this.#keys.entries.captures.deleteAbandoned()
     // A failure stops the replica.
-    if (this.#isMigrating || this.#keys.hasGarbage) orElse(() => this.#commit(), undefined)
+    if (this.#isMigrating || this.#keys.garbage.exists) orElse(() => this.#commit(), undefined)
   }
 
   /** Calls `listener` when the database has failed, and at each use from then on. It must not throw. */
@@ -318,7 +318,7 @@ export class DiskShard extends Machine {
 
   /** Scans wait for writes during a compaction, so it begins once a transferred range is deleted completely. */
   get #needsCompaction(): boolean {
-    return this.#keys.hasShrunk && (this.outgoing === undefined || this.isSpaceLow())
+    return this.#keys.garbage.isLarge && (this.outgoing === undefined || this.isSpaceLow())
   }
 
   #commit(): void {
@@ -336,7 +336,8 @@ export class DiskShard extends Machine {
     keys.writeCounters(root)
     keys.history.save(this.history, batch, root)
     this.#records.commit(keys.generation, batch, root.view())
-    if (this.#needsCompaction || (keys.hasGarbage && this.isSpaceLow())) keys.compact()
+    if (this.#needsCompaction || (keys.garbage.exists && this.isSpaceLow()))
+      keys.garbage.compact(this.#records)
   }
 
   async #load(generation: Generation, root: ByteReader): Promise<void> {

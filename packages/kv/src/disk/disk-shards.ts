@@ -1,15 +1,9 @@
-// The shards of one store in the database of a host. The database and the log belong together: each has a record of
-// that, so that a wrong directory is refused before anything is deleted.
-import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+// The shards of one key-value store in the database of a host.
+import { PairedDatabase, checkWithoutDatabase } from '@quorate/cluster/internal'
+import type { PairingContext } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import {
-  CheckedDatabase,
-  Records,
-  clearOtherShards,
-  rootPrefix,
-  sealedPut,
-} from '@quorate/runtime/internal'
+import { CheckedDatabase, Records } from '@quorate/runtime/internal'
 import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ShardMachineOptions } from '../machine/shard-machine.ts'
 import { DiskShard } from './disk-shard.ts'
@@ -17,30 +11,10 @@ import { EntryCache } from './entry-cache.ts'
 import { checkMigrationSpace } from '../compat/page-format.ts'
 
 const CACHE_BYTES = 134_217_728
-/** Lets a caller that knows the directory name it. */
-const MISSING = { details: { database: 'missing' } }
-const REJOIN = "or delete this host's log and database and restart it to recover from its peers"
 
 /** What the shards in a database need of their store. */
-export interface DiskShardsContext {
-  readonly host: Pick<
-    Host,
-    'id' | 'cluster' | 'stores' | 'stored' | 'mayLackGroups' | 'clock' | 'random'
-  >
-  readonly name: string
-  /** The name of a shard's group. */
-  group(shard: ShardId): string
-  /** The record in the log that the store has a database, and of its token: hosts of two stores can have one name. */
-  readonly mark: {
-    readonly exists: boolean
-    /** Whether it names any token. */
-    readonly hasToken: boolean
-    names(token: string): boolean
-    /** Makes what is missing of it. */
-    create(token: string): Promise<void>
-    /** Removes the record. */
-    remove(token: string): Promise<void>
-  }
+export interface DiskShardsContext extends Pick<PairingContext, 'name' | 'group' | 'mark'> {
+  readonly host: PairingContext['host'] & Pick<Host, 'stored'>
 }
 
 /** How a store uses a database. */
@@ -60,12 +34,8 @@ export async function openDiskShards(
   { database, databaseCacheBytes = CACHE_BYTES, rejoin = false }: DiskShardsOptions,
 ): Promise<DiskShards | undefined> {
   if (database === undefined) {
-    if (!context.mark.exists) return undefined
-    throw refused(
-      context,
-      `has its keys in a database: pass that as "database", ${REJOIN}`,
-      MISSING,
-    )
+    checkWithoutDatabase({ ...context, contents: 'keys' })
+    return undefined
   }
   const shards = new DiskShards(context, new CheckedDatabase(database), databaseCacheBytes)
   await shards.start(rejoin)
@@ -78,79 +48,41 @@ export class DiskShards {
   readonly #database: CheckedDatabase
   readonly #cache: EntryCache
   readonly #open = new Map<ShardId, DiskShard>()
-  #token = ''
+  readonly #paired: PairedDatabase
 
   constructor(context: DiskShardsContext, database: CheckedDatabase, cacheBytes: number) {
     this.#context = context
     this.#database = database
     this.#cache = new EntryCache(cacheBytes)
+    this.#paired = new PairedDatabase(
+      {
+        ...context,
+        contents: 'keys',
+        prefix: context.name,
+        storedShards: () => this.#storedShards(),
+        drop: (shard) => this.drop(shard),
+      },
+      database,
+    )
   }
 
   /** Pairs the database with the log, and deletes the states of shards whose log was dropped. */
   async start(rejoin: boolean): Promise<void> {
-    const { host, name, mark } = this.#context
     await this.#database.open()
-    const prefix = rootPrefix(name)
-    const roots = await this.#database.keys(prefix, `${prefix}~`)
-    const key = `${name}/owner`
-    const own = `host ${host.id} of cluster ${host.cluster}`
-    const stored = this.#database.get(key)
-    const [owner, token = ''] = stored === undefined ? [] : decodeUtf8(stored).split('\n')
-    if (owner !== undefined && owner !== own) {
-      throw refused(this.#context, `was given the database of ${owner}: give each host its own`)
-    }
-    // A repair may have dropped the record, and the database may be the only copy of the keys: unless what is left
-    // names another one, it is this log's.
-    const isRepaired = host.mayLackGroups === true && owner !== undefined
-    if (isRepaired && (mark.names(token) || !mark.hasToken)) await mark.create(token)
-    if (owner === undefined && mark.exists) {
-      const what = 'has its keys in another database than this empty one: check its directory'
-      throw refused(this.#context, `${what}, ${REJOIN}`, MISSING)
-    }
-    if (mark.exists && !mark.names(token)) {
-      const what =
-        'was given the database of another store or of an earlier log: check its directory'
-      throw refused(this.#context, `${what}, ${REJOIN}`)
-    }
-    if (roots.length > 0 && !mark.exists && !rejoin) {
-      const what = 'has keys in its database that are not those of its log: check both directories'
-      throw refused(this.#context, `${what}, or start with rejoin, which empties the database`)
-    }
-    for (const root of roots) {
-      const shard = Number(root.slice(prefix.length))
-      if (!mark.exists || !this.#hasLog(shard)) await this.drop(shard)
-    }
-    if (mark.exists) {
-      checkMigrationSpace(this.#database, roots)
-      this.#token = token
-      const kept = this.#storedShards()
-      return kept && clearOtherShards(this.#database, name, kept)
-    }
-    // The seed may be the same at each start.
-    const fresh = String(host.random.fork(`kv/${name}/database/${host.clock.wallNow()}`).uint32())
-    await this.#database.write([sealedPut(key, encodeUtf8(`${own}\n${fresh}`))])
-    await mark.create(fresh)
-    this.#token = fresh
+    await this.#paired.start(rejoin, (roots) => checkMigrationSpace(this.#database, roots))
   }
 
   /**
-   * Empties the database and unpairs it from the log. After a crash at any step, the host can start with the database
-   * or repeat this call.
+   * Empties the database and unpairs it from the log.
    *
    * @param save - makes the logs of these shards independent of the database
    */
   async leave(save: (shards: readonly ShardId[]) => Promise<void>): Promise<void> {
-    const { name, mark } = this.#context
-    const shards = this.#storedShards()
-    if (shards === undefined)
-      throw refused(this.#context, 'cannot list its groups: keep the database')
-    await save(shards)
-    await this.closeAll()
-    await this.#database.write(
-      shards.map((shard) => ({ type: 'del', key: `${rootPrefix(name)}${shard}` })),
-    )
-    await mark.remove(this.#token)
-    await clearOtherShards(this.#database, name, [])
+    await this.#paired.leave(async (shards) => {
+      await save(shards)
+      await this.closeAll()
+    })
+    await this.#paired.clear()
   }
 
   /** Whether a full volume has stopped the writes of all shards, until {@link reopen}. */
@@ -201,7 +133,6 @@ export class DiskShards {
     await Promise.all([...this.#open.keys()].map((shard) => this.close(shard)))
   }
 
-  /** The logs say which records stay, not the roots: one damaged key can end a list of the database early. */
   #storedShards(): ShardId[] | undefined {
     return this.#context.host.stored?.().flatMap((group) => {
       const shard = Number(group.slice(group.lastIndexOf('-') + 1))
@@ -216,12 +147,4 @@ export class DiskShards {
   #records(shard: ShardId): Records {
     return new Records(this.#database, this.#context.name, shard)
   }
-}
-
-function refused(
-  { name, host }: DiskShardsContext,
-  what: string,
-  options?: typeof MISSING,
-): QuorateError {
-  return new QuorateError('INVALID_OPTIONS', `store "${name}" of host ${host.id} ${what}`, options)
 }

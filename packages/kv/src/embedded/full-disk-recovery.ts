@@ -1,12 +1,11 @@
 // Restarts the replicas of a store after their database has run out of disk space. A database takes no write after a
 // failed one until it is reopened, so this takes the steps of a host restart without ending the process. See ADR 59.
 import type { ShardId, Timer } from '@quorate/core'
+import { REOPEN_FREE_BYTES } from '@quorate/runtime/internal'
 import type { DiskShards } from '../disk/disk-shards.ts'
 import type { Store } from '../replica/store.ts'
 
 const CHECK_MS = 2_000
-/** Opening LevelDB writes its buffers as tables, and the replicas then repeat their failed batches. */
-const FREE_BYTES_MIN = 83_886_080
 
 /** Starts, drops and restarts the replicas in one database, one change at a time. */
 export class FullDiskRecovery {
@@ -73,7 +72,7 @@ export class FullDiskRecovery {
     const { host } = this.#store
     if (this.#isClosed || host.status !== 'open') return
     if (this.#disk.isFull) {
-      if (this.#disk.freeBytes() < FREE_BYTES_MIN) return
+      if (this.#disk.freeBytes() < REOPEN_FREE_BYTES) return
       await Promise.all([...this.#starts.keys()].map((shard) => this.#stop(shard)))
       await this.#disk.reopen()
       host.logger.warn({ store: this.#store.name }, 'disk space is available: restarting replicas')

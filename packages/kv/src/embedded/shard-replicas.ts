@@ -1,5 +1,10 @@
 // Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
-import { HostMark, createStoreReplica, logWindowBytes } from '@quorate/cluster/internal'
+import {
+  HostMark,
+  createStoreReplica,
+  saveForMemory,
+  logWindowBytes,
+} from '@quorate/cluster/internal'
 import type { HostIdentity } from '@quorate/cluster/internal'
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ConsensusFactory, NodeId, ShardId } from '@quorate/core'
@@ -115,23 +120,13 @@ export class ShardReplicas {
       throw new QuorateError('INVALID_OPTIONS', message)
     }
     for (const machine of machines) {
-      const stateMachine = machine.durable()
-      // The log has everything already.
-      if (stateMachine.appliedIndex === 0) continue
+      const options = this.#machineOptions(machine.shard, false)
       const group = {
         group: store.group(machine.shard),
         consensus: this.#identity.consensus,
-        snapshots: { initial: this.#machineOptions(machine.shard, false).range !== undefined },
+        snapshots: { initial: options.range !== undefined },
       }
-      const onDisk = await createStoreReplica(store.host, { ...group, stateMachine })
-      try {
-        await onDisk.takeSnapshot()
-      } finally {
-        await onDisk.close()
-      }
-      // The database may be the only copy, so it stays until a replica has started without it.
-      const inMemory = shardMachine(this.#machineOptions(machine.shard, false))
-      await (await createStoreReplica(store.host, { ...group, stateMachine: inMemory })).close()
+      await saveForMemory(store.host, group, machine.durable(), shardMachine(options))
     }
   }
 

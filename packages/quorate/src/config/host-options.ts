@@ -10,6 +10,7 @@ export interface ClusterOptions extends OutputOptions {
   readonly consensus: string
   readonly storage: string
   readonly state?: 'memory' | 'disk'
+  readonly records?: 'memory' | 'disk'
   readonly shards: number | 'auto'
   readonly replicas: number
   readonly data: string

@@ -39,7 +39,8 @@ export interface StoredParts {
   readonly hasPeers?: boolean
   /** Whether every shard keeps its quorum without this host. */
   readonly isReplicated?: boolean
-  readonly isOnDisk?: boolean
+  /** The options that have put data on disk. A new directory needs them again, although the old one remembers them. */
+  readonly onDisk?: readonly ('state' | 'records')[]
   readonly storage?: string | undefined
 }
 
@@ -65,7 +66,9 @@ export async function storedParts(data: string, id: string): Promise<StoredParts
       table !== undefined &&
       replicaCount(table) >= ROLLING_REPLICAS_MIN &&
       unreplicatedIn(join(data, id)) === undefined,
-    isOnDisk: hasStateDatabase(join(data, id, 'state')),
+    onDisk: (['state', 'records'] as const).filter((name) =>
+      hasStateDatabase(join(data, id, name)),
+    ),
     storage: await storedStorage(join(data, id)),
   }
 }
@@ -143,7 +146,7 @@ export async function withConversionCode(
         `${name}: { ...options().${name}, directory: ${JSON.stringify(`${directory}-${name}`)} }`,
     ),
     // Omitted options stood for the stored values.
-    stored.isOnDisk === true && options.state === undefined && "state: 'disk'",
+    ...diskOptions(stored, options),
     plan &&
       !partitioner &&
       shards === undefined &&
@@ -175,14 +178,14 @@ export async function withConversionCode(
 function withSwapCode(
   error: QuorateError,
   options: StartOptions & { readonly data: string },
-  { isOnDisk }: StoredParts,
+  stored: StoredParts,
 ): QuorateError {
-  const { data, state, kv } = options
+  const { data, kv } = options
   const id = idOf(options)
   const old = setAsidePath(data, id)
   const topics = directoryOf(options.topics)
   const target = [
-    isOnDisk === true && state === undefined && "state: 'disk'",
+    ...diskOptions(stored, options),
     topics !== undefined &&
       `topics: { ...options().topics, directory: ${JSON.stringify(conversionPaths(topics).directory)} }`,
     kv?.database && 'kv: { ...options().kv, database: emptyDatabase }',
@@ -202,6 +205,10 @@ function withSwapCode(
 }
 
 type Overrides = readonly (string | false | undefined)[]
+
+function diskOptions({ onDisk = [] }: StoredParts, options: StartOptions): Overrides {
+  return onDisk.map((name) => options[name] === undefined && `${name}: 'disk'`)
+}
 
 function directoryOf(part: unknown): string | undefined {
   const directory: unknown = Reflect.get(Object(part), 'directory')

@@ -108,6 +108,16 @@ export interface StoreOptions {
    */
   readonly state?: 'memory' | 'disk' | undefined
   /**
+   * Whether this host keeps the records of its `stores` with `perKey` in memory or on disk.
+   *
+   * Both choices are durable. `'disk'` holds more records and restarts faster, and needs `data` and
+   * the optional dependency `classic-level`. Changing the option converts the host when it starts.
+   * Hosts may differ.
+   *
+   * @defaultValue the value at the last start with such a store; `'memory'` for a new host
+   */
+  readonly records?: 'memory' | 'disk' | undefined
+  /**
    * This host's name, which must be a key of `peers`.
    *
    * @defaultValue `'a'` without `peers`
@@ -382,6 +392,7 @@ export interface StoreOptions {
 export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   data: true,
   state: true,
+  records: true,
   id: true,
   peers: true,
   join: true,

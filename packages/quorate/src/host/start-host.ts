@@ -36,6 +36,7 @@ import {
 } from './layout.ts'
 import { checkDirectory, checkNewStore, checkNotComposed } from './new-store.ts'
 import { planStore } from './plan.ts'
+import { recordsOf } from './records.ts'
 import type { Services } from './services.ts'
 import { planServices } from './services.ts'
 import type { StartOptions } from './start-options.ts'
@@ -65,6 +66,7 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
   const stores = await planStores(options)
   await checkStorageChoice(options)
   const state = await stateOf(options)
+  const records = await recordsOf(options)
   const layout =
     options.partitioner === undefined ? await layoutOf(options, credentials.current.tls) : undefined
   await checkDirectory(options, layout)
@@ -75,7 +77,11 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
   try {
     const host = await createHost({ ...plan.host, metrics: services.metrics })
     if (options.logUnhandledRejections) open.push(logUnhandledRejections(host.logger))
-    open.push(named('the host', host), named('the state database', state))
+    open.push(
+      named('the host', host),
+      named('the state database', state),
+      named('the database of records', records),
+    )
     failure.watchStorage(host)
     if (options.isVolatile !== true)
       await checkPairing(plan.host.storage, options.data && join(options.data, host.id))
@@ -105,7 +111,9 @@ export async function startHost(options: StartOptions): Promise<StartedHost> {
       named('the custom stores', stores),
       named('the leadership transfer', { close: (how) => drainBeforeSnapshots(host, how) }),
     )
-    stores.start(kv.cluster, host.logger, fail)
+    await records.open(kv.cluster, host.logger, (database) =>
+      stores.start(kv.cluster, database, host.logger, fail),
+    )
     failure.link(kv.identity as HostIdentity, storesOf({ kv, blobs, topics, stores }))
     const parts = {
       host,

@@ -4,10 +4,11 @@ import { readFile } from 'node:fs/promises'
 import type { Cluster, HostedStore, StoreClient, StoreDefinition } from '@quorate/cluster'
 import { hostStore } from '@quorate/cluster'
 import { specOf } from '@quorate/cluster/internal'
+import type { StoreDatabase } from '@quorate/cluster/internal'
 import type { AbortOptions, Logger } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
-import type { HostedKv } from '@quorate/kv'
+import type { HostedKv, KvDatabase } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { replaceFile } from '../membership/small-file.ts'
 import { tablePath } from './layout.ts'
@@ -70,15 +71,27 @@ export class HostStores {
     this.#path = path
   }
 
-  start(cluster: Cluster | undefined, logger: Logger, fail: (error: QuorateError) => void): void {
+  /** @param database - for the stores with `perKey`; the call then resolves once it is paired with the log */
+  async start(
+    cluster: Cluster | undefined,
+    database: KvDatabase | undefined,
+    logger: Logger,
+    fail: (error: QuorateError) => void,
+  ): Promise<void> {
     const onConflict = (error: QuorateError): void => fail((this.#conflict ??= error))
     for (const definition of this.#definitions) {
       const onVersionInUse = (): void => this.#record(definition, logger)
       this.hosted.set(
         definition.name,
-        hostStore(cluster, definition, { onVersionInUse, onConflict }),
+        hostStore(cluster, definition, {
+          onVersionInUse,
+          onConflict,
+          database: specOf(definition).program.form === 'perKey' ? database : undefined,
+        }),
       )
     }
+    for (const store of this.hosted.values())
+      await (store as { readonly database?: StoreDatabase }).database?.ready
   }
 
   /**

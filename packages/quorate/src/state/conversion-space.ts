@@ -10,14 +10,18 @@ import { volumeSpace } from '@quorate/core/internal'
  * @param directory - the directory of the host, which may not exist yet
  * @throws QuorateError `NO_SPACE`
  */
-export function checkConversionSpace(directory: string, target: 'memory' | 'disk'): void {
+export function checkConversionSpace(
+  directory: string,
+  target: 'memory' | 'disk',
+  option: 'state' | 'records' = 'state',
+): void {
   const sources =
-    target === 'memory' ? ['state'] : ['log', 'snapshots', 'log.sqlite', 'sqlite-snapshots']
+    target === 'memory' ? [option] : ['log', 'snapshots', 'log.sqlite', 'sqlite-snapshots']
   const needed = sources.reduce((sum, name) => sum + bytesOf(join(directory, name)), 0)
   if (needed === 0) return
   const { freeBytes } = volumeSpace(directory, fs.statfsSync(directory))
   if (freeBytes >= needed) return
-  const message = `switching the state to ${target} needs about ${needed} free bytes in ${directory}, which has ${freeBytes}: enlarge the volume, or start in the previous mode and delete keys`
+  const message = `switching the ${option} to ${target} needs about ${needed} free bytes in ${directory}, which has ${freeBytes}: enlarge the volume, or start in the previous mode and delete ${option === 'state' ? 'keys' : 'records'}`
   throw new QuorateError('NO_SPACE', message)
 }
 

@@ -1,13 +1,14 @@
-// The database of `state: 'disk'`: LevelDB in `keys/`, and large values as files in `values/`, for which LevelDB has an
+// The database of `state: 'disk'` or `records: 'disk'`: LevelDB in `keys/`, and large values as files in `values/`, for which LevelDB has an
 // empty record. A file is listed as pending before it is created and until it is deleted, so a crash leaks none.
 import { existsSync } from 'node:fs'
 import { mkdir, readdir, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import type { KvDatabase, KvDatabaseRange, KvDatabaseWrite } from '@quorate/kv'
+import { CheckedDatabase, freeBytesOf } from '@quorate/runtime/internal'
 import type { ClassicLevel } from 'classic-level'
-import { compactWithinSpace, paceWrites } from './compaction-space.ts'
 import { ValueFiles, syncDirectory } from './value-files.ts'
+import { bufferBytes, databaseBytesIn, largestBufferBytes } from './write-buffer.ts'
 
 /** The keys under which a store keeps long values. It never overwrites or lists these records. */
 const VALUE_KEY = /^[^/]+\/\d+\/\w+\/v\w+$/
@@ -17,10 +18,10 @@ const FILE_BYTES_MIN = 32_768
 const PENDING = '!pending/'
 /** A long batch is handed to LevelDB in several turns of the event loop. */
 const WRITES_PER_TURN = 2_048
-/** Each flush overlaps the keys of all shards, and begins a series of compactions. */
-const BUFFER_BYTES = 33_554_432
-/** The size of a flush on a nearly full volume. */
-const SMALL_FLUSH_BYTES = 8_388_608
+/** The write buffer is measured after this many bytes. */
+const MEASURED_BYTES = 1_048_576
+/** Enough for 16 GiB. LevelDB itself keeps to a fifth of the process's limit of file descriptors. */
+const OPEN_FILES_MAX = 8_192
 const NO_BYTES = new Uint8Array(0)
 
 type Level = ClassicLevel<string, Uint8Array>
@@ -35,7 +36,7 @@ export function removeRemains(directory: string): Promise<void> {
   return rm(`${directory}.deleted`, { recursive: true, force: true })
 }
 
-/** The keys and values of one host. */
+/** The keys and values, or the records, of one host. */
 export class StateDatabase implements KvDatabase {
   /** Tells the store to use {@link iterator}. */
   readonly supports: object = {}
@@ -45,15 +46,15 @@ export class StateDatabase implements KvDatabase {
   /** Keys whose files are deleted; the next batch takes them off the pending list. */
   #removed: readonly string[] = []
   #removing = Promise.resolve()
-  /** Settles after the running compactions. A restart would not resume that of a deleted shard. */
-  #compacting = Promise.resolve()
   #opened: Level | undefined
+  #opening: Promise<void> | undefined
   /** Whether `open` has created the directory, and nothing was written since. */
   #isUnused = false
   /** Without value files, a deletion need not read its record. */
   #mayHaveFiles = true
-  /** The bytes written since the free space was checked. */
-  #uncheckedBytes = 0
+  /** The bytes written since the write buffer was measured. */
+  #unmeasuredBytes = 0
+  readonly #bufferBytesMax = largestBufferBytes()
 
   /** Touches nothing before {@link open}, by which time the host has locked its directory. */
   constructor(directory: string, LevelClass: typeof ClassicLevel) {
@@ -62,7 +63,12 @@ export class StateDatabase implements KvDatabase {
     this.#files = new ValueFiles(join(directory, 'values'))
   }
 
-  async open(): Promise<void> {
+  /** Idempotent, since several stores may share the database. */
+  open(): Promise<void> {
+    return (this.#opening ??= this.#open())
+  }
+
+  async #open(): Promise<void> {
     const directory = this.location
     this.#isUnused = !existsSync(directory)
     await mkdir(join(directory, 'values'), { recursive: true })
@@ -70,7 +76,8 @@ export class StateDatabase implements KvDatabase {
       valueEncoding: 'view',
       // Each read of a key would decompress a block.
       compression: false,
-      writeBufferSize: BUFFER_BYTES,
+      writeBufferSize: this.#bufferBytesMax,
+      maxOpenFiles: OPEN_FILES_MAX,
     })
     this.#opened = level
     await level.open()
@@ -122,7 +129,6 @@ export class StateDatabase implements KvDatabase {
         records.push(write, listed(key))
       } else records.push(write)
     }
-    await this.#pace(records)
     // The store counts this call as one write (ADR 71). A pending key that returns is harmless.
     await this.#write(added.map(({ key }) => listed(key)))
     await this.#files.write(added)
@@ -151,14 +157,31 @@ export class StateDatabase implements KvDatabase {
   }
 
   compactRange(start: string, end: string): Promise<void> {
-    const compaction = compactWithinSpace(this.#level, start, end)
-    this.#compacting = Promise.allSettled([this.#compacting, compaction]).then(() => undefined)
-    return compaction
+    return this.#level.compactRange(start, end)
+  }
+
+  approximateSize(start: string, end: string): Promise<number> {
+    return this.#level.approximateSize(start, end)
+  }
+
+  getProperty(name: string): string {
+    return this.#level.getProperty(name)
+  }
+
+  /** Whether the write buffer has reached the size that suits the database. LevelDB itself flushes at the largest size. */
+  isFlushDue(): boolean {
+    if (this.#unmeasuredBytes < MEASURED_BYTES || this.#opened?.status !== 'open') return false
+    this.#unmeasuredBytes = 0
+    const bytes = bufferBytes(databaseBytesIn(this.getProperty('leveldb.stats')), freeBytesOf(this))
+    const usedBytes = Number(this.getProperty('leveldb.approximate-memory-usage'))
+    return bytes < this.#bufferBytesMax && usedBytes >= bytes
   }
 
   /** Closes the database, after the store. A refused start leaves no empty database in the place of a missing one. */
   async close(): Promise<void> {
-    await this.#compacting
+    await this.#opening?.catch(() => undefined)
+    this.#opening = undefined
+    await CheckedDatabase.compacted(this)
     await this.#opened?.close()
     await this.#removing
     if (this.#isUnused) await this.destroy()
@@ -176,16 +199,6 @@ export class StateDatabase implements KvDatabase {
     return this.#opened as Level
   }
 
-  async #pace(writes: readonly KvDatabaseWrite[]): Promise<void> {
-    let bytes = 0
-    for (const write of writes)
-      bytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
-    this.#uncheckedBytes += bytes
-    if (this.#uncheckedBytes <= SMALL_FLUSH_BYTES) return
-    this.#uncheckedBytes = bytes
-    await paceWrites(this.#level)
-  }
-
   /** A chained batch takes less processor time than an array, whose elements `abstract-level` copies. */
   async #write(writes: readonly KvDatabaseWrite[]): Promise<void> {
     if (writes.length === 0) return
@@ -193,6 +206,7 @@ export class StateDatabase implements KvDatabase {
     for (const write of writes) {
       if (write.type === 'put') batch.put(write.key, write.value)
       else batch.del(write.key)
+      this.#unmeasuredBytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
       if (batch.length % WRITES_PER_TURN === 0) await setImmediate()
     }
     await batch.write({ sync: true })

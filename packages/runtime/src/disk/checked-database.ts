@@ -5,6 +5,7 @@ import { ENCODINGS } from './database.ts'
 import type { KvDatabase, KvDatabaseWrite } from './database.ts'
 import { DatabaseScheduler } from './database-scheduler.ts'
 import { freeBytesOf, isVolumeFull } from './free-space.ts'
+import { LevelCompactions, NO_KEYS } from './level-compactions.ts'
 
 /** The length of the checksum that precedes each value. */
 export const CHECKSUM_BYTES = 4
@@ -20,9 +21,18 @@ export type Row = readonly [key: string, value: Uint8Array]
 /** The optional parts of `abstract-level`. */
 interface Level extends KvDatabase {
   readonly supports?: object
-  iterator?(options: object): { all(): Promise<Row[]> }
+  iterator?(options: object): RowIterator
   getMany?(keys: string[], options: object): Promise<(Uint8Array | undefined)[]>
   once?(event: 'open', listener: () => void): unknown
+  close?(): Promise<void>
+  /** Not part of `abstract-level`: lets a database have its write buffer flushed before that is full. */
+  isFlushDue?(): boolean
+}
+
+interface RowIterator {
+  all(): Promise<Row[]>
+  nextv?(size: number): Promise<Row[]>
+  close?(): Promise<void>
 }
 
 /**
@@ -37,11 +47,25 @@ const schedulers = new WeakMap<KvDatabase, DatabaseScheduler>()
 export class CheckedDatabase {
   readonly #database: Level
   readonly #scheduler: DatabaseScheduler
+  readonly #level: LevelCompactions | undefined
+  readonly #reopen: (() => Promise<void>) | undefined
   /** The compactions that have not started, by range. */
   readonly #queued = new Map<string, Promise<void>>()
   #compacting = Promise.resolve()
+  #isFlushing = false
 
-  constructor(database: KvDatabase) {
+  /** Resolves at the end of the running compactions of a database. A restart would not resume that of a deleted shard. */
+  static async compacted(database: KvDatabase): Promise<void> {
+    await schedulers.get(database)?.compacted()
+  }
+
+  /** @param options - with `mayClose`, a database without `reopen` is closed and opened instead */
+  constructor(given: KvDatabase, { mayClose = false }: { readonly mayClose?: boolean } = {}) {
+    const database: Level = given
+    const close = mayClose ? database.close?.bind(database) : undefined
+    this.#reopen =
+      database.reopen?.bind(database) ?? (close && (() => close().then(() => database.open())))
+    this.#level = LevelCompactions.of(database)
     this.#database = database
     this.#scheduler = schedulers.get(database) ?? new DatabaseScheduler()
     schedulers.set(database, this.#scheduler)
@@ -58,7 +82,7 @@ export class CheckedDatabase {
       throw new QuorateError('STORAGE_LOCKED', message, { cause: error })
     }
     if (this.#database.once === undefined) failures.delete(this.#database)
-    this.#checkSound()
+    this.checkSound()
   }
 
   /** Whether a change has failed for lack of space, and {@link reopen} can end that. */
@@ -73,7 +97,8 @@ export class CheckedDatabase {
 
   /** Accepts changes again after {@link isFull}. No shard may be open. */
   async reopen(): Promise<void> {
-    await this.#database.reopen?.()
+    await this.#scheduler.compacted()
+    await this.#reopen?.()
     failures.delete(this.#database)
   }
 
@@ -109,8 +134,17 @@ export class CheckedDatabase {
     }
   }
 
-  /** The first records of a range, unverified. Those of a batch in flight may be old, new or empty. */
-  async rows(gte: string, lt: string, limit: number): Promise<readonly Row[]> {
+  /**
+   * The first records of a range, unverified. Those of a batch in flight may be old, new or empty.
+   *
+   * @param bytesMax - the list may end before `limit` once its values have this many bytes
+   */
+  async rows(
+    gte: string,
+    lt: string,
+    limit: number,
+    bytesMax: number = Infinity,
+  ): Promise<readonly Row[]> {
     const database = this.#database
     const iterator = database.supports && database.iterator?.bind(database)
     if (iterator === undefined) {
@@ -118,7 +152,7 @@ export class CheckedDatabase {
       return keys.slice(0, limit).map((key) => [key, this.getSealed(key) ?? NO_BYTES])
     }
     const options = { ...ENCODINGS, gte, lt, limit, highWaterMarkBytes: 262_144 }
-    return this.#iterate(() => iterator(options).all())
+    return this.#iterate(() => readRows(iterator(options), limit, bytesMax))
   }
 
   /**
@@ -133,7 +167,10 @@ export class CheckedDatabase {
       .then(() =>
         this.#scheduler.compact(() => {
           this.#queued.delete(range)
-          return this.#database.compactRange?.(start, end, { keyEncoding: 'utf8' })
+          return (
+            this.#level?.compact(start, end, (writes) => this.write(writes)) ??
+            this.#database.compactRange?.(start, end, { keyEncoding: 'utf8' })
+          )
         }),
       )
       .catch(() => undefined)
@@ -158,7 +195,10 @@ export class CheckedDatabase {
 
   /** Every batch is synced: after a loss of power LevelDB can have a synced one and lack an earlier one that was not. */
   write(writes: KvDatabaseWrite[]): Promise<void> {
-    return this.#change('write', () => this.#database.batch(writes, { ...ENCODINGS, sync: true }))
+    const database = this.#database
+    const batch = (): Promise<void> => database.batch(writes, { ...ENCODINGS, sync: true })
+    if (!this.#isFlushing && database.isFlushDue?.() === true) this.#flush()
+    return this.#change('write', () => this.#level?.pace(writes).then(batch) ?? batch())
   }
 
   /**
@@ -177,6 +217,20 @@ export class CheckedDatabase {
     return this.#iterate(() => this.#database.keys({ gte, lt, keyEncoding: 'utf8', limit }).all())
   }
 
+  /** Throws the failure of an earlier change, until the database is opened again. */
+  checkSound(): void {
+    const failure = failures.get(this.#database)
+    if (failure !== undefined) throw failure
+  }
+
+  #flush(): void {
+    const ended = (): void => void (this.#isFlushing = false)
+    this.#isFlushing = true
+    this.#scheduler
+      .compact(() => this.#database.compactRange?.(NO_KEYS, NO_KEYS, ENCODINGS))
+      .then(ended, ended)
+  }
+
   async #iterate<T>(read: () => Promise<T>): Promise<T> {
     try {
       return await this.#scheduler.iterate(read)
@@ -187,27 +241,43 @@ export class CheckedDatabase {
 
   #change(verb: string, change: () => Promise<void>): Promise<void> {
     return this.#scheduler.write(async () => {
-      this.#checkSound()
+      this.checkSound()
       try {
         await change()
       } catch (error) {
         this.#fail(verb, error)
       }
-      this.#checkSound()
+      this.checkSound()
     })
-  }
-
-  #checkSound(): void {
-    const failure = failures.get(this.#database)
-    if (failure !== undefined) throw failure
   }
 
   #fail(verb: string, error: unknown): void {
     const database = this.#database
-    const recovers = database.reopen !== undefined && isVolumeFull(error)
+    const recovers = this.#reopen !== undefined && isVolumeFull(error)
     failures.set(database, recovers ? full(error) : failed(verb, error))
     database.once?.('open', () => failures.delete(database))
   }
+}
+
+async function readRows(iterator: RowIterator, limit: number, bytesMax: number): Promise<Row[]> {
+  if (iterator.nextv === undefined || bytesMax === Infinity) return iterator.all()
+  const rows: Row[] = []
+  try {
+    for (let bytes = 0; rows.length < limit && bytes < bytesMax;) {
+      const next = await iterator.nextv(limit - rows.length)
+      if (next.length === 0) break
+      rows.push(...next)
+      bytes += bytesOfRows(next)
+    }
+  } finally {
+    await iterator.close?.()
+  }
+  return rows
+}
+
+/** The total length of their values. */
+export function bytesOfRows(rows: readonly Row[]): number {
+  return rows.reduce((sum, [, value]) => sum + value.length, 0)
 }
 
 /** The write of a value with its checksum, which covers the key too. */

@@ -12,6 +12,7 @@ export class DatabaseScheduler {
   /** Starts the iterators that wait for the current write; `undefined`: they need not wait. */
   #waiting: (() => void)[] | undefined
   #compactions = 0
+  #compacted: Promise<unknown> = Promise.resolve()
 
   /** Runs `read`, which opens and closes one iterator. */
   iterate<T>(read: () => Promise<T>): Promise<T> {
@@ -48,7 +49,18 @@ export class DatabaseScheduler {
   }
 
   /** Runs a manual compaction, during which reads and writes continue. */
-  async compact(run: () => Promise<void> | undefined): Promise<void> {
+  compact(run: () => Promise<void> | undefined): Promise<void> {
+    const compacting = this.#compact(run)
+    this.#compacted = Promise.allSettled([this.#compacted, compacting]).then(() => undefined)
+    return compacting
+  }
+
+  /** Resolves once the manual compactions so far have ended. */
+  async compacted(): Promise<void> {
+    await this.#compacted
+  }
+
+  async #compact(run: () => Promise<void> | undefined): Promise<void> {
     await this.#enqueue(() => void this.#compactions++)
     try {
       await run()

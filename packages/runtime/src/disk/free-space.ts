@@ -3,6 +3,9 @@ import { volumeSpace } from '@quorate/core/internal'
 import type { BlockCounts } from '@quorate/core/internal'
 import type { KvDatabase } from './database.ts'
 
+/** Opening LevelDB writes its buffers as tables, and the replicas then repeat their failed batches. */
+export const REOPEN_FREE_BYTES = 83_886_080
+
 interface NodeProcess {
   getBuiltinModule(name: 'fs'): { statfsSync(path: string): BlockCounts }
 }

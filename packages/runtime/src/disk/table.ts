@@ -5,7 +5,7 @@
 import type { KeyRange, RawKey } from './key-range.ts'
 import { orderedMap } from './ordered-map.ts'
 import type { OrderedMap, OrderedView } from './ordered-map.ts'
-import { CHECKSUM_BYTES, damaged, sealedPut, unsealed } from './checked-database.ts'
+import { CHECKSUM_BYTES, bytesOfRows, damaged, sealedPut, unsealed } from './checked-database.ts'
 import type { Row } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
 import { ascending, descending } from './key-encoding.ts'
@@ -14,6 +14,8 @@ import type { Batch, Generation, Records } from './records.ts'
 
 /** The most rows that are read from the database in one step. */
 export const READ_ROWS_MAX = 1_024
+/** A forward read ends early after this many bytes, since a record of a custom store can have megabytes. */
+const READ_BYTES_MAX = 4_194_304
 /** The memory of a buffered change besides its key and value, roughly. */
 const CHANGE_BYTES = 320
 const NO_BYTES = /* @__PURE__ */ new Uint8Array(0)
@@ -118,10 +120,10 @@ export class Table {
       ]
       ;[part, rest] = reverse ? [high, low] : [low, high]
     }
-    const list = async (order: KeyOrder, count: number): Promise<Row[]> => {
+    const list = async (order: KeyOrder, count: number, bytesMax?: number): Promise<Row[]> => {
       const [gte, lt] = order.bounds(part)
       const listed =
-        this.#isSaved && gte < lt ? await this.#records.database.rows(gte, lt, count) : []
+        this.#isSaved && gte < lt ? await this.#records.database.rows(gte, lt, count, bytesMax) : []
       return listed.map(([name, value]) => [order.decode(name), value])
     }
     for (const buffer of buffers) {
@@ -131,8 +133,9 @@ export class Table {
         return left > 0
       })
     }
-    const first = await list(reverse ? this.#mirror : this.#primary, limit)
-    if (first.length === limit) stopAt((first.at(-1) as Row)[0])
+    const first = await list(reverse ? this.#mirror : this.#primary, limit, READ_BYTES_MAX)
+    if (first.length === limit || bytesOfRows(first) >= READ_BYTES_MAX)
+      stopAt((first.at(-1) as Row)[0])
     const changes = new Map<RawKey, Buffered>()
     for (const buffer of buffers.toReversed()) {
       buffer.scan(part.start, part.end, (key, buffered) => changes.set(key, buffered).size > 0)

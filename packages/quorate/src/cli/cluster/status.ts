@@ -31,7 +31,8 @@ import { withClient, withCluster } from '../options/options.ts'
 const CLOCK_OFFSET_MS = 1_000
 /** Hosts log a warning from the same usage on. */
 const QUOTA_WARNING_PERCENT = 80
-const STORE_REMEDY = 'delete data, add hosts, or raise memory and --max-old-space-size'
+const STORE_REMEDY =
+  'delete data, add hosts, keep records on disk, or raise memory and --max-old-space-size'
 const GROUPS_MAX = 10
 
 export function addStatus(program: Command): void {
@@ -111,6 +112,9 @@ function exceededQuotas(status: KvStatus): string | undefined {
 }
 
 function exceededStoreLimits({ hosts }: KvStatus): string | undefined {
+  const low = hosts.filter(({ stores }) => stores?.disk?.spaceLow).map(({ id }) => id)
+  if (low.length > 0)
+    return `custom stores refuse growth: the volume of their records is full on ${low.join(', ')}; delete records or enlarge the volumes`
   const full = hosts.filter((host) => (storeLimitShare(host) ?? 0) >= 1).map(({ id }) => id)
   if (full.length === 0) return undefined
   return `custom stores are at their memory limit on ${full.join(', ')}: ${STORE_REMEDY}`
@@ -120,9 +124,15 @@ function stateOf(host: KvStatus['hosts'][number]): string {
   const share = storeLimitShare(host)
   const stores =
     share === undefined ? '' : `custom stores at ${Math.floor(100 * share)}% of their limit`
-  return [host.onDisk === true ? 'keys on disk' : '', quotaOf(host), stores]
+  return [host.onDisk === true ? 'keys on disk' : '', recordsOf(host), quotaOf(host), stores]
     .filter(Boolean)
     .join(', ')
+}
+
+function recordsOf({ stores: { disk } = { bytes: 0 } }: KvStatus['hosts'][number]): string {
+  if (disk?.freeBytes === undefined) return disk === undefined ? '' : 'records on disk'
+  const free = `${(disk.freeBytes / 2 ** 30).toFixed(1)} GiB free`
+  return `records on disk (${disk.spaceLow ? 'full' : free})`
 }
 
 function quotaOf({ usedBytes = 0, quotaBytes }: KvStatus['hosts'][number]): string {

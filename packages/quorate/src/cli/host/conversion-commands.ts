@@ -57,15 +57,16 @@ export async function withHostCommands(
 ): Promise<Error> {
   const { data, id, bind, advertise = bind, tlsCert, tlsKey, tlsCa } = flags
   const stored = await storedParts(data, id)
-  const { plan, hasPeers, isOnDisk, storage } = stored
+  const { plan, hasPeers, onDisk = [], storage } = stored
   if (plan === undefined || storage === 'custom') return error
   const expected = Object.fromEntries(Object.entries(flags).filter(([name]) => isGiven(name)))
   if (isAlgorithmOnly(stored, expected, flags.storage)) return error
   const isVolatile = flags.storage === 'memory'
-  if (canSwapByHost(error, stored, expected)) {
-    const keepsState = isOnDisk === true && !isGiven('state') && !isVolatile
-    return withSwapCommands(error, flags, keepsState ? { state: 'disk' } : {})
-  }
+  const diskFlags = Object.fromEntries(
+    onDisk.filter((name) => !isGiven(name)).map((name) => [name, 'disk']),
+  )
+  if (canSwapByHost(error, stored, expected))
+    return withSwapCommands(error, flags, isVolatile ? {} : diskFlags)
   // A store that is restored into memory would end with its process.
   if (isVolatile) return error
   const { cluster, consensus, replicas, redisSlots = false } = plan
@@ -90,7 +91,7 @@ export async function withHostCommands(
       // Omitted flags stood for the stored values.
       ...Object.fromEntries(changed.filter(([name]) => !isGiven(name))),
       ...(redisSlots && flags.shards !== 'auto' && { 'redis-slots': true }),
-      ...(isOnDisk === true && !isGiven('state') && { state: 'disk' }),
+      ...diskFlags,
       'no-bootstrap': false,
     },
     client: {

@@ -40,6 +40,12 @@ export function withCluster(command: Command): Command {
         'where keys and values are kept; disk holds more data than memory (default: the previous mode, initially memory)',
       ).choices(['memory', 'disk']),
     )
+    .addOption(
+      new Option(
+        '--records <place>',
+        'where the records of custom stores with perKey are kept; disk holds more than memory (default: the previous mode, initially memory)',
+      ).choices(['memory', 'disk']),
+    )
     .option(
       '--shards <count>',
       'number of hash shards, or auto: ranges that split and merge; "reshard" changes the number later',

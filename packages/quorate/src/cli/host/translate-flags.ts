@@ -43,6 +43,7 @@ export async function translateFlags(
     id,
     data,
     state: flags.state,
+    records: flags.records,
     zone: flags.zone,
     leaderZone: flags.leaderZone,
     blobs: flags.blobs,

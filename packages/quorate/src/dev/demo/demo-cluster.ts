@@ -382,7 +382,7 @@ export class DemoCluster {
       storage,
       data,
       // The demo's flags were given for its first storage.
-      ...(generation > 0 && storage === 'memory' && { state: 'memory' }),
+      ...(generation > 0 && storage === 'memory' && { state: 'memory', records: 'memory' }),
       ...(generation > 0 && storage === 'sqlite' && { onDamage: 'halt' }),
     }
   }

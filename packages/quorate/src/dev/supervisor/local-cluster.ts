@@ -301,6 +301,7 @@ export function argumentsOf(
     'replace-after': options.replaceAfter,
     moves: options.moves,
     ...(options.state === undefined ? {} : { state: options.state }),
+    ...(options.records === undefined ? {} : { records: options.records }),
     ...(options.moveRate === undefined ? {} : { 'move-rate': options.moveRate }),
     ...(options.onDamage === undefined ? {} : { 'on-damage': options.onDamage }),
   }

@@ -165,7 +165,7 @@ function* stores(status: KvStatus): Found {
       yield [
         used >= 1 ? 'degraded' : 'notice',
         `Custom stores use ${Math.floor(100 * used)}% of their memory on host ${host.id}`,
-        'Delete data, add hosts, or raise `--max-old-space-size`.',
+        'Delete data, add hosts, use `--records disk`, or raise `--max-old-space-size`.',
       ]
   }
 }

@@ -35,12 +35,15 @@ export class DiskPages implements StagedPages {
 }
 
 /** Deletes the uploads before a number, or all. */
-export function deletePages(storage: Records, before?: number): Promise<void> {
+export function deletePages(
+  storage: Pick<Records, 'database' | 'prefix'>,
+  before?: number,
+): Promise<void> {
   const prefix = pagesPrefix(storage)
   return storage.database.purge(prefix, prefix + (before === undefined ? '~' : sortable(before)))
 }
 
 /** It lies outside the shard's own prefix, under which a commit deletes all but the current generation. */
-function pagesPrefix({ prefix }: Records): string {
+function pagesPrefix({ prefix }: Pick<Records, 'prefix'>): string {
   return `staged/${prefix}`
 }

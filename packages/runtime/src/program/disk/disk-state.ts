@@ -3,11 +3,12 @@
 import { ByteWriter, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Command, DurableStateMachine, LogIndex, MaybePromise } from '@quorate/core'
 import type { DiskCapture } from '../../disk/disk-captures.ts'
+import { Garbage } from '../../disk/garbage.ts'
 import type { Generation, Records, Root } from '../../disk/records.ts'
 import { encodeTree } from '../../json/snapshot.ts'
 import { Tree } from '../../json/tree.ts'
 import type { TreeSizes } from '../../json/tree.ts'
-import { ignore, isPromise } from '../../time/waiting.ts'
+import { isPromise } from '../../time/waiting.ts'
 import type { Program } from '../program.ts'
 import type { ProgramMachine } from '../state/machine.ts'
 import type { Restorable, StagedPages, StateStorage } from '../state/state-storage.ts'
@@ -27,8 +28,6 @@ const COMMIT = { records: 256, bytes: 524_288 }
 const BACKLOG_MAX = 4
 /** Entries are applied in slices of this many bytes, between which a commit can begin. */
 const SLICE_BYTES = 32_768
-/** A shard that has shrunk to half is compacted, unless it has lost less than this. */
-const COMPACTED_BYTES_MIN = 4_194_304
 
 /** The first part of a root. A snapshot without the large members follows. */
 interface Saved {
@@ -50,9 +49,12 @@ export interface StateContext {
 
 /** The storage of one replica's state. Pass it to a `ProgramMachine`, and then call {@link start} and {@link claim}. */
 export class DiskState implements StateStorage {
+  /** Whether growth is refused for lack of disk space. Even a little deleted data is then worth a compaction. */
+  isSpaceLow: () => boolean = () => false
   readonly #storage: Records
   readonly #context: StateContext
   #root: Root | undefined
+  readonly #saved: Saved | undefined
   /** Set while the stored generation is being opened. */
   #opening: { readonly generation: Generation; readonly saved: Saved } | undefined
   #machine!: ProgramMachine
@@ -68,13 +70,20 @@ export class DiskState implements StateStorage {
   #lastPages = 0
   /** The uploads before this number are deleted. */
   #firstPages = 0
-  /** The largest footprint since the last compaction. */
-  #peakFootprint = 0
+  #garbage = this.#garbageFrom(0)
 
   constructor(storage: Records, root: Root | undefined, context: StateContext) {
     this.#storage = storage
     this.#root = root
+    this.#saved = root && (JSON.parse(decodeUtf8(root.state.bytes())) as Saved)
     this.#context = context
+  }
+
+  /** The heap that the last commit would take in memory, roughly. Call it before {@link start}. */
+  get savedBytes(): number {
+    return this.#saved === undefined
+      ? 0
+      : Object.assign(new Tree(), { sizes: this.#saved.sizes }).bytes
   }
 
   /**
@@ -87,15 +96,15 @@ export class DiskState implements StateStorage {
     this.#outer = outer
     const { generation, state } = this.#root ?? {}
     this.#root = undefined
-    if (generation !== undefined && state !== undefined) {
-      const saved = JSON.parse(decodeUtf8(state.bytes())) as Saved
+    const saved = this.#saved
+    if (generation !== undefined && state !== undefined && saved !== undefined) {
       this.#opening = { generation, saved }
       await machine.restore([state.bytes()])
       this.#opening = undefined
       machine.tree.sizes = saved.sizes
       outer.progress = { json: saved.restore, pages: new DiskPages(this.#storage, ...saved.pages) }
       this.#lastPages = Math.max(this.#lastPages, saved.pages[0])
-      this.#peakFootprint = saved.peakFootprint
+      this.#garbage = this.#garbageFrom(saved.peakFootprint)
       this.#index = saved.index
     }
     return {
@@ -121,6 +130,7 @@ export class DiskState implements StateStorage {
     this.#records.members.captures.deleteAbandoned()
     try {
       this.#storage.check()
+      if (this.#garbage.isLarge) this.#garbage.compact(this.#storage)
     } catch {
       // A write has failed while the log was replayed, and the check has called the listener.
     }
@@ -177,6 +187,10 @@ export class DiskState implements StateStorage {
 
   newPages(): StagedPages {
     return new DiskPages(this.#storage, ++this.#lastPages, 0)
+  }
+
+  #garbageFrom(peakBytes: number): Garbage {
+    return new Garbage(() => this.#machine.tree.footprint, peakBytes)
   }
 
   get #records(): DiskRecords {
@@ -269,14 +283,12 @@ export class DiskState implements StateStorage {
     this.#bytesSinceCommit = 0
     const records = this.#records
     const { members } = records
-    const { footprint } = this.#machine.tree
-    const freedBytes = this.#peakFootprint - footprint
-    const hasShrunk = freedBytes >= Math.max(footprint, COMPACTED_BYTES_MIN)
-    if (hasShrunk || freedBytes < 0) this.#peakFootprint = footprint
+    const garbage = this.#garbage
+    garbage.saved(0)
     const root = this.#encodeRoot(index)
     this.#storage.commit(members.generation, members.save(), root)
     this.#deleteUnused(members)
-    if (hasShrunk) this.#storage.compact().catch(ignore)
+    if (garbage.isLarge || (garbage.exists && this.isSpaceLow())) garbage.compact(this.#storage)
     records.trim()
   }
 
@@ -290,7 +302,7 @@ export class DiskState implements StateStorage {
       added: records.members.added,
       receiptBytes: machine.callers.receiptBytes,
       sizes: machine.tree.sizes,
-      peakFootprint: this.#peakFootprint,
+      peakFootprint: this.#garbage.peakBytes,
     }
     const members = machine.snapshotMembers()
     const rest = { ...members, state: members['state'] && {} }

@@ -1,7 +1,9 @@
 // The database in which a host keeps the records of its custom stores, and the cache that their shards share.
 import type { ShardId } from '@quorate/core'
+import { sharedState } from '@quorate/core/internal'
 import { CheckedDatabase } from '../../disk/checked-database.ts'
 import type { KvDatabase } from '../../disk/database.ts'
+import { REOPEN_FREE_BYTES } from '../../disk/free-space.ts'
 import { Records } from '../../disk/records.ts'
 import type { Program } from '../program.ts'
 import { deletePages } from './disk-pages.ts'
@@ -10,27 +12,38 @@ import { DiskState } from './disk-state.ts'
 const CACHE_BYTES = 33_554_432
 
 export class RecordDatabase {
-  readonly #database: CheckedDatabase
-  readonly #cacheBytes: number
+  readonly checked: CheckedDatabase
+  /** The heap for the cached records of all shards, roughly. */
+  cacheBytes: number = CACHE_BYTES
   readonly #open = new Set<DiskState>()
-  #opening: Promise<void> | undefined
 
-  /** @param cacheBytes - the heap for the cached records of all shards, roughly */
-  constructor(database: KvDatabase, cacheBytes: number = CACHE_BYTES) {
-    this.#database = new CheckedDatabase(database)
-    this.#cacheBytes = cacheBytes
+  /** The stores that are given the same database share one instance. */
+  static of(database: KvDatabase): RecordDatabase {
+    const all = sharedState('runtime/record-databases', () => new WeakMap<object, RecordDatabase>())
+    const shared = all.get(database) ?? new RecordDatabase(database)
+    all.set(database, shared)
+    return shared
+  }
+
+  private constructor(database: KvDatabase) {
+    this.checked = new CheckedDatabase(database, { mayClose: true })
+  }
+
+  /** Whether a full volume has stopped the database, and has space again. Closing all shards and opening one then restarts it. */
+  get canRecover(): boolean {
+    return this.checked.isFull && this.checked.freeBytes() >= REOPEN_FREE_BYTES
   }
 
   /**
    * Opens the state of a shard. The caller must have dropped a state whose log is gone.
    *
-   * @param set - the ID of the shard's set
+   * @param prefix - identifies the store
    */
-  async open(set: number, shard: ShardId, program: Program): Promise<DiskState> {
-    const storage = await this.#storageOf(set, shard)
+  async open(prefix: string, shard: ShardId, program: Program): Promise<DiskState> {
+    const storage = await this.#storageOf(prefix, shard)
     const state: DiskState = new DiskState(storage, await storage.open(), {
       program,
-      cacheBytesMax: () => this.#cacheBytes / Math.max(1, this.#open.size),
+      cacheBytesMax: () => this.cacheBytes / Math.max(1, this.#open.size),
       onClosed: () => void this.#open.delete(state),
     })
     this.#open.add(state)
@@ -38,14 +51,20 @@ export class RecordDatabase {
   }
 
   /** Deletes the state of a closed shard, after its log. */
-  async drop(set: number, shard: ShardId): Promise<void> {
-    const storage = await this.#storageOf(set, shard)
+  async drop(prefix: string, shard: ShardId): Promise<void> {
+    const storage = await this.#storageOf(prefix, shard)
     await deletePages(storage)
     await storage.destroy()
   }
 
-  async #storageOf(set: number, shard: ShardId): Promise<Records> {
-    await (this.#opening ??= this.#database.open())
-    return new Records(this.#database, `s${set}`, shard)
+  /** Deletes the staged pages of all shards of a store. */
+  deletePages(prefix: string): Promise<void> {
+    return deletePages({ database: this.checked, prefix: `${prefix}/` })
+  }
+
+  async #storageOf(prefix: string, shard: ShardId): Promise<Records> {
+    if (this.#open.size === 0 && this.canRecover) await this.checked.reopen()
+    this.checked.checkSound()
+    return new Records(this.checked, prefix, shard)
   }
 }

@@ -1,0 +1,247 @@
+// The records of one custom store in a host's database: the pairing with the log, the shards, and the return to memory.
+// It needs no definition, so a host can also convert a store that it no longer runs.
+import { QuorateError } from '@quorate/core'
+import type { GroupId, ShardId } from '@quorate/core'
+import { requirePart } from '@quorate/core/internal'
+import { ProgramMachine, RecordDatabase, programOf } from '@quorate/runtime/internal'
+import type { DiskState, KvDatabase, Program } from '@quorate/runtime/internal'
+import type { Cluster } from '../api/cluster.ts'
+import { PairedDatabase, checkWithoutDatabase, saveForMemory } from '../hosts/paired-database.ts'
+import type { PairingContext } from '../hosts/paired-database.ts'
+import type { HostIdentity } from '../identity/host-identity.ts'
+import { indexInSet, setIdOf, shardNumber } from '../map/shards.ts'
+import type { LocalSets } from '../sets/local-sets.ts'
+import { restorableProgram } from './restorable-machine.ts'
+import type { RestorableMachine } from './restorable-machine.ts'
+
+/** Precedes the name of a store in the keys of its database. No key-value store has a dot in its name. */
+const PREFIX = 'store.'
+/** Below this, a store refuses growth. It is the default low-water mark of a log, and leaves room for compactions. */
+const LOW_FREE_BYTES = 134_217_728
+/** A replica that is being converted takes part in its group, and may be sent a snapshot meanwhile. */
+const SAVE_ATTEMPTS = 3
+
+/** The options of `hostStore` that concern its database. */
+export interface DatabaseOptions {
+  readonly database?: KvDatabase | undefined
+  readonly databaseCacheBytes?: number | undefined
+  readonly leaveDatabase?: boolean | undefined
+}
+
+type OwnCluster = Cluster & { readonly localSets: LocalSets; readonly identity: HostIdentity }
+
+/** The names of the stores that the log or the database lists as paired. After a repair or a mistake, the two may differ. */
+export async function storesOnDisk(
+  cluster: Cluster,
+  database: KvDatabase,
+): Promise<readonly string[]> {
+  const names = new Set((cluster as OwnCluster).identity.record.databases?.map(([store]) => store))
+  const { checked } = RecordDatabase.of(database)
+  await checked.open()
+  for (let from = PREFIX; ;) {
+    const [key] = await checked.keys(from, `${PREFIX}~`, 1)
+    if (key === undefined) return [...names]
+    const [prefix = ''] = key.split('/')
+    names.add(prefix.slice(PREFIX.length))
+    from = `${prefix}0`
+  }
+}
+
+/** @throws QuorateError `INVALID_OPTIONS` if this host has the records of a store in a database */
+export function checkInMemory(cluster: Cluster, name: string): void {
+  const mark = markOf((cluster as OwnCluster).identity, name)
+  checkWithoutDatabase({ host: cluster.host, name, contents: 'records', mark })
+}
+
+/** @throws QuorateError `INVALID_OPTIONS` */
+export function checkDatabaseOptions(options: DatabaseOptions): void {
+  const { database, databaseCacheBytes = 0, leaveDatabase = false } = options
+  const demand = (isMet: boolean, rule: string): void => {
+    if (!isMet) throw new QuorateError('INVALID_OPTIONS', `hostStore: ${rule}`)
+  }
+  if (database !== undefined) {
+    const example = 'new ClassicLevel(directory) of classic-level 3'
+    requirePart('the database of hostStore', database, ['open', 'getSync', 'batch'], example)
+  }
+  demand(
+    Number.isFinite(databaseCacheBytes) && databaseCacheBytes >= 0,
+    'databaseCacheBytes must be a finite number of at least 0',
+  )
+  demand(typeof leaveDatabase === 'boolean', 'leaveDatabase must be true or false')
+  demand(!leaveDatabase || database !== undefined, 'leaveDatabase needs the database to leave')
+}
+
+/** Shards have their numbers in the shard map here. */
+export class StoreDatabase {
+  /** Whether the records are being moved into memory, or have been. */
+  readonly isLeaving: boolean
+  /** Resolves once the shards may be opened. After a rejection, none is ever opened. */
+  readonly ready: Promise<void>
+  readonly #cluster: OwnCluster
+  readonly #name: string
+  readonly #prefix: string
+  readonly #database: RecordDatabase
+  readonly #paired: PairedDatabase
+  #freeBytes = Infinity
+
+  /** Begins to pair the database with the log, or to leave it. Returns `undefined` without a database. */
+  static start(
+    cluster: Cluster,
+    name: string,
+    { database, databaseCacheBytes, leaveDatabase = false }: DatabaseOptions,
+  ): StoreDatabase | undefined {
+    if (database === undefined) return undefined
+    const shared = RecordDatabase.of(database)
+    if (databaseCacheBytes !== undefined) shared.cacheBytes = databaseCacheBytes
+    return new StoreDatabase(cluster as OwnCluster, name, shared, leaveDatabase)
+  }
+
+  private constructor(
+    cluster: OwnCluster,
+    name: string,
+    database: RecordDatabase,
+    isLeaving: boolean,
+  ) {
+    const { host, identity, localSets } = cluster
+    this.isLeaving = isLeaving
+    this.#cluster = cluster
+    this.#name = name
+    this.#prefix = PREFIX + name
+    this.#database = database
+    this.#paired = new PairedDatabase(
+      {
+        host,
+        name,
+        contents: 'records',
+        prefix: this.#prefix,
+        group: (shard) => this.#group(shard),
+        storedShards: () => this.#storedShards(),
+        drop: (shard) => database.drop(this.#prefix, shard),
+        mark: markOf(identity, name),
+      },
+      database.checked,
+    )
+    const paired = database.checked.open().then(() => this.#paired.start(identity.isRejoinGiven))
+    this.ready = isLeaving ? this.#leave(paired) : paired
+    localSets.quota.setDisk(name, isLeaving ? undefined : this)
+  }
+
+  /** The free bytes on the volume of the database at the last {@link measure}; `Infinity` if unknown. */
+  get freeBytes(): number {
+    return this.#freeBytes
+  }
+
+  get isLow(): boolean {
+    return this.#freeBytes < LOW_FREE_BYTES || this.#database.checked.isFull
+  }
+
+  /** Whether a full volume has stopped the replicas, and reopening all of them would restart the database. */
+  get canRecover(): boolean {
+    return !this.isLeaving && this.#database.canRecover
+  }
+
+  measure(): void {
+    this.#freeBytes = this.#database.checked.freeBytes()
+  }
+
+  /** Opens the state of a shard; `undefined` once the store has left the database. */
+  async open(shard: ShardId, program: Program): Promise<DiskState | undefined> {
+    await this.ready
+    if (this.isLeaving) return undefined
+    const state = await this.#database.open(this.#prefix, shard, program)
+    const { host } = this.#cluster
+    state.isSpaceLow = () =>
+      this.isLow || host.health().reasons.some(({ code }) => code === 'SPACE_LOW')
+    return state
+  }
+
+  /** Deletes the state of a closed shard, after its log. */
+  async drop(shard: ShardId): Promise<void> {
+    await this.ready
+    if (!this.isLeaving) await this.#database.drop(this.#prefix, shard)
+  }
+
+  /** Resolves once the database is no longer used for the pairing or a conversion. It stays open. */
+  async close(): Promise<void> {
+    await this.ready.catch(() => {})
+  }
+
+  async #leave(paired: Promise<void>): Promise<void> {
+    const program = programOf({ initial: {}, commands: {} }, 'perKey')
+    const sizing = paired.then(async () => {
+      let bytes = 0
+      for (const shard of this.#storedShards() ?? [])
+        bytes += await this.#withState(shard, program, async (state) => state.savedBytes)
+      return bytes
+    })
+    await this.#cluster.localSets.quota.checkReturn(this.#name, sizing)
+    await this.#paired.leave(async (shards) => {
+      for (const shard of shards) await this.#save(shard, program, SAVE_ATTEMPTS)
+    })
+    await this.#database.deletePages(this.#prefix)
+    await this.#paired.clear()
+  }
+
+  async #save(shard: ShardId, program: Program, attempts: number): Promise<void> {
+    const { host, identity } = this.#cluster
+    const group = { group: this.#group(shard), consensus: identity.consensus }
+    // The shard may have moved to another host meanwhile.
+    if (!host.stores(group.group)) return
+    try {
+      await this.#withState(shard, program, async (state) => {
+        const machine = new ProgramMachine(program, host.clock, undefined, state)
+        const onDisk = await state.start(machine, restorable(machine))
+        const inMemory = restorable(new ProgramMachine(program, host.clock))
+        await saveForMemory(host, group, onDisk, inMemory)
+      })
+    } catch (error) {
+      if (attempts === 1) throw error
+      await this.#save(shard, program, attempts - 1)
+    }
+  }
+
+  async #withState<T>(
+    shard: ShardId,
+    program: Program,
+    work: (state: DiskState) => Promise<T>,
+  ): Promise<T> {
+    const state = await this.#database.open(this.#prefix, shard, program)
+    try {
+      return await work(state)
+    } finally {
+      await state.close()
+    }
+  }
+
+  #group(shard: ShardId): GroupId {
+    return `${this.#cluster.name}-s${setIdOf(shard)}-${indexInSet(shard)}`
+  }
+
+  /** The shards of all sets. Those of other stores have no state under this store's prefix. */
+  #storedShards(): readonly ShardId[] | undefined {
+    return this.#cluster.host.stored?.().flatMap((group) => {
+      const [, set, index] = /-s(\d+)-(\d+)$/.exec(group) ?? []
+      const shard = shardNumber(Number(set), Number(index))
+      return this.#group(shard) === group ? [shard] : []
+    })
+  }
+}
+
+function markOf(identity: HostIdentity, store: string): PairingContext['mark'] {
+  const token = (): string | undefined =>
+    identity.record.databases?.find(([name]) => name === store)?.[1]
+  return {
+    get exists() {
+      return token() !== undefined
+    },
+    hasToken: token() !== undefined,
+    names: (given) => given === token(),
+    create: (given) => identity.recordDatabase(store, given),
+    remove: () => identity.recordDatabase(store, undefined),
+  }
+}
+
+/** The state machine of a replica that only applies its log. */
+function restorable(machine: ProgramMachine): RestorableMachine {
+  return restorableProgram(machine, () => new Uint8Array(0))
+}
