@@ -2,6 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
+import { FAILURES_ID, newFailureLog } from '../../src/program/store/timers/stored-timers.ts'
 import { TwinShards } from './twin-shards.ts'
 
 const program: Program = programOf(
@@ -14,12 +15,21 @@ const program: Program = programOf(
 )
 const KEYS = Array.from({ length: 40 }, (_, at) => `key-${at}`)
 
-function write(twins: TwinShards, textOf: (key: string) => string | undefined): Promise<void> {
+const TASK = { name: 'send', args: [], task: { idempotencyKey: 'only', at: 0, started: 0 } }
+const FAILED_WORK = { [FAILURES_ID]: newFailureLog({ id: { at: 0, name: 'add', error: 'typo' } }) }
+const TIMER = { at: 0, name: 'add', args: [] }
+
+/** @param membersOf - the other members of a key's record */
+function write(
+  twins: TwinShards,
+  textOf: (key: string) => string | undefined,
+  membersOf: (key: string) => object | undefined = () => undefined,
+): Promise<void> {
   const steps = KEYS.map((key) => {
     const text = textOf(key)
     return text === undefined
       ? ['delete', ['state'], key]
-      : ['set', ['state'], key, { version: 1, state: { text } }]
+      : ['set', ['state'], key, { version: 1, state: { text }, ...membersOf(key) }]
   })
   const { revision } = twins.memory.requireLedger()
   return twins.append({ type: 'page', base: revision }, `${JSON.stringify(steps)}\n`)
@@ -66,6 +76,37 @@ test('deleting most of the records compacts the shard', async () => {
   await twins.flush()
   await expect.poll(() => compact.mock.calls.length).toBe(1)
   expect(twins.database.under('s1/0/').length).toBeLessThan(4)
+})
+
+test('pinnedBytes counts the records with tasks or failed work, through commits, a restart and a restore', async () => {
+  const twins = await restarted()
+  const timers: Record<string, object> = {
+    'key-1': { id: TASK },
+    'key-2': FAILED_WORK,
+    'key-3': { id: TIMER },
+  }
+  async function pinnedWith(length: number): Promise<number> {
+    await write(
+      twins,
+      () => 'x'.repeat(length),
+      (key) => ({ timers: timers[key] }),
+    )
+    await twins.flush()
+    return twins.disk.records.pinnedBytes
+  }
+  const [small, large] = [await pinnedWith(0), await pinnedWith(10_000)]
+  // Two records, and two bytes for each character.
+  expect(large - small).toBeCloseTo(40_000, -2)
+  expect(twins.memory.records.pinnedBytes).toBe(0)
+  await twins.crash()
+  expect(twins.disk.records.pinnedBytes).toBe(large)
+  await twins.exchange(program)
+  expect(twins.disk.records.pinnedBytes).toBe(large)
+  delete timers['key-1']
+  expect(await pinnedWith(10_000)).toBeLessThan(0.6 * large)
+  await write(twins, () => undefined)
+  await twins.flush()
+  expect(twins.disk.records.pinnedBytes).toBe(0)
 })
 
 test('a scan of replaced records fails, and does not stop the shard', async () => {

@@ -63,7 +63,10 @@ export class DiskRecords extends RecordIndex {
   /** Least recently inserted first. */
   readonly #slots = new Map<string, Slot>()
   readonly #pinned = new Map<string, Slot>()
+  /** The bytes of `#slots`. */
   #bytes = 0
+  /** The bytes of all pinned records, including those that are still in `#slots`. */
+  #pinnedBytes = 0
   #isTrimQueued = false
   /** No record outside the queues has an earlier row under {@link DUE}; `undefined` if none has any. */
   #horizon: RawKey | undefined
@@ -85,6 +88,10 @@ export class DiskRecords extends RecordIndex {
       context.program.version,
       context.program.initial,
     ])
+  }
+
+  override get pinnedBytes(): number {
+    return this.#pinnedBytes
   }
 
   override get(key: string): StoredRecord | undefined {
@@ -241,6 +248,7 @@ export class DiskRecords extends RecordIndex {
     }
     this.#slots.set(key, slot)
     this.#bytes += slot.bytes
+    if (isPinned(slot)) this.#pinnedBytes += slot.bytes
     if (!this.#isTrimQueued && this.#bytes > this.#context.cacheBytesMax()) {
       queueMicrotask(() => this.trim())
       this.#isTrimQueued = true
@@ -287,6 +295,7 @@ export class DiskRecords extends RecordIndex {
 
   #write(key: string, slot: Slot): void {
     const record = this.records[key]
+    if (isPinned(slot)) this.#pinnedBytes -= slot.bytes
     this.#setWake(key, slot, record && wakeOf(key, record))
     if (this.#pinned.delete(key)) this.#slots.set(key, slot)
     else this.#bytes -= slot.bytes
@@ -296,6 +305,7 @@ export class DiskRecords extends RecordIndex {
       slot.hasRow = true
     }
     this.#bytes += slot.bytes
+    if (isPinned(slot)) this.#pinnedBytes += slot.bytes
     const isUnfit = this.#isUnfit(record)
     if (isUnfit) this.#unfitWrites++
     // This host cannot tell whether the record fits the program of another release.

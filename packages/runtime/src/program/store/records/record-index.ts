@@ -33,6 +33,11 @@ export class RecordIndex {
     this.queue = queue
   }
 
+  /** The estimated heap of the records on disk that cannot be evicted, as of their last write to the tables. */
+  get pinnedBytes(): number {
+    return 0
+  }
+
   get(key: string): StoredRecord | undefined {
     return this.records[key]
   }
