@@ -30,13 +30,12 @@ type Reported = Pick<Watched, 'shard' | 'program'>
 
 function reportRecords({ shard, program }: Reported): RecordReport {
   const { records, version } = program.machine
-  const [key] = records.failed
   return {
     shard,
     total: records.size,
     migrating: records.countBehind(version) - records.failed.size,
     failed: records.failed.size,
-    example: key === undefined ? undefined : { key, error: records.get(key)?.failure?.error ?? '' },
+    example: records.failed.example,
   }
 }
 

@@ -4,6 +4,7 @@ import { createRandom, decodeUtf8 } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { assert, expect, test } from 'vitest'
 import type { Batch } from '../../src/program/batches/batch.ts'
+import type { DiskRecords } from '../../src/program/disk/disk-records.ts'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
 import type { ProgramMachine } from '../../src/program/state/machine.ts'
@@ -80,7 +81,7 @@ const queries = {
 function release(version: number): Program {
   const initial = { count: 0, bag: {}, list: [], ...(version > 1 && { added: { x: 1 } }) }
   const migrate = (state: State): void => {
-    if (state.count === 2) throw new Error('not migrated')
+    if (state.count === 1 || state.list.length === 1) throw new Error('not migrated')
     state.count *= 10
   }
   return {
@@ -117,7 +118,14 @@ async function feedOf(machine: ProgramMachine): Promise<string[]> {
 }
 
 class Run {
-  readonly seen = { timers: 0, unloadedTimers: 0, expired: 0, replayed: 0, slowSnapshots: 0 }
+  readonly seen = {
+    timers: 0,
+    unloadedTimers: 0,
+    expired: 0,
+    replayed: 0,
+    slowSnapshots: 0,
+    failed: 0,
+  }
   readonly #twins: TwinShards
   readonly #random: Random
   readonly #callers: { readonly user: string | undefined; readonly session: string }[] = []
@@ -288,11 +296,27 @@ class Run {
       ...['kim', 'lou', null].map((user) => callers.bytesOf(user)),
     ])
     twins.equal(({ records, timers }) => [
-      sorted(records.failed),
+      records.failed.size,
       records.countBehind(this.#version),
       timers.failures.summary.all.length,
     ])
+    await this.#compareFailed()
     assert.isBelow(Object.keys(disk.state).length, memory.records.size / 2)
+  }
+
+  /** The shards may choose different examples. */
+  async #compareFailed(): Promise<void> {
+    const { disk, memory } = this.#twins
+    const failed = [...memory.records.keys()].filter((key) => memory.records.get(key)?.failure)
+    assert.deepEqual(
+      await drained((disk.records as DiskRecords).members.derivedIds('f')),
+      failed.sort(),
+    )
+    const { size, example } = disk.records.failed
+    assert.deepEqual([size, example !== undefined], [failed.length, failed.length > 0])
+    if (example === undefined) return
+    assert.strictEqual(example.error, memory.records.get(example.key)?.failure?.error)
+    this.seen.failed++
   }
 
   #key(): string {

@@ -109,6 +109,43 @@ test('pinnedBytes counts the records with tasks or failed work, through commits,
   expect(twins.disk.records.pinnedBytes).toBe(0)
 })
 
+test('records whose migration has failed leave the heap, unless they have tasks or failed work', async () => {
+  const twins = await restarted()
+  const timers: Record<string, object> = { 'key-1': { id: TASK }, 'key-2': FAILED_WORK }
+  await write(
+    twins,
+    () => 'x'.repeat(10_000),
+    (key) => ({ failure: { error: 'typo' }, timers: timers[key] ?? { id: TIMER } }),
+  )
+  for (const step of [() => twins.flush(), () => twins.crash(), () => twins.exchange(program)]) {
+    await step()
+    const { records, state, timers: queue, tasks } = twins.disk
+    await expect.poll(() => Object.keys(state)).toEqual(['key-1', 'key-2'])
+    expect([records.failed.size, records.failed.example?.error]).toEqual([KEYS.length, 'typo'])
+    expect([queue.total, queue.wakeAt, tasks.size]).toEqual([0, Infinity, 1])
+  }
+})
+
+test('the example of a failed migration is replaced when its record is repaired', async () => {
+  const twins = await restarted()
+  const failed = ['key-5', 'key-7', 'key-10', 'key-30']
+  await write(
+    twins,
+    () => '',
+    (key) =>
+      failed.includes(key) ? { failure: { error: key }, timers: { id: TIMER } } : undefined,
+  )
+  await twins.flush()
+  const { records, timers } = twins.disk
+  // In key order from the first example on, and then from the beginning.
+  for (const key of failed) {
+    await expect.poll(() => records.failed.example).toEqual({ key, error: key })
+    const base = twins.memory.requireLedger().revision
+    await twins.append({ type: 'page', base }, `[["delete",["state","${key}"],"failure"]]\n`)
+  }
+  expect([records.failed.size, records.failed.example, timers.total]).toEqual([0, undefined, 4])
+})
+
 test('a scan of replaced records fails, and does not stop the shard', async () => {
   const twins = await restarted()
   const scan = twins.disk.records.scan()

@@ -305,7 +305,7 @@ test('a record that cannot migrate keeps its timers, until it is repaired or del
     )
   expect(() => shard.query('a')).toThrow("(see the hosts' logs)")
   shard.call('b', 'remove')
-  expect([...shard.machine.records.failed]).toEqual(['a'])
+  expect(shard.machine.records.failed).toMatchObject({ size: 1, example: { key: 'a' } })
   await shard.deploy({ version: 2, migrations: { 2: null } })
   shard.migrate('a')
   shard.advance(0)

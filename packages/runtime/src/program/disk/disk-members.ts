@@ -118,9 +118,10 @@ export class DiskMembers {
     return this.#scan(this.#keys, range, pageRows, (entry) => entry[0] === LISTED.charCodeAt(0))
   }
 
-  /** The strings that follow a letter in the keys of `derived`, in order. */
-  derivedIds(letter: string): KeyScan {
-    return this.#scan(this.derived, rangeOf(letter), PAGE_ROWS, () => true)
+  /** The strings that follow a letter in the keys of `derived`, in order from `first` on. */
+  derivedIds(letter: string, first: string = ''): KeyScan {
+    const range = { ...rangeOf(letter), start: letter + rawOf(first) }
+    return this.#scan(this.derived, range, PAGE_ROWS, () => true)
   }
 
   /** Some rows of `derived` from `start` on, which have the same first letter. */

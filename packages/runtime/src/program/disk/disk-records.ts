@@ -1,11 +1,12 @@
 // The records of a shard on disk. The member `state` of the tree is their cache, so batches and changes work as in memory.
 //
 // A read only adds to the cache. A record enters the queues of timers, tasks and failures when a change is applied to it, or
-// when its first timer is nearly due, and leaves them when it is evicted. Records with tasks or failures are never evicted.
+// when its first timer is nearly due, and leaves them when it is evicted. Records with tasks or failed work are never evicted.
 import { QuorateError } from '@quorate/core'
 import type { RawKey } from '../../disk/key-range.ts'
 import type { Change } from '../../json/changes.ts'
 import type { Tree } from '../../json/tree.ts'
+import { ignore } from '../../time/waiting.ts'
 import type { Program } from '../program.ts'
 import { fieldsToAdd } from '../store/records/default-fields.ts'
 import { RecordIndex } from '../store/records/record-index.ts'
@@ -15,9 +16,10 @@ import type { TimersAndTasks } from '../store/tasks/task-index.ts'
 import { isTimer } from '../store/timers/stored-timers.ts'
 import { MARK } from './disk-members.ts'
 import type { DiskMembers } from './disk-members.ts'
+import { FailedOnDisk } from './failed-on-disk.ts'
 import { earlier, idOf, rawOf, timeOf, timedKey } from './row-keys.ts'
 
-/** The rows of `derived`: records that stay in memory, the first timer of each other record, and both kinds by key. */
+/** The rows of `derived`: records that stay in memory, the first timer that can fire of each other record, and all with timers. */
 const [PINNED, DUE, WITH_TIMERS] = ['p', 't', 'w']
 /** The heap of a cached record is about this, and twice its key and row. */
 const SLOT_BYTES = 300
@@ -33,6 +35,8 @@ interface Slot {
   isListed: boolean
   /** Its stored row under {@link PINNED} or {@link DUE}. */
   wake: RawKey | undefined
+  /** Whether it has a stored row under {@link WITH_TIMERS}. */
+  hasTimers: boolean
   bytes: number
   isQueued: boolean
   /** Whether it has changed again since the last eviction passed it. */
@@ -43,6 +47,7 @@ interface Slot {
 export interface SavedRecords {
   readonly size: number
   readonly versions: readonly (readonly [version: number, records: number])[]
+  readonly failed: number
   readonly timers: number
   readonly fits: string | undefined
 }
@@ -56,6 +61,7 @@ export interface RecordsContext {
 }
 
 export class DiskRecords extends RecordIndex {
+  override readonly failed: FailedOnDisk
   readonly members: DiskMembers
   /** The keys whose changes the tables lack. */
   readonly dirty: Set<string> = new Set()
@@ -83,6 +89,7 @@ export class DiskRecords extends RecordIndex {
   constructor(tree: Tree, queue: TimersAndTasks, context: RecordsContext) {
     super(tree, queue)
     this.members = context.members
+    this.failed = new FailedOnDisk(context.members, (key) => this.get(key))
     this.#context = context
     this.#fits = this.#signature = JSON.stringify([
       context.program.version,
@@ -154,6 +161,8 @@ export class DiskRecords extends RecordIndex {
     super.apply(change)
     this.dirty.add(key)
     if (change[1].length <= 2) this.#place(key, slot)
+    // A failed read stops the replica by itself.
+    this.failed.replaceExample()?.catch(ignore)
     return key
   }
 
@@ -178,11 +187,12 @@ export class DiskRecords extends RecordIndex {
   save(): SavedRecords {
     this.writeDirty()
     const versions = [...this.sizeByVersion]
-    return { size: this.size, versions, timers: this.queue.total, fits: this.#fits }
+    const { size, failed } = this
+    return { size, versions, failed: failed.size, timers: this.queue.total, fits: this.#fits }
   }
 
-  /** Continues a stored generation. It reads only the pinned records. */
-  async open({ size, versions, timers, fits }: SavedRecords): Promise<void> {
+  /** Continues a stored generation. It reads only the pinned records, and one failed record. */
+  async open({ size, versions, failed, timers, fits }: SavedRecords): Promise<void> {
     this.size = size
     for (const [version, count] of versions) this.sizeByVersion.set(version, count)
     this.queue.unloaded = timers
@@ -191,6 +201,7 @@ export class DiskRecords extends RecordIndex {
       if (typeof key === 'string') this.#enqueue(key, this.#slotOf(key))
       else await key
     }
+    await this.failed.open(failed)
     this.#setHorizon(DUE)
     await this.#loadFrom(-Infinity)
   }
@@ -244,6 +255,7 @@ export class DiskRecords extends RecordIndex {
       slot.hasRow = true
       slot.isListed = record.state !== undefined
       slot.wake = wakeOf(key, record)
+      slot.hasTimers = hasTimers(record)
       slot.bytes += 2 * found.bytes
     }
     this.#slots.set(key, slot)
@@ -297,6 +309,11 @@ export class DiskRecords extends RecordIndex {
     const record = this.records[key]
     if (isPinned(slot)) this.#pinnedBytes -= slot.bytes
     this.#setWake(key, slot, record && wakeOf(key, record))
+    if (hasTimers(record) !== slot.hasTimers) {
+      const had = slot.hasTimers
+      this.members.derived.set(WITH_TIMERS + rawOf(key), had ? undefined : MARK, had)
+      slot.hasTimers = !had
+    }
     if (this.#pinned.delete(key)) this.#slots.set(key, slot)
     else this.#bytes -= slot.bytes
     slot.bytes = SLOT_BYTES + 2 * key.length
@@ -318,8 +335,6 @@ export class DiskRecords extends RecordIndex {
     if (wake === before) return
     if (before !== undefined) derived.set(before, undefined, true)
     if (wake !== undefined) derived.set(wake, MARK, false)
-    if (before === undefined || wake === undefined)
-      derived.set(WITH_TIMERS + rawOf(key), wake === undefined ? undefined : MARK, !!before)
     slot.wake = wake
   }
 
@@ -336,6 +351,7 @@ function emptySlot(key: string): Slot {
     hasRow: false,
     isListed: false,
     wake: undefined,
+    hasTimers: false,
     bytes: SLOT_BYTES + 2 * key.length,
     isQueued: false,
     isUsed: false,
@@ -346,14 +362,21 @@ function isPinned({ wake }: Slot): boolean {
   return wake?.[0] === PINNED
 }
 
-/** The row that brings a record into the queues: at each start, unless it has only ordinary timers. */
+function hasTimers(record: StoredRecord | undefined): boolean {
+  return record?.timers !== undefined && Object.keys(record.timers).length > 0
+}
+
+/**
+ * The row that brings a record into the queues: at each start, unless it has only ordinary timers.
+ *
+ * The ordinary timers of a failed record need no row, because they wait for the change that repairs the record.
+ */
 function wakeOf(key: string, { timers, failure }: StoredRecord): RawKey | undefined {
-  if (failure !== undefined) return PINNED + rawOf(key)
   let at = Infinity
   for (const id in timers) {
     const timer = timers[id]
     if (!isTimer(timer) || timer.overdraft) return PINNED + rawOf(key)
     at = Math.min(at, timer.at)
   }
-  return at === Infinity ? undefined : timedKey(DUE, at, key)
+  return at === Infinity || failure !== undefined ? undefined : timedKey(DUE, at, key)
 }

@@ -5,6 +5,8 @@ import type { Change } from '../../../json/changes.ts'
 import type { Tree } from '../../../json/tree.ts'
 import { isTask } from '../timers/stored-timers.ts'
 import type { TimersAndTasks } from '../tasks/task-index.ts'
+import { FailedInMemory } from './failed-records.ts'
+import type { FailedRecords } from './failed-records.ts'
 import type { StoredRecord, StoredRecords } from './record.ts'
 
 const KEYS_PER_TURN = 8_192
@@ -21,8 +23,8 @@ export class RecordIndex {
   size = 0
   /** The keys that may have timers. */
   protected readonly withTimers: Set<string> = new Set()
-  /** The keys whose migration has failed. */
-  readonly failed: Set<string> = new Set()
+  /** The records whose migration has failed. */
+  readonly failed: FailedRecords = new FailedInMemory()
   /** The timers and tasks of all records. */
   readonly queue: TimersAndTasks
   protected readonly tree: Tree
@@ -118,27 +120,29 @@ export class RecordIndex {
   }
 
   protected enter(key: string): void {
-    this.#count(this.get(key), 1)
+    const record = this.get(key)
+    this.#count(record, 1)
+    if (record?.failure !== undefined) this.failed.add(key, record.failure.error)
     this.enterQueues(key)
   }
 
   protected enterQueues(key: string): void {
     const record = this.get(key)
     if (record === undefined) return
-    if (record.failure !== undefined) this.failed.add(key)
     if (record.timers !== undefined) this.withTimers.add(key)
     for (const id in record.timers) this.#enterTimer(key, record, id)
   }
 
   #leave(key: string): void {
-    this.#count(this.get(key), -1)
+    const record = this.get(key)
+    this.#count(record, -1)
+    if (record?.failure !== undefined) this.failed.delete(key)
     this.leaveQueues(key)
   }
 
   protected leaveQueues(key: string): void {
     const record = this.get(key)
     if (record === undefined) return
-    this.failed.delete(key)
     this.queue.failures.remove(key)
     this.withTimers.delete(key)
     for (const id in record.timers) this.#leaveTimer(record, id)
