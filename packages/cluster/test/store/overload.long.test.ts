@@ -1,5 +1,6 @@
 // A busy client with mixed timeouts recovers from any outage, without a pause in its load (ADR 105).
 import { createRandom } from '@quorate/core'
+import { hostsOnDisk } from '@quorate/test-support/storage/hosts-on-disk'
 import { expect, test } from 'vitest'
 import { connectStore, defineStore, hostStore, serveStores } from '../../src/index.ts'
 import { listenerOf, simulated } from '../support/world.ts'
@@ -76,5 +77,8 @@ test.each(SEEDS)('commands finish in time and in order after an outage (SOAK_SEE
       expect(applied).toBeLessThanOrEqual(counts.done + counts.failed)
     },
     seed % 4 < 2 ? 'raft' : 'paxos',
+    {},
+    undefined,
+    { onDisk: hostsOnDisk(seed) },
   ),
 )

@@ -5,6 +5,7 @@ import type { Logger, Random } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { switchable } from '@quorate/runtime'
+import { hostsOnDisk } from '@quorate/test-support/storage/hosts-on-disk'
 import { assert, expect, test } from 'vitest'
 import type { StandaloneCluster } from '../../src/index.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
@@ -195,8 +196,7 @@ test.each(SEEDS)('every command, timer and task takes effect once (SOAK_SEED=%i)
       seed,
       loggerOf: () => logger,
       runMs: 400_000,
-      // Most schedules mix hosts of both kinds.
-      onDisk: ['a', 'b', 'c', 'd'].filter((_, at) => ((seed * 11) >> at) % 2 === 1),
+      onDisk: hostsOnDisk(seed),
       limits: seed % 3 === 0 ? { commandBytesMax: 2_048 } : {},
     },
   )

@@ -1,8 +1,12 @@
 // The result of every task is applied exactly once through kills, a move, a migration and a restore.
+// The seed chooses the simulated hosts that keep their records on disk.
 import { createCluster, hostStore } from '@quorate/cluster'
 import { sleep } from '@quorate/core/internal'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import { RecordDatabase } from '@quorate/runtime/internal'
+import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
+import { hostsOnDisk } from '@quorate/test-support/storage/hosts-on-disk'
 import { describe, expect, test } from 'vitest'
 import { seedsOf } from './deployment.ts'
 import { processHosts } from './process-hosts.ts'
@@ -14,11 +18,17 @@ import { TASK_HOSTS, TaskSchedule, checkJobs } from './task-schedule.ts'
 const TIMING = { electionTimeoutMs: 1_500, heartbeatIntervalMs: 500 }
 /** Seeds in which a shard moves away from the host that is migrating it. */
 const MOVED_MIGRATOR: Record<string, number> = { raft: 177, paxos: 78 }
+/** Less than a record with its jobs, so that every record without a task is evicted. */
+const CACHE_BYTES = 1_024
+const SYNC_MS = 2
 
 describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
   test.each([...new Set([...seedsOf('TASK_SEEDS', 200), MOVED_MIGRATOR[consensus.name]!])])(
     'on simulated hosts, each task has exactly one outcome (SOAK_SEED=%i)',
     async (seed) => {
+      const isKept = seed === MOVED_MIGRATOR[consensus.name]
+      const onDisk = isKept ? [] : hostsOnDisk(seed)
+      const databases = new Map<string, FakeDatabase>()
       const { driver, finish } = await simulatedHosts({
         seed,
         consensus,
@@ -30,6 +40,15 @@ describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
             members: TASK_HOSTS,
             intervalMs: 2_000,
           })
+          if (onDisk.includes(host.id)) {
+            const database = databases.get(host.id)?.afterCrash() ?? new FakeDatabase()
+            database.beforeWrite = () => sleep(host.clock, SYNC_MS)
+            databases.set(host.id, database)
+            const { localSets } = cluster as typeof cluster & {
+              localSets: { recordDatabase: RecordDatabase }
+            }
+            localSets.recordDatabase = new RecordDatabase(database, CACHE_BYTES)
+          }
           const stores = (['initial', 'perKey'] as const).map((form) =>
             hostStore(
               cluster,
@@ -40,11 +59,7 @@ describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
         },
       })
       expect(
-        await finish(
-          new TaskSchedule(driver, seed, seed !== MOVED_MIGRATOR[consensus.name]).run(
-            seed !== MOVED_MIGRATOR[consensus.name] && seed % 4 !== 0,
-          ),
-        ),
+        await finish(new TaskSchedule(driver, seed, !isKept).run(!isKept && seed % 4 !== 0)),
       ).toBe(true)
     },
   )
