@@ -2,6 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
+import { sampleOf } from '../../src/program/store/records/trial-migration.ts'
 import { FAILURES_ID, newFailureLog } from '../../src/program/store/timers/stored-timers.ts'
 import { TwinShards } from './twin-shards.ts'
 
@@ -144,6 +145,20 @@ test('the example of a failed migration is replaced when its record is repaired'
     await twins.append({ type: 'page', base }, `[["delete",["state","${key}"],"failure"]]\n`)
   }
   expect([records.failed.size, records.failed.example, timers.total]).toEqual([0, undefined, 4])
+})
+
+test('the sample of a migration is spread over the existing keys, and reads no record from disk', async () => {
+  const twins = await restarted()
+  await write(
+    twins,
+    () => 'x'.repeat(10_000),
+    (key) => (key.length === 5 ? { state: undefined, timers: FAILED_WORK } : undefined),
+  )
+  await twins.flush()
+  const { readBytes } = twins.database
+  for (const { records } of [twins.memory, twins.disk])
+    expect(await sampleOf(records, 3)).toEqual(['key-15', 'key-25', 'key-35'])
+  expect(twins.database.readBytes - readBytes).toBeLessThan(10_000)
 })
 
 test('a scan of replaced records fails, and does not stop the shard', async () => {

@@ -6,6 +6,7 @@ import { errorText } from '../timers/failed-timers.ts'
 import { errorResponse } from '../../calls/messages.ts'
 import type { Run } from '../../limits/slow-functions.ts'
 import { isStop, keyOf, recordLimitOf, stoppedError } from '../../limits/time-limits.ts'
+import type { RecordIndex } from './record-index.ts'
 import { migratedCopy, migrationCodeOf } from './record-migration.ts'
 import { needsMigration } from './record.ts'
 
@@ -13,6 +14,8 @@ const SLICE = { records: 256, ms: 10 }
 /** The pause while another host is blocked by the same migration. */
 const WAIT_MS = 500
 const SAMPLE_FAILURE_RATIO = 0.1
+/** The keys of one read from disk. */
+const SAMPLE_PAGE_KEYS = 512
 
 /** A record whose migration has thrown, or was stopped at its time limit. */
 export interface TrialFailure {
@@ -58,22 +61,9 @@ export async function* tryRecords(
   while (untried.length > 0) yield await next()
 }
 
-/** Whether the migration passes for nearly all of `size` records, spread from the oldest to the newest. */
+/** Whether the migration passes for nearly all of `size` records, spread evenly over the keys. */
 export async function passesSample(context: ProgramContext, size: number): Promise<boolean> {
-  const { records } = context.machine
-  // `records.size` omits the deleted keys that still have tasks or failures.
-  let total = 0
-  for (const key of records.scan()) {
-    if (typeof key !== 'string') await key
-    else total++
-  }
-  const stride = Math.max(1, total / size)
-  const sample: string[] = []
-  let count = 0
-  for (const key of records.scan()) {
-    if (typeof key !== 'string') await key
-    else if (count++ === Math.floor((sample.length + 0.5) * stride)) sample.push(key)
-  }
+  const sample = await sampleOf(context.machine.records, size)
   let failed = 0
   for await (const results of tryRecords(context, sample)) {
     const failures = results.filter((result) => typeof result === 'object')
@@ -82,6 +72,22 @@ export async function passesSample(context: ProgramContext, size: number): Promi
     if (failures.some(({ thrown }) => isStop(thrown))) return false
   }
   return true
+}
+
+/** Up to `size` existing keys at equal distances: from the oldest to the newest in memory, and in key order on disk. */
+export async function sampleOf(records: RecordIndex, size: number): Promise<readonly string[]> {
+  const stride = Math.max(1, records.size / size)
+  // It omits the deleted keys that still have tasks or failures, as `records.size` does, and reads no record.
+  const existing = records.sortedKeys('', SAMPLE_PAGE_KEYS)
+  const sample: string[] = []
+  let count = 0
+  for (const key of existing ?? records.scan()) {
+    if (typeof key !== 'string') await key
+    else if (existing === undefined && !records.has(key)) continue
+    else if (count++ === Math.floor((sample.length + 0.5) * stride) && sample.push(key) === size)
+      break
+  }
+  return sample
 }
 
 /** Resolves with the results of the first keys. After a stop it has none, and the next slice knows the endless record. */
