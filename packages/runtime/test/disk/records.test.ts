@@ -1,4 +1,5 @@
 // What a shard of records on disk does with damage, deleted records and replaced tables.
+import { encodeUtf8 } from '@quorate/core'
 import { expect, test, vi } from 'vitest'
 import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
@@ -159,6 +160,19 @@ test('the sample of a migration is spread over the existing keys, and reads no r
   for (const { records } of [twins.memory, twins.disk])
     expect(await sampleOf(records, 3)).toEqual(['key-15', 'key-25', 'key-35'])
   expect(twins.database.readBytes - readBytes).toBeLessThan(10_000)
+})
+
+test.each([
+  ['an unknown format', '[0,"format",99],[0,"timers",{"id":7}]'],
+  ['no format', '[0,"timers",{"id":7,"\\u0000quorate.failures":7}]'],
+  ['an unknown format of records', '[0,"format",99],[0,"state",{"key":{"timers":{"id":7}}}]'],
+])('a snapshot with %s is refused before its timers are read', async (_, items) => {
+  const { memory, disk } = await restarted()
+  for (const machine of [memory, disk]) {
+    const restoring = machine.restore([encodeUtf8(`[${items}]\n`)])
+    await expect(restoring).rejects.toMatchObject({ code: 'STATE_MACHINE_FAILED' })
+    expect(machine.records.has('key-7')).toBe(true)
+  }
 })
 
 test('a scan of replaced records fails, and does not stop the shard', async () => {

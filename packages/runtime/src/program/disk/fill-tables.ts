@@ -2,6 +2,7 @@
 import { ItemReader } from '../../json/snapshot.ts'
 import { emptyLike, isContainer, withoutPrototypes } from '../../json/values.ts'
 import type { Container } from '../../json/values.ts'
+import { checkSnapshotFormat } from '../state/formats.ts'
 import type { StateParts } from '../state/state-storage.ts'
 import type { Row } from '../store/callers/caller-tables.ts'
 import type { DiskCallers } from './disk-callers.ts'
@@ -34,6 +35,7 @@ export async function fillTables(
   }
   items.endRow()
   reader.end()
+  checkSnapshotFormat(parts.tree.root['format'])
 }
 
 /** Puts items into the tree, and moves each complete row on to the tables. */
@@ -54,6 +56,7 @@ class Items {
     const { tree } = this.#parts
     if (depth <= 1) this.endRow()
     if (depth === 0) this.#member = key
+    if (depth === 0 && key === 'format') checkSnapshotFormat(value)
     const isLarge = isMember(this.#member)
     if (depth === 0 && isContainer(value) && key in tree.root) this.#parents[1] = tree.root[key]
     else if (depth === 0 && isContainer(value) && isLarge) {

@@ -57,6 +57,7 @@ import { inTurns } from '../../snapshot/in-turns.ts'
 import { ignore, isPromise } from '../../time/waiting.ts'
 import { APPLIED, STALE, decodeEntry } from './entries.ts'
 import type { Claim, Declaration, Page, Raise, Step } from './entries.ts'
+import { unknownFormat } from './formats.ts'
 import { UNFILLED, applyHandover, isHandoverEntry } from './handover.ts'
 import type { Handover, HandoverTarget } from './handover.ts'
 import {
@@ -612,9 +613,4 @@ export class ProgramMachine implements StateMachine {
       return failure
     }
   }
-}
-
-function unknownFormat(what: string): QuorateError {
-  const message = `the ${what} was written by another state machine or a newer release; use another group or upgrade`
-  return new QuorateError('STATE_MACHINE_FAILED', message)
 }

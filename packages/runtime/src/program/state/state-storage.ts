@@ -6,6 +6,7 @@ import { CallerTables } from '../store/callers/caller-tables.ts'
 import { RecordIndex } from '../store/records/record-index.ts'
 import { TimersAndTasks } from '../store/tasks/task-index.ts'
 import type { StoredTimers } from '../store/timers/stored-timers.ts'
+import { checkSnapshotFormat } from './formats.ts'
 
 /** A tree, and what a replica derives from it. */
 export interface StateParts {
@@ -44,7 +45,11 @@ export const inMemory: StateStorage = {
     fill(tree)
     return indexed(tree)
   },
-  decode: async (chunks) => indexed(await decodeTree(chunks)),
+  async decode(chunks) {
+    const tree = await decodeTree(chunks)
+    checkSnapshotFormat(tree.root['format'])
+    return indexed(tree)
+  },
   encode: (tree, members) => tree.captured((capture) => encodeTree(capture, members)),
   newPages() {
     const pages: Uint8Array[] = []
