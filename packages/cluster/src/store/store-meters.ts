@@ -22,6 +22,8 @@ export interface StoreMeters extends Readonly<Record<Gauges, Gauge>> {
   readonly seconds: Readonly<Record<'command' | 'query', Histogram>>
   readonly requestErrors: Counter
   readonly refusals: Counter
+  /** Only a store with records on disk has these series. */
+  setDisk(bytes: number, freeBytes: number): void
 }
 
 export function storeMeters(metrics: Metrics, store: string): StoreMeters {

@@ -38,6 +38,8 @@ import { ShardHandover } from './reshard/shard-handover.ts'
 const LAG_MAX_MS = 15_000
 /** A restart reads the whole log, and truncating it copies no records that are on disk. */
 const DISK_SNAPSHOTS = { everyBytes: 4_194_304, everyEntries: 10_000 }
+/** The steps of a restore that stage no page are smaller. */
+const SMALL_ENTRY_BYTES = 1_024
 /** No comparison expects this token, so the mark changes nothing. */
 const IDLE_MARK = 'database-failed'
 
@@ -88,6 +90,8 @@ export async function openStoreShard(
     replica = await opening.createReplica({
       stateMachine: disk ? await disk.start(machine, stateMachine) : stateMachine,
       snapshots,
+      // If the storage does not measure its free space, the executor cannot tell that it is low.
+      mayGrow: (host.spareDiskBytes?.() ?? Infinity) < Infinity ? mayGrow : undefined,
       logFields: environment.logFields,
       logWindowBytesMax: hasDefaultWindow
         ? logWindowBytes(memoryLimits(), opening.set.shards)
@@ -175,6 +179,11 @@ export async function openStoreShard(
       }
     },
   }
+}
+
+/** The executor refuses commands that add data to a nearly full disk, and lets others delete. That leaves the pages of a restore. */
+function mayGrow(entry: Uint8Array): boolean {
+  return entry[0] === TAGS.backup && entry.length > SMALL_ENTRY_BYTES
 }
 
 function environmentOf(

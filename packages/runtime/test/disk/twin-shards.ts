@@ -107,7 +107,8 @@ export class TwinShards {
   }
 
   async #openDisk(program: Program): Promise<void> {
-    this.#state = await new RecordDatabase(this.database, CACHE_BYTES).open(1, 0, program)
+    const records = Object.assign(RecordDatabase.of(this.database), { cacheBytes: CACHE_BYTES })
+    this.#state = await records.open('s1', 0, program)
     const machine = (this.disk = this.#machineOf(program, 1, this.#state))
     const outer: Restorable = {
       progress: { json: null, pages: this.#state.newPages() },

@@ -1,10 +1,10 @@
 // The result of every task is applied exactly once through kills, a move, a migration and a restore.
 // The seed chooses the simulated hosts that keep their records on disk.
 import { createCluster, hostStore } from '@quorate/cluster'
+import type { HostStoreOptions } from '@quorate/cluster'
 import { sleep } from '@quorate/core/internal'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import { RecordDatabase } from '@quorate/runtime/internal'
 import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
 import { hostsOnDisk } from '@quorate/test-support/storage/hosts-on-disk'
 import { describe, expect, test } from 'vitest'
@@ -40,19 +40,18 @@ describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
             members: TASK_HOSTS,
             intervalMs: 2_000,
           })
+          let disk: HostStoreOptions = {}
           if (onDisk.includes(host.id)) {
             const database = databases.get(host.id)?.afterCrash() ?? new FakeDatabase()
             database.beforeWrite = () => sleep(host.clock, SYNC_MS)
             databases.set(host.id, database)
-            const { localSets } = cluster as typeof cluster & {
-              localSets: { recordDatabase: RecordDatabase }
-            }
-            localSets.recordDatabase = new RecordDatabase(database, CACHE_BYTES)
+            disk = { database, databaseCacheBytes: CACHE_BYTES }
           }
           const stores = (['initial', 'perKey'] as const).map((form) =>
             hostStore(
               cluster,
               taskRelease(form, version, (ms) => sleep(host.clock, ms)),
+              form === 'perKey' ? disk : {},
             ),
           )
           return { cluster, answer: taskAnswers(cluster, cluster, stores) }

@@ -65,6 +65,8 @@ export class DiskRecords extends RecordIndex {
   readonly members: DiskMembers
   /** The keys whose changes the tables lack. */
   readonly dirty: Set<string> = new Set()
+  /** The heap that those records had before their changes. */
+  dirtyBytes = 0
   readonly #context: RecordsContext
   /** Least recently inserted first. */
   readonly #slots = new Map<string, Slot>()
@@ -159,6 +161,7 @@ export class DiskRecords extends RecordIndex {
     const slot = this.#slotOf(key)
     this.#enqueue(key, slot)
     super.apply(change)
+    if (!this.dirty.has(key)) this.dirtyBytes += slot.bytes
     this.dirty.add(key)
     if (change[1].length <= 2) this.#place(key, slot)
     // A failed read stops the replica by itself.
@@ -182,6 +185,7 @@ export class DiskRecords extends RecordIndex {
   writeDirty(): void {
     for (const key of this.dirty) this.#write(key, this.#slotOf(key))
     this.dirty.clear()
+    this.dirtyBytes = 0
   }
 
   save(): SavedRecords {
@@ -308,7 +312,7 @@ export class DiskRecords extends RecordIndex {
   #write(key: string, slot: Slot): void {
     const record = this.records[key]
     if (isPinned(slot)) this.#pinnedBytes -= slot.bytes
-    this.#setWake(key, slot, record && wakeOf(key, record))
+    this.#setWake(slot, record && wakeOf(key, record))
     if (hasTimers(record) !== slot.hasTimers) {
       const had = slot.hasTimers
       this.members.derived.set(WITH_TIMERS + rawOf(key), had ? undefined : MARK, had)
@@ -329,7 +333,7 @@ export class DiskRecords extends RecordIndex {
     if (isUnfit || this.#fits !== this.#signature) this.#fits = undefined
   }
 
-  #setWake(key: string, slot: Slot, wake: RawKey | undefined): void {
+  #setWake(slot: Slot, wake: RawKey | undefined): void {
     const { derived } = this.members
     const before = slot.wake
     if (wake === before) return

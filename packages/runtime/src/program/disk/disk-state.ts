@@ -22,8 +22,8 @@ import type { SavedRecords } from './disk-records.ts'
 import { BUFFERED_BYTES_MAX, fillTables } from './fill-tables.ts'
 import type { DiskParts } from './fill-tables.ts'
 
-/** A commit follows this many changed records or bytes of entries, which bounds what a restart replays. */
-const COMMIT = { records: 256, bytes: 524_288 }
+/** A commit follows this many changed records, bytes of them or bytes of entries, which bounds the heap and what a restart replays. */
+const COMMIT = { records: 256, recordBytes: 4_194_304, bytes: 524_288 }
 /** Entries wait for the disk once this many commits' worth of changes is buffered. */
 const BACKLOG_MAX = 4
 /** Entries are applied in slices of this many bytes, between which a commit can begin. */
@@ -227,10 +227,11 @@ export class DiskState implements StateStorage {
 
   /** Returns the running write if entries must wait for it, which bounds the memory of changes on a slow disk. */
   #commitIfDue(): Promise<void> | undefined {
-    const { dirty, members } = this.#records
+    const { dirty, dirtyBytes, members } = this.#records
     const { writing } = this.#storage
     const load = Math.max(
       dirty.size / COMMIT.records,
+      dirtyBytes / COMMIT.recordBytes,
       this.#bytesSinceCommit / COMMIT.bytes,
       members.changedBytes / BUFFERED_BYTES_MAX,
     )
