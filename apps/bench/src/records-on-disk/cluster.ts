@@ -8,7 +8,7 @@ import { connectStore } from 'quorate'
 import { HOSTS, SLOW } from '../custom-store/processes.ts'
 import { round } from '../record.ts'
 import { FILL_HEAP_MIB, checkTotal, diskMiB, fillOnce } from './files.ts'
-import type { Orders, Settings } from './host.ts'
+import type { Settings, Status } from './host.ts'
 import { HostProcess, MIB, progress, withDeadline } from './process.ts'
 import { SHARDS, edit, inParallel, keyOf, newTally, p99, ticketsOf, verify } from './tickets.ts'
 import type { Tally, Tickets } from './tickets.ts'
@@ -24,7 +24,6 @@ interface Plan {
   /** The first of six ports. */
   readonly port: number
 }
-type Status = NonNullable<Awaited<ReturnType<Orders['status']>>>
 
 function hostsOf(settings: Settings, port: number, heapMiB: number): HostProcess[] {
   const peers = Object.fromEntries(HOSTS.map((id, at) => [id, `ws://127.0.0.1:${port + at}`]))

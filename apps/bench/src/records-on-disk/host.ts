@@ -24,6 +24,9 @@ export interface Settings {
   readonly member?: Pick<StoreOptions, 'id' | 'peers' | 'clients'>
 }
 
+type Cluster = NonNullable<RunningStore['kv']['cluster']>
+export type Status = Awaited<ReturnType<Cluster['status']>>['sets'][number]
+
 export const WORKLOADS = ['hotCommands', 'hotQueries', 'randomQueries', 'randomCommands'] as const
 const HOT_KEYS = 1_000
 /** A tally of all records would add to the measured heap. */
@@ -140,7 +143,7 @@ export class Orders {
     return process.memoryUsage().heapUsed
   }
 
-  async status() {
+  async status(): Promise<Status | undefined> {
     const { sets } = await this.#store.kv.cluster!.status({ timeoutMs: 30_000 })
     return sets.find(({ name }) => name === this.#definition.name)
   }

@@ -144,7 +144,7 @@ export async function measureSingle(all: readonly Settings[], plan: Plan): Promi
     warmCache(side)
     await side.timedStart()
     await checkTotal(side)
-    await side.ask('run', 'randomCommands', 2 * plan.seconds)
+    await side.ask('run', 'randomCommands', 4 * plan.seconds)
   }
   if (plan.parts.includes('rates')) await rates(sides, plan)
   if (plan.parts.includes('latency')) await latency(sides, plan)
