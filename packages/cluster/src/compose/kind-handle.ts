@@ -13,7 +13,14 @@ import type {
 } from '../api/sets.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { shardLimitError } from '../map/set-changes.ts'
-import { holdersOf, liveSets, registrationOf, setOf, shardNumber } from '../map/shards.ts'
+import {
+  groupTemplate,
+  holdersOf,
+  liveSets,
+  registrationOf,
+  setOf,
+  shardNumber,
+} from '../map/shards.ts'
 import { placeSet } from '../plan/set-planner.ts'
 import type { HostZones } from '../plan/zones.ts'
 import type { SetChange } from '../protocol/map-changes.ts'
@@ -64,7 +71,7 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
     const { store, operation } = this.#context
     const { clock } = store.host
     checkSetOptions(set, store)
-    const { name, shards, replicas, settings, adopt, group = `${store.name}-s{set}-{shard}` } = set
+    const { name, shards, replicas, settings, adopt, group = groupTemplate(store.name) } = set
     const placed = { kind: this.#kind, name, replicas, settings, group, isAdopted: adopt && true }
     const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
     const untilMs = clock.now() + timeoutMs

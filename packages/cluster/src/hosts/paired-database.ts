@@ -66,7 +66,11 @@ export class PairedDatabase {
    * @param checkRoots - gets the keys of the roots of a database that was paired before
    * @throws QuorateError `INVALID_OPTIONS` if the database is not the one of the log
    */
-  async start(rejoin: boolean, checkRoots?: (roots: readonly string[]) => void): Promise<void> {
+  start(rejoin: boolean, checkRoots?: (roots: readonly string[]) => void): Promise<void> {
+    return this.#database.pair(() => this.#start(rejoin, checkRoots))
+  }
+
+  async #start(rejoin: boolean, checkRoots?: (roots: readonly string[]) => void): Promise<void> {
     const context = this.#context
     const { host, name, prefix, contents, mark } = context
     const rootsFrom = rootPrefix(prefix)

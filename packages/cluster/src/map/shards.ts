@@ -51,6 +51,11 @@ export function indexInSet(shard: ShardId): ShardId {
   return shard % STRIDE
 }
 
+/** The default group IDs of a cluster's sets, which all custom stores have. */
+export function groupTemplate(cluster: string): string {
+  return `${cluster}-s{set}-{shard}`
+}
+
 export function setIdOf(shard: ShardId): number {
   return Math.floor(shard / STRIDE)
 }

@@ -5,7 +5,7 @@ import { askJson } from '../hosts/placed-store.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { encodeChange } from '../map/map-machine.ts'
 import { customStores, newestLayout, reshardChanged } from '../map/reshard-changes.ts'
-import { setOf } from '../map/shards.ts'
+import { groupTemplate, setOf } from '../map/shards.ts'
 import { placeSet } from '../plan/set-planner.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { PlacementRequest, ReshardCheck } from '../protocol/admin.ts'
@@ -96,7 +96,7 @@ function changeFor(
     hash,
     voters,
     settings,
-    group: `${own.name}-s{set}-{shard}`,
+    group: groupTemplate(own.name),
   }
 }
 

@@ -220,7 +220,7 @@ export class SetReplicas extends LocalReplicas {
   async #delete(set: PlacedSet, shard: ShardId): Promise<void> {
     const { store, sets } = this.context
     const named = setShardOf(set, shard)
-    const kind = sets.kinds.get(set.kind)
+    const kind = sets.kinds.get(set.kind) ?? sets.formerKinds.get(set.kind)
     await this.#closeOne(shard, BEFORE_DROP)
     this.#stored.delete(named.group)
     await store.host.dropReplica(named.group)

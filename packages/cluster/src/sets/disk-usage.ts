@@ -4,13 +4,19 @@ import { QuorateError } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { StoreUsage } from '../api/status.ts'
+import { mebibytes } from '../hosts/memory-limits.ts'
 import type { DiskReport } from './store-report.ts'
+
+/** Below this, a store refuses growth. It is the default low-water mark of a log, and leaves room for compactions. */
+export const LOW_FREE_BYTES = 134_217_728
 
 /** The volume of a store's database on this host. */
 export interface StoreVolume {
   /** `Infinity` if unknown. */
   readonly freeBytes: number
   readonly isLow: boolean
+  /** Updates the other members. */
+  measure(): void
 }
 
 /** The stores on disk of this host, and what its peers have last reported of theirs. */
@@ -62,11 +68,27 @@ export class DiskUsage {
     throw new QuorateError('NO_SPACE', message, { details: { hosts: [host], quorum: true } })
   }
 
+  /** Whether a host's volume can take so many more bytes, and keep half of its reserve. */
+  fits(host: NodeId, bytes: number): boolean {
+    const report = host === this.#host.id ? this.status() : this.#peers.get(host)
+    if (bytes <= 0 || report?.freeBytes === undefined || !this.#host.reachable(host)) return true
+    return bytes <= report.freeBytes - LOW_FREE_BYTES / 2
+  }
+
+  /** @throws QuorateError `NO_SPACE` unless the bytes {@link fits fit} */
+  checkRoom(host: NodeId, bytes: number): void {
+    this.#measure()
+    if (this.fits(host, bytes)) return
+    const message = `the disk with the records of host ${host} has no room for ${mebibytes(bytes)}: enlarge the volume, or delete records`
+    throw new QuorateError('NO_SPACE', message)
+  }
+
   /** `undefined` unless this host has records on disk. */
   report(): DiskReport | undefined {
     if (this.#volumes.size === 0) return undefined
+    this.#measure()
     const low = [...this.#volumes].flatMap(([store, { isLow }]) => (isLow ? store : []))
-    return { pinnedBytes: this.#pinnedBytes, low }
+    return { pinnedBytes: this.#pinnedBytes, low, freeBytes: this.status()?.freeBytes }
   }
 
   status(): StoreUsage['disk'] {
@@ -78,5 +100,9 @@ export class DiskUsage {
       ...(freeBytes < Infinity && { freeBytes }),
       spaceLow: volumes.some(({ isLow }) => isLow),
     }
+  }
+
+  #measure(): void {
+    for (const volume of this.#volumes.values()) volume.measure()
   }
 }

@@ -46,6 +46,8 @@ export const describeSet: (set: PlacedSet) => ShardSet = memoized(
 /** The sets of one host. */
 export class LocalSets {
   readonly kinds: Map<string, ShardKind> = new Map()
+  /** Deletes what a kind that this host no longer runs keeps outside the logs, by the name of the kind. */
+  readonly formerKinds: Map<string, Pick<ShardKind, 'drop'>> = new Map()
   readonly services: Map<string, ClusterService> = new Map()
   /** The replicas that run or have stopped, by their number in the map. */
   readonly open: Map<ShardId, LocalShard> = new Map()
@@ -55,7 +57,7 @@ export class LocalSets {
   readonly reshardChecks: Map<string, () => ReshardCheck> = new Map()
   /** Sends a request to the leader of a shard, or to one host. The cluster sets it. */
   call!: (shard: ShardId, payload: Uint8Array, options: ShardCallOptions) => Promise<Uint8Array>
-  /** The defaults for the stores with `perKey` that are hosted from now on. */
+  /** The defaults for the stores with `perKey` that are hosted from now on. Tests set them, to run one scenario in both modes. */
   databaseOptions: DatabaseOptions = {}
   readonly quota: StoreQuota
   readonly events: Emitter<{ change: undefined }>

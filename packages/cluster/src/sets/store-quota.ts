@@ -35,6 +35,8 @@ const FAILURE_RATIO = 1 / 4
 const FAILURES_YIELD_RATIO = 0.95
 /** From this part of a host's usage, idempotency keys are named as a cause. */
 const RECEIPTS_RATIO = 0.05
+/** The size of records on disk, roughly: to their estimated heap, and to their snapshot. */
+const DISK_RATIO = { ofHeap: 0.5, ofSnapshot: 1.25 }
 const HEAP_REMEDY =
   'add hosts, keep records on disk (--records disk), or restart the host with more memory and a larger heap (--max-old-space-size)'
 
@@ -148,7 +150,14 @@ export class StoreQuota {
     const sizes = await Promise.all(this.#returning.values())
     const bytes = sizes.reduce((sum, each) => sum + each, 0)
     const { quotaBytes = Infinity, bytesMax = Infinity } = this.limits
-    const limit = Math.min(bytesMax, quotaBytes - (this.#keys?.bytesOn(id) ?? 0))
+    const others = [...this.#sizes.shards].filter(
+      ([shard, sized]) =>
+        this.#isLocal(shard) &&
+        !this.#returning.has(sized.store) &&
+        !this.#isOnDisk(id, sized.store),
+    )
+    const usedBytes = others.reduce((sum, [, sized]) => sum + sized.bytes, 0)
+    const limit = Math.min(bytesMax, quotaBytes - (this.#keys?.bytesOn(id) ?? 0)) - usedBytes
     if (bytes === 0 || bytes <= limit) return
     const message = `host ${id} cannot move its records into memory: they need ${mebibytes(bytes)}, and its quota leaves ${mebibytes(Math.max(0, limit))}; keep them on disk, delete records, or raise the heap (--max-old-space-size) and the quota`
     throw new QuorateError('INVALID_OPTIONS', message)
@@ -248,22 +257,29 @@ export class StoreQuota {
   }
 
   /** @throws QuorateError `NO_SPACE` unless the shards fit on their hosts with these sizes */
-  async checkRestore(sizes: readonly (readonly [ShardId, number])[]): Promise<void> {
+  async checkRestore(store: string, sizes: readonly (readonly [ShardId, number])[]): Promise<void> {
     await this.#refresh()
     const growths = new Map<NodeId, number>()
     for (const [shard, bytes] of sizes) {
       const growth = bytes - (this.#sizes.shards.get(shard)?.bytes ?? 0)
       for (const host of this.#sizes.votersOf(shard))
-        if (!this.#sizes.isOnDisk(host, shard)) growths.set(host, (growths.get(host) ?? 0) + growth)
+        growths.set(host, (growths.get(host) ?? 0) + growth)
     }
     // The backup of a full host must fit on an equal host.
-    this.#checkGrowths(growths, 1 + 4 * EXCESS_RATIO)
+    this.#checkGrowths(store, growths, 1 + 4 * EXCESS_RATIO)
   }
 
   /** @throws QuorateError `NO_SPACE` unless each host has room for so many more bytes of a store */
   async checkGrowths(store: string, growths: ReadonlyMap<NodeId, number>): Promise<void> {
     await this.#refresh()
-    this.#checkGrowths(new Map([...growths].filter(([host]) => !this.#isOnDisk(host, store))), 1)
+    this.#checkGrowths(store, growths, 1)
+  }
+
+  /** @throws QuorateError `NO_SPACE` unless the voters that have a shard on disk have room for snapshots of this size */
+  async checkCopy(shard: ShardId, bytes: number): Promise<void> {
+    const hosts = this.#sizes.votersOf(shard).filter((host) => this.#sizes.isOnDisk(host, shard))
+    if (hosts.length > 0) await this.#refresh()
+    for (const host of hosts) this.disk.checkRoom(host, DISK_RATIO.ofSnapshot * bytes)
   }
 
   /** @throws QuorateError `NO_SPACE` if a shard that is moving here does not fit */
@@ -271,28 +287,32 @@ export class StoreQuota {
     if (!this.#sizes.shards.has(shard)) return
     await this.#refresh()
     const { id } = this.#store.host
-    if (this.room().refused.includes(shard))
-      throw this.#noSpace(id, this.#spaceOn(id), this.#sizes.shards.get(shard)?.bytes ?? 0)
+    const { bytes = 0 } = this.#sizes.shards.get(shard) ?? {}
+    if (this.#sizes.isOnDisk(id, shard)) this.disk.checkRoom(id, DISK_RATIO.ofHeap * bytes)
+    if (this.room().refused.includes(shard)) throw this.#noSpace(id, this.#spaceOn(id), bytes)
   }
 
   /** Which of the shards that are moving here do not fit, and whether any shard of another host would not. */
   room(): { readonly refused: readonly ShardId[]; readonly isFull: boolean } {
     const { id } = this.#store.host
-    const others = [...this.#sizes.shards].filter(
-      ([shard]) => !this.#isLocal(shard) && !this.#sizes.isOnDisk(id, shard),
-    )
+    const others = [...this.#sizes.shards].filter(([shard]) => !this.#isLocal(shard))
     const refused: ShardId[] = []
     if (others.length === 0) return { refused, isFull: false }
     const isReplacing =
       this.#store.suspects().size > 0 || Object.values(this.#hosts).includes('draining')
     const { used, limit } = this.#spaceOn(id, isReplacing ? REPLACEMENT_RATIO : 1)
-    let [free, largest] = [limit - used, 0]
+    let [free, largest, isDiskFull] = [limit - used, 0, false]
     for (const [shard, { held, bytes }] of others) {
-      if (held.move?.to.includes(id) !== true) largest = Math.max(largest, bytes)
+      const isComing = held.move?.to.includes(id) === true
+      if (this.#sizes.isOnDisk(id, shard)) {
+        if (this.disk.fits(id, DISK_RATIO.ofHeap * bytes)) continue
+        if (isComing) refused.push(shard)
+        else isDiskFull = true
+      } else if (!isComing) largest = Math.max(largest, bytes)
       else if (bytes > free) refused.push(shard)
       else free -= bytes
     }
-    return { refused, isFull: refused.length > 0 || largest > free }
+    return { refused, isFull: refused.length > 0 || isDiskFull || largest > free }
   }
 
   /** Polls the peers when it is due, updates the gauges, and warns of a full heap. Keys warn of the shared quota. */
@@ -314,10 +334,11 @@ export class StoreQuota {
     logger.warn(fields, `quota nearly reached: ${this.#describe(id, space)}`)
   }
 
-  #checkGrowths(growths: ReadonlyMap<NodeId, number>, ratio: number): void {
+  #checkGrowths(store: string, growths: ReadonlyMap<NodeId, number>, ratio: number): void {
     for (const [host, growth] of growths) {
       const space = this.#spaceOn(host)
-      if (growth > 0 && space.used + growth > space.limit * ratio)
+      if (this.#isOnDisk(host, store)) this.disk.checkRoom(host, DISK_RATIO.ofHeap * growth)
+      else if (growth > 0 && space.used + growth > space.limit * ratio)
         throw this.#noSpace(host, space, growth)
     }
   }

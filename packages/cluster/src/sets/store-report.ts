@@ -50,6 +50,8 @@ export interface DiskReport {
   readonly pinnedBytes: number
   /** Those whose volume is nearly full. */
   readonly low: readonly string[]
+  /** The free bytes of the fullest volume; absent if unknown. */
+  readonly freeBytes?: number | undefined
 }
 
 /** Whether a set holds the shards of a custom store. */

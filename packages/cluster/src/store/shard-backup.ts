@@ -30,12 +30,17 @@ export interface ShardDescription {
   readonly readsFormat2?: boolean | undefined
 }
 
-/** Answers the backup requests of one replica. */
+/**
+ * Answers the backup requests of one replica.
+ *
+ * @param checkCopy - throws unless the replicas on disk have room for a state of this size beside their current one
+ */
 export function shardBackup(
   host: Host,
   replica: Replica,
   machine: RestorableMachine,
   program: ProgramReplica,
+  checkCopy: (bytes: number) => Promise<void>,
 ): {
   answer(tagged: Uint8Array, timeoutMs: number, whileServing: WhileServing): Promise<Uint8Array>
   close(): void
@@ -55,6 +60,7 @@ export function shardBackup(
     check: refuse,
     import: refuse,
   }))
+  let stagedBytes = 0
   async function answer(
     tagged: Uint8Array,
     timeoutMs: number,
@@ -62,8 +68,11 @@ export function shardBackup(
   ): Promise<Uint8Array> {
     const request = decodeWithData(tagged.subarray(1)) as ShardBackupRequest
     if (isSectionRequest(request)) return server.answer(request)
-    if (request.op !== 'describe') return replica.propose(tagged, { timeoutMs })
-    return whileServing(describe(timeoutMs))
+    if (request.op === 'describe') return whileServing(describe(timeoutMs))
+    if (request.op === 'stage') stagedBytes = (request.page === 0 ? 0 : stagedBytes) + tagged.length
+    // A committed entry cannot be refused, and its replicas would stop at a full disk.
+    if (request.op === 'commit') await checkCopy(stagedBytes)
+    return replica.propose(tagged, { timeoutMs })
   }
   async function describe(timeoutMs: number): Promise<Uint8Array> {
     await replica.readBarrier('quorum', { timeoutMs })

@@ -1,9 +1,12 @@
 // Sends the snapshot of one shard through its log during a restore, as the steps of `RestorableMachine`.
 import type { CallOptions } from '@quorate/core'
+import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import { sliced } from './restorable-machine.ts'
 import type { RestoreStep } from './restorable-machine.ts'
 
 const DISCARD_TIMEOUT_MS = 2_000
+/** A commit reads the whole upload, and writes it again if the records are on disk. Its timeout allows for this rate. */
+const COMMIT_BYTES_PER_MS = 1_000
 
 /** How an upload reaches its shard. */
 export interface UploadChannel {
@@ -18,6 +21,7 @@ export class ShardUpload {
   readonly #channel: UploadChannel
   #pages = 0
   #keptPages = 0
+  #bytes = 0
   #skipped: RestoreStep['skipped']
   #isCommitted = false
 
@@ -27,6 +31,7 @@ export class ShardUpload {
 
   async write(bytes: Uint8Array): Promise<void> {
     const { id, pageBytesMax, options, propose } = this.#channel
+    this.#bytes += bytes.length
     for await (const data of sliced([bytes], pageBytesMax))
       await propose({ op: 'stage', upload: id, page: this.#pages++, data }, options)
   }
@@ -46,7 +51,12 @@ export class ShardUpload {
   /** Replaces the state of the shard. */
   async commit(): Promise<void> {
     const { id, options, propose } = this.#channel
-    await propose({ op: 'commit', upload: id, page: this.#pages, skipped: this.#skipped }, options)
+    const { timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    const within = {
+      ...options,
+      timeoutMs: Math.max(timeoutMs, Math.ceil(this.#bytes / COMMIT_BYTES_PER_MS)),
+    }
+    await propose({ op: 'commit', upload: id, page: this.#pages, skipped: this.#skipped }, within)
     this.#isCommitted = true
   }
 

@@ -9,15 +9,14 @@ import type { Cluster } from '../api/cluster.ts'
 import { PairedDatabase, checkWithoutDatabase, saveForMemory } from '../hosts/paired-database.ts'
 import type { PairingContext } from '../hosts/paired-database.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
-import { indexInSet, setIdOf, shardNumber } from '../map/shards.ts'
+import { groupTemplate, indexInSet, setIdOf, shardNumber } from '../map/shards.ts'
+import { LOW_FREE_BYTES } from '../sets/disk-usage.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import { restorableProgram } from './restorable-machine.ts'
 import type { RestorableMachine } from './restorable-machine.ts'
 
 /** Precedes the name of a store in the keys of its database. No key-value store has a dot in its name. */
 const PREFIX = 'store.'
-/** Below this, a store refuses growth. It is the default low-water mark of a log, and leaves room for compactions. */
-const LOW_FREE_BYTES = 134_217_728
 /** A replica that is being converted takes part in its group, and may be sent a snapshot meanwhile. */
 const SAVE_ATTEMPTS = 3
 
@@ -83,6 +82,7 @@ export class StoreDatabase {
   readonly #database: RecordDatabase
   readonly #paired: PairedDatabase
   #freeBytes = Infinity
+  #isClosed = false
 
   /** Begins to pair the database with the log, or to leave it. Returns `undefined` without a database. */
   static start(
@@ -123,6 +123,11 @@ export class StoreDatabase {
     )
     const paired = database.checked.open().then(() => this.#paired.start(identity.isRejoinGiven))
     this.ready = isLeaving ? this.#leave(paired) : paired
+    localSets.formerKinds.set(`store-${name}`, {
+      drop: async ({ set, shard }) => {
+        if (!this.#isClosed) await this.drop(shardNumber(set.id, shard))
+      },
+    })
     localSets.quota.setDisk(name, isLeaving ? undefined : this)
   }
 
@@ -163,6 +168,8 @@ export class StoreDatabase {
 
   /** Resolves once the database is no longer used for the pairing or a conversion. It stays open. */
   async close(): Promise<void> {
+    if (!this.#isClosed) this.#cluster.localSets.quota.setDisk(this.#name, undefined)
+    this.#isClosed = true
     await this.ready.catch(() => {})
   }
 
@@ -214,7 +221,10 @@ export class StoreDatabase {
   }
 
   #group(shard: ShardId): GroupId {
-    return `${this.#cluster.name}-s${setIdOf(shard)}-${indexInSet(shard)}`
+    const template = groupTemplate(this.#cluster.name)
+    return template
+      .replace('{set}', String(setIdOf(shard)))
+      .replace('{shard}', String(indexInSet(shard)))
   }
 
   /** The shards of all sets. Those of other stores have no state under this store's prefix. */

@@ -108,6 +108,11 @@ export class StoreMonitor {
     }
   }
 
+  /** @throws QuorateError `NO_SPACE` unless the voters on disk of a shard have room for so many bytes */
+  checkCopy({ set, shard }: SetShard, bytes: number): Promise<void> {
+    return this.#sets.quota.checkCopy(shardNumber(set.id, shard), bytes)
+  }
+
   /** Counts a run of a function in the metrics. */
   countRun(kind: RunKind, hasFailed: boolean): void {
     const { calls, errors } = this.#meters.runs[kind]

@@ -38,8 +38,9 @@ import { ShardHandover } from './reshard/shard-handover.ts'
 const LAG_MAX_MS = 15_000
 /** A restart reads the whole log, and truncating it copies no records that are on disk. */
 const DISK_SNAPSHOTS = { everyBytes: 4_194_304, everyEntries: 10_000 }
-/** The steps of a restore that stage no page are smaller. */
+/** The steps of a restore or a reshard that carry no records are smaller. */
 const SMALL_ENTRY_BYTES = 1_024
+const BATCH_ENTRY = `${String.fromCharCode(TAGS.command)}{"type":"page"`
 /** No comparison expects this token, so the mark changes nothing. */
 const IDLE_MARK = 'database-failed'
 
@@ -85,13 +86,13 @@ export async function openStoreShard(
   const snapshots = snapshotPolicyOf(machine, { ...(disk && DISK_SNAPSHOTS), ...spec.snapshots })
   const environment = { ...environmentOf(context, opening), ...monitor.hooks(opening) }
   const hasDefaultWindow = host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax
+  const measuresSpace = (host.spareDiskBytes?.() ?? Infinity) < Infinity
   let replica: Replica
   try {
     replica = await opening.createReplica({
       stateMachine: disk ? await disk.start(machine, stateMachine) : stateMachine,
       snapshots,
-      // If the storage does not measure its free space, the executor cannot tell that it is low.
-      mayGrow: (host.spareDiskBytes?.() ?? Infinity) < Infinity ? mayGrow : undefined,
+      mayGrow: disk && measuresSpace ? mayGrow : undefined,
       logFields: environment.logFields,
       logWindowBytesMax: hasDefaultWindow
         ? logWindowBytes(memoryLimits(), opening.set.shards)
@@ -108,7 +109,9 @@ export async function openStoreShard(
   const unwatch = monitor.watch(opening, replica, program)
   const waits = new RevisionWaits(host, replica, program)
   const keys = new ShardKeys(machine, host.clock)
-  const backup = shardBackup(host, replica, stateMachine, program)
+  const backup = shardBackup(host, replica, stateMachine, program, (bytes) =>
+    monitor.checkCopy(opening, bytes),
+  )
   const handover = new ShardHandover(host, replica, program)
   const { whileServing } = handover
   const listKeys = async (body: Uint8Array, options: CallOptions): Promise<Uint8Array> => {
@@ -181,9 +184,14 @@ export async function openStoreShard(
   }
 }
 
-/** The executor refuses commands that add data to a nearly full disk, and lets others delete. That leaves the pages of a restore. */
+/**
+ * Whether a nearly full disk refuses an entry. Batches of commands pass, because their executor has refused those that add data.
+ *
+ * Only a replica on disk can afford that. One in memory truncates its log by writing a snapshot, which may no longer fit.
+ */
 function mayGrow(entry: Uint8Array): boolean {
-  return entry[0] === TAGS.backup && entry.length > SMALL_ENTRY_BYTES
+  if (entry.length <= SMALL_ENTRY_BYTES) return false
+  return String.fromCharCode(...entry.subarray(0, BATCH_ENTRY.length)) !== BATCH_ENTRY
 }
 
 function environmentOf(

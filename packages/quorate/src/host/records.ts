@@ -1,7 +1,7 @@
 // Decides where a host keeps the records of its custom stores: the option `records`, or else where they are already.
 import { dirname, join } from 'node:path'
 import type { Cluster } from '@quorate/cluster'
-import { StoreDatabase, storesOnDisk } from '@quorate/cluster/internal'
+import { StoreDatabase, specOf, storesOnDisk } from '@quorate/cluster/internal'
 import { isQuorateError } from '@quorate/core'
 import type { Logger } from '@quorate/core'
 import type { KvDatabase } from '@quorate/kv'
@@ -47,7 +47,12 @@ export async function recordsOf(options: StartOptions): Promise<HostRecords> {
   const directory = join(data, idOf(options), 'records')
   const previous = hasStateDatabase(directory) ? 'disk' : 'memory'
   const place = records ?? previous
-  if (place !== previous) checkConversionSpace(dirname(directory), place, 'records')
+  const names =
+    options.stores?.flatMap((store) =>
+      specOf(store).program.form === 'perKey' ? store.name : [],
+    ) ?? []
+  const isSwitch = place !== previous && (names.length > 0 || place === 'memory')
+  if (isSwitch) checkConversionSpace(dirname(directory), place, 'records')
   const isUsed = place === 'disk' || previous === 'disk'
   const database = isUsed ? new StateDatabase(directory, await loadLevel()) : undefined
   return {
@@ -56,15 +61,27 @@ export async function recordsOf(options: StartOptions): Promise<HostRecords> {
       try {
         if (place === 'memory' && database && cluster) await leave(cluster, database, logger)
         await start(place === 'disk' ? database : undefined)
+        if (previous === 'disk' && place === 'disk' && database && cluster)
+          await pairRemoved(cluster, database, names)
       } catch (error) {
         if (!isQuorateError(error) || error.details['database'] !== 'missing') throw error
         throw invalid(
-          `host ${idOf(options)} has its records in a database, but ${directory} is missing or empty: put it back. If it is lost, delete ${dirname(directory)}${options.storage ? ', empty the storage' : ''} and restart the host: it recovers from its peers. A store without other replicas needs a backup.`,
+          `host ${idOf(options)} has its records in a database, but ${directory} is missing or empty: put it back. If it is lost, delete ${dirname(directory)}${options.storage ? ', empty the storage' : ''} and restart the host with ${wording.option('records', 'disk')}: it recovers from its peers. A store without other replicas needs a backup.`,
         )
       }
     },
     close: async () => database?.close(),
   }
+}
+
+/** Lets the host delete the records of a store that was removed from its options, once the store's shards are deleted. */
+async function pairRemoved(
+  cluster: Cluster,
+  database: StateDatabase,
+  hosted: readonly string[],
+): Promise<void> {
+  for (const name of await storesOnDisk(cluster, database))
+    if (!hosted.includes(name)) await StoreDatabase.start(cluster, name, { database })?.ready
 }
 
 /** Converts all stores, also those whose definition the host no longer has. */

@@ -85,6 +85,11 @@ export class CheckedDatabase {
     this.checkSound()
   }
 
+  /** Runs the pairing of a store with the database, after those of other stores. */
+  pair(start: () => Promise<void>): Promise<void> {
+    return this.#scheduler.pairings.run(start)
+  }
+
   /** Whether a change has failed for lack of space, and {@link reopen} can end that. */
   get isFull(): boolean {
     return failures.get(this.#database)?.details['database'] === 'full'

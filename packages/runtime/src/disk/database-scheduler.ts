@@ -2,9 +2,12 @@
 //
 // The bug needs a table file with a record that is newer than an open snapshot, and every iterator has a snapshot. A
 // batch reaches a table file only after a later write or a manual compaction has begun. See ADR 71.
+import { Exclusive } from '../time/exclusive.ts'
 
 /** Runs writes one at a time. An iterator overlaps at most one write, and none during a manual compaction. */
 export class DatabaseScheduler {
+  /** Stores pair with a database one at a time, so that the second of two hosts finds the first one's record. */
+  readonly pairings: Exclusive = new Exclusive()
   #queue: Promise<unknown> = Promise.resolve()
   readonly #iterators = new Set<Promise<unknown>>()
   /** The iterators that were open when the last write ended. */

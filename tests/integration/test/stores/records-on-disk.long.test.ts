@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import {
   cpSync,
+  createReadStream,
   existsSync,
   readFileSync,
   readdirSync,
@@ -10,6 +11,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createCluster, defineStore, hostStore } from '@quorate/cluster'
@@ -21,7 +23,7 @@ import { fsStorage } from '@quorate/storage-fs'
 import { freePorts } from '@quorate/test-support/system/free-port'
 import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
 import type { TemporaryDirectory } from '@quorate/test-support/system/temporary-directory'
-import { mountVolume, resizeVolume } from '@quorate/test-support/system/volumes'
+import { mountVolume, resizeVolume, usedMebibytes } from '@quorate/test-support/system/volumes'
 import { eventually, eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { PATIENT } from '@quorate/test-support/time/patience'
 import { memoryNetwork } from '@quorate/transport-memory'
@@ -56,11 +58,11 @@ async function start(directory: TemporaryDirectory, options: StoreOptions = {}) 
   }
 }
 
-async function startComposed(directory: TemporaryDirectory) {
+async function startComposed(directory: TemporaryDirectory, id = 'a') {
   const storage = fsStorage(join(directory.path, 'log'))
   const transport = memoryNetwork().transport()
-  const host = directory.own(await createHost({ id: 'a', storage, transport }))
-  const cluster = directory.own(await createCluster({ host, consensus: raft(), members: ['a'] }))
+  const host = directory.own(await createHost({ id, storage, transport }))
+  const cluster = directory.own(await createCluster({ host, consensus: raft(), members: [id] }))
   return { cluster, close: () => cluster.close().then(() => host.close()) }
 }
 
@@ -320,6 +322,16 @@ describe('a composed store', () => {
     await expectNotes(hostNotes((await startComposed(directory)).cluster, {}))
   })
 
+  test('refuses the second of two hosts that are given one database at once', LONG, async () => {
+    const directory = temporaryDirectory()
+    const database = directory.own(new ClassicLevel(directory.path))
+    const hosts = await Promise.all(['a', 'b'].map((id) => startComposed(temporaryDirectory(), id)))
+    const error = await new Promise((onConflict) => {
+      for (const { cluster } of hosts) hostNotes(cluster, { database, onConflict })
+    })
+    expect(String(error)).toContain('was given the database of host a')
+  })
+
   test('keeps a database whose log is missing', LONG, async () => {
     const directory = temporaryDirectory()
     const database = directory.own(new ClassicLevel(join(directory.path, 'records')))
@@ -338,6 +350,36 @@ describe('a composed store', () => {
 })
 
 describe('disk space', () => {
+  test('forgetting a store that the host no longer runs deletes its records', LONG, async () => {
+    const directory = await filled('disk', 400_000)
+    const { store } = await start(directory, { stores: [] })
+    await store.kv.cluster!.admin.forget!('store-notes', PATIENT)
+    await eventuallyPasses(() =>
+      expect(bytesIn(join(directory.path, 'a', 'records'))).toBeLessThan(MIB),
+    )
+  })
+
+  test(
+    'a restore that has no room for its copy of the records is refused, and the replicas keep running',
+    LONG,
+    async (context) => {
+      const volume = mountVolume(context, 400)
+      const directory = temporaryDirectory()
+      const database = directory.own(new ClassicLevel(volume, { compression: false }))
+      const { cluster } = await startComposed(directory)
+      const client = hostNotes(cluster, { database })
+      await write(client, KEYS, 900_000)
+      const file = join(directory.path, 'backup')
+      await writeFile(file, cluster.backup(PATIENT))
+      resizeVolume(volume, Math.ceil(usedMebibytes(volume)) + 78)
+      await eventually(async () => (await cluster.status(PATIENT)).hosts[0]?.stores?.disk?.spaceLow)
+      await expect(
+        cluster.restore(() => createReadStream(file), { overwrite: true, ...PATIENT }),
+      ).rejects.toThrow('has no room for')
+      await expectNotes(client)
+    },
+  )
+
   /** Writes records of 200 kB until one is refused, and returns the keys of the others. */
   async function fill(client: Notes): Promise<string[]> {
     for (const keys: string[] = []; ;) {
