@@ -18,8 +18,16 @@ import type { Cluster, EndUserLimits, RemoteStoreOptions } from '../../src/index
 import type { LocalSets } from '../../src/sets/local-sets.ts'
 import { testStore } from '../../src/testing.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
-import { listenerOf, machineOf, shardOf, simulated } from '../support/world.ts'
+import {
+  listenerOf,
+  machineOf,
+  repeatWithRecordsOnDisk,
+  shardOf,
+  simulated,
+} from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const DAY_MS = 86_400_000
 const once = (idempotencyKey: string) => ({ idempotencyKey })

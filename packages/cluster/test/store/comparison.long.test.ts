@@ -5,7 +5,9 @@ import { expect, test, vi } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'
 import { TAGS } from '../../src/store/tags.ts'
-import { machineOf, shardOf, simulated } from '../support/world.ts'
+import { machineOf, repeatWithRecordsOnDisk, shardOf, simulated } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const EVERY_MS = 1_000
 const PATIENT = { timeoutMs: 30_000 }
@@ -42,8 +44,9 @@ function observed() {
   return hosts
 }
 
+/** Changes a record on one replica, without a log entry. */
 function damage(store: object): void {
-  Object.assign(machineOf(store).records.get('k')!.state!, { count: 7 })
+  machineOf(store).records.apply(['set', ['state', 'k', 'state'], 'count', 7])
 }
 
 test.each(['leader', 'follower'])('a %s that differs is restored, logged and counted', (role) => {

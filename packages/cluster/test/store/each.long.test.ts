@@ -11,8 +11,10 @@ import {
 } from '../../src/index.ts'
 import type { ServeStoresOptions } from '../../src/index.ts'
 import { testStore } from '../../src/store/testing/test-store.ts'
-import { listenerOf, simulated } from '../support/world.ts'
+import { listenerOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const SLOW = { timeoutMs: 40_000 }
 const keysOf = (count: number): string[] =>

@@ -12,8 +12,10 @@ import {
 import type { Cluster, EndUser, RemoteStoreOptions, ServeEndUsersOptions } from '../../src/index.ts'
 import { connectByName } from '../../src/store/remote/connect-store.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
-import { listenerOf, machineOf, simulated } from '../support/world.ts'
+import { listenerOf, machineOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const counters = defineStore({
   name: 'counters',

@@ -11,7 +11,9 @@ import {
 import type { Cluster, StandaloneCluster } from '../../src/index.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import { RECORDS } from '../../src/store/section-import.ts'
-import { listenerOf, machineOf, simulated } from '../support/world.ts'
+import { listenerOf, machineOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const SLOW = { timeoutMs: 30_000 }
 const runs: string[] = []

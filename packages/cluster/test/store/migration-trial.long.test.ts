@@ -1,8 +1,10 @@
 // The trial of a migration on all records of a host, before any shard switches.
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
-import { machineOf, simulated } from '../support/world.ts'
+import { machineOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 /** Shard 0 has the first 100 records, shard 1 the other 300, and shard 2 is unused. */
 const RECORDS = 400

@@ -11,8 +11,10 @@ import { gatewayOf } from '../../src/store/remote/gateway.ts'
 import { RECORDS } from '../../src/store/section-import.ts'
 import { tagged } from '../../src/store/tags.ts'
 import { testStore } from '../../src/testing.ts'
-import { listenerOf, simulated } from '../support/world.ts'
+import { listenerOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const TIMEOUT_MS = 30_000
 const countersOf = (internal: 'raw'[]) =>

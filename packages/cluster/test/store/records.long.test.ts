@@ -3,8 +3,10 @@ import { Blocking } from '@quorate/test-support/cluster/blocking'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
 import type { CommandContext, StoreDefinition } from '../../src/index.ts'
-import { machineOf, simulated } from '../support/world.ts'
+import { machineOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const ENDLESS = 1e9
 type State = { count: number }
@@ -114,16 +116,21 @@ test('unused records migrate once through a failover and after a restore, and a 
       'abc',
       migrating((state) => (state.count = Math.abs(state.count) * 10)),
     )
-    const values = () =>
-      new Set(
-        [...machine().records.keys()].map((each) => machine().records.get(each)?.state?.['count']),
-      )
+    /** The stored counts. A query would migrate its own copy of a record. */
+    async function values(): Promise<Set<unknown>> {
+      const [{ records }, found] = [machine(), new Set()]
+      for (const each of records.scan()) {
+        if (typeof each !== 'string') await each
+        else found.add(records.get(each)?.state?.['count'])
+      }
+      return found
+    }
     await counts(1_500, 0, 0)
     for (const restore of [restoreFailedRecord, restoreOldVersion]) {
       await key('k0').add()
-      await eventually(() => expect(values()).toEqual(new Set([10, 11])))
+      await eventually(async () => expect(await values()).toEqual(new Set([10, 11])))
       await restore()
-      await eventually(() => expect(values()).toEqual(new Set([10])))
+      await eventually(async () => expect(await values()).toEqual(new Set([10])))
     }
     expect(await on('a').cluster.admin.verify()).toMatchObject([{ problems: [] }])
   }))

@@ -3,7 +3,9 @@ import { expect, test } from 'vitest'
 import { ApplicationError, defineStore, hostStore, taskTypes, withTasks } from '../../src/index.ts'
 import type { Cluster } from '../../src/index.ts'
 import { gatewayOf } from '../../src/store/remote/gateway.ts'
-import { simulated } from '../support/world.ts'
+import { repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const MIB = 1_048_576
 type Plan = 'plain' | 'final' | 'caught' | 'refunded'

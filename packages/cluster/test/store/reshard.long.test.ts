@@ -23,8 +23,10 @@ import {
   reshard,
 } from '../support/journals.ts'
 import type { Journals } from '../support/journals.ts'
-import { simulated } from '../support/world.ts'
+import { repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const STORE = { store: 'journals' }
 const KEYS = Array.from({ length: 60 }, (_, at) => `idle-${at}`)

@@ -10,7 +10,9 @@ import {
 } from '../../src/index.ts'
 import type { ClientOf, ServeStoresOptions } from '../../src/index.ts'
 import { testStore } from '../../src/testing.ts'
-import { listenerOf, simulated } from '../support/world.ts'
+import { listenerOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const orders = defineStore({
   name: 'orders',

@@ -4,8 +4,10 @@ import { expect, test } from 'vitest'
 import { defineStore, hostStore, withTasks } from '../../src/index.ts'
 import type { Cluster, WithTasksOptions } from '../../src/index.ts'
 import { gatewayOf } from '../../src/internal.ts'
-import { machineOf, simulated } from '../support/world.ts'
+import { machineOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const QUOTA = 1_048_576
 const jobs = defineStore({

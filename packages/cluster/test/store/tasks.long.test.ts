@@ -5,8 +5,10 @@ import { ApplicationError, defineStore, hostStore, withTasks } from '../../src/i
 import type { Cluster, TaskContext } from '../../src/index.ts'
 import { gatewayOf } from '../../src/internal.ts'
 import { checkedCommands } from '../../src/store/remote/untrusted.ts'
-import { machineOf, simulated } from '../support/world.ts'
+import { machineOf, repeatWithRecordsOnDisk, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
+
+repeatWithRecordsOnDisk()
 
 const BACKLOG = 2_000
 const tally = defineStore({

@@ -7,6 +7,7 @@ import type { ProgramMachine } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
 import type { HostStart, SimCluster, SimClusterOptions } from '@quorate/sim'
 import { FakeDatabase } from '@quorate/test-support/storage/fake-database'
+import { TestRunner, afterEach, beforeEach, vi } from 'vitest'
 import { createCluster, shardedStore } from '../../src/index.ts'
 import type { Cluster, ClusterOptions, SetStatus, StandaloneCluster } from '../../src/index.ts'
 import type { LocalSets } from '../../src/sets/local-sets.ts'
@@ -17,9 +18,41 @@ const seed = Number(process.env.SOAK_SEED ?? 1)
 
 /** The hosts that keep records on disk unless a scenario says otherwise, such as `SIM_ON_DISK=a,c`. */
 const ON_DISK = process.env.SIM_ON_DISK?.split(',') ?? []
+/** Both kinds of host then lead, follow and join. */
+const MIXED = ['a', 'b', 'd']
 /** A few records of each shard, so that most reads go to the database. */
 const CACHE_BYTES = 4_096
 const SYNC_MS = 2
+
+/** The state of {@link repeatWithRecordsOnDisk} in the running test. */
+const repeat = { isNeeded: false, isRunning: false }
+
+/**
+ * Runs each test of the file a second time with hosts a, b and d on disk, if it has simulated a store with `perKey`.
+ *
+ * A scenario that chooses `onDisk` is not repeated, and one with Paxos only outside CI. `SIM_ON_DISK` replaces both runs.
+ */
+export function repeatWithRecordsOnDisk(): void {
+  beforeEach(() => void (repeat.isNeeded = false))
+  afterEach(async ({ task }) => {
+    if (!repeat.isNeeded || task.result?.state !== 'pass') return
+    // The second run would otherwise take a spy of the first for the original.
+    vi.restoreAllMocks()
+    repeat.isRunning = true
+    try {
+      await TestRunner.getTestFn(task)()
+    } catch (cause) {
+      throw new Error(`"${task.name}" fails only with SIM_ON_DISK=${MIXED.join()}`, { cause })
+    } finally {
+      repeat.isRunning = false
+    }
+  })
+}
+
+function hasRecords(cluster: Cluster): boolean {
+  const { stores } = (cluster as Cluster & { localSets: LocalSets }).localSets
+  return [...stores].some((store) => store.report().records !== undefined)
+}
 
 const listeners = new WeakMap<Cluster, HostStart['listener']>()
 
@@ -69,7 +102,7 @@ export async function simulated<Part>(
   optionsOf: (host: string, consensus: ConsensusFactory) => Partial<ClusterOptions> = () => ({}),
   {
     runMs = 200_000,
-    onDisk = ON_DISK,
+    onDisk = repeat.isRunning ? MIXED : ON_DISK,
     ...simOptions
   }: Partial<SimClusterOptions & { runMs: number; onDisk: readonly string[] }> = {},
 ): Promise<void> {
@@ -148,6 +181,12 @@ export async function simulated<Part>(
       (error: unknown) => sim.fail(error),
     )
   await sim.run(runMs, () => isDone)
+  if (
+    onDisk === ON_DISK &&
+    onDisk.length === 0 &&
+    (algorithm === 'raft' || process.env.SIM_SAMPLE !== '1')
+  )
+    repeat.isNeeded ||= [...running.values()].some(({ cluster }) => hasRecords(cluster))
   sim.close()
   if (isDone && sim.failure === undefined) return
   throw new Error(`the scenario failed with SOAK_SEED=${simOptions.seed ?? seed}`, {
