@@ -114,10 +114,22 @@ export class TaskSchedule {
     assert.isTrue(Object.values(before).some(({ steps }) => steps.length === STEPS))
     checkKeys(before, await this.#check())
     await this.#untilSettled(drained)
-    assert.deepEqual(
-      (await this.#driver.verify('a')).flatMap(({ problems }) => problems),
-      [],
-    )
+    await this.#verify()
+  }
+
+  /**
+   * A restarted replica that still waits for a snapshot has no digest. A leader on disk writes that snapshot only on request,
+   * so it can include the log entry at which the replicas are compared.
+   */
+  #verify(): Promise<void> {
+    return this.#until('the transfers of snapshots', async () => {
+      const problems = (await this.#driver.verify('a')).flatMap((store) => store.problems)
+      assert.deepEqual(
+        problems.filter(({ error }) => error !== 'the replica got this state from another replica'),
+        [],
+      )
+      return problems.length === 0
+    })
   }
 
   /** Runs the faults in a random order. Each meets tasks that are starting, running and ending. */
