@@ -5,6 +5,7 @@ import { programOf } from '../../src/program/program.ts'
 import type { Program } from '../../src/program/program.ts'
 import { sampleOf } from '../../src/program/store/records/trial-migration.ts'
 import { FAILURES_ID, newFailureLog } from '../../src/program/store/timers/stored-timers.ts'
+import { timerRows } from '../../src/program/store/timers/timer-rows.ts'
 import { TwinShards } from './twin-shards.ts'
 
 const program: Program = programOf(
@@ -146,6 +147,29 @@ test('the example of a failed migration is replaced when its record is repaired'
     await twins.append({ type: 'page', base }, `[["delete",["state","${key}"],"failure"]]\n`)
   }
   expect([records.failed.size, records.failed.example, timers.total]).toEqual([0, undefined, 4])
+})
+
+test.each([
+  ['failed', 'key-2'],
+  ['running', 'key-1'],
+] as const)('a listing of %s work reads no record that has only timers', async (state, key) => {
+  const twins = await restarted()
+  const running = { ...TASK, task: { ...TASK.task, lease: 'lease' } }
+  const timers: Record<string, object> = { 'key-1': { id: running }, 'key-2': FAILED_WORK }
+  await write(
+    twins,
+    () => 'x'.repeat(10_000),
+    (each) => ({ timers: timers[each] ?? { id: TIMER } }),
+  )
+  await twins.flush()
+  const { readBytes } = twins.database
+  const keys: unknown[] = []
+  for (const row of timerRows(twins.disk, undefined, state)) {
+    if (row instanceof Promise) await row
+    else if (row.state === state) keys.push(row.key)
+  }
+  expect(keys).toEqual([key])
+  expect(twins.database.readBytes - readBytes).toBeLessThan(10_000)
 })
 
 test('the sample of a migration is spread over the existing keys, and reads no record from disk', async () => {

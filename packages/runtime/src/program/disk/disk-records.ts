@@ -125,6 +125,11 @@ export class DiskRecords extends RecordIndex {
     return this.members.derivedIds(WITH_TIMERS)
   }
 
+  override keysWithWork(): KeyScan {
+    this.writeDirty()
+    return this.members.derivedIds(PINNED)
+  }
+
   override *keysToSweep(version: number): KeyScan {
     this.writeDirty()
     if (this.#fits === this.#signature && this.countBehind(version) === 0) return

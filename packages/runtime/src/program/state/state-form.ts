@@ -43,10 +43,11 @@ export interface StateForm {
   /** Changes a scope without a command. */
   change(runner: Runner, key: string | undefined, write: (scope: Scope) => void): void
 
-  /** The keys of the scopes that may have timers, or timers of `onlyKey`. */
+  /** The keys of the scopes that may have timers, or timers of `onlyKey`. With `isWorkOnly`, it may omit scopes without tasks or failures. */
   timerScopes(
     machine: ShardState,
     onlyKey: string | undefined,
+    isWorkOnly: boolean,
   ): Iterable<string | undefined | Promise<void>>
 }
 

@@ -48,8 +48,10 @@ export const recordForm: StateForm = {
   },
   runCommand: (runner, kind, call) => runOnRecord(runner, kind, call, checked(call.key)),
   change: (runner, key, write) => changeRecord(runner, checked(key), write),
-  timerScopes: ({ records }, onlyKey) =>
-    onlyKey === undefined ? records.keysWithTimers() : [onlyKey],
+  timerScopes: ({ records }, onlyKey, isWorkOnly) => {
+    if (onlyKey !== undefined) return [onlyKey]
+    return isWorkOnly ? records.keysWithWork() : records.keysWithTimers()
+  },
 }
 
 function checked(key: string | undefined): string {

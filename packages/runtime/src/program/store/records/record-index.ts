@@ -69,6 +69,11 @@ export class RecordIndex {
     yield* this.withTimers
   }
 
+  /** The keys that may have tasks or failures. */
+  keysWithWork(): KeyScan {
+    return this.keysWithTimers()
+  }
+
   /** The existing keys from `first` on, if the records are stored in order. `count` is the number that the caller expects to read. */
   sortedKeys(_first: string, _count: number): KeyScan | undefined {
     return undefined

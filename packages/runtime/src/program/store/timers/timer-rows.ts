@@ -46,12 +46,18 @@ export function withKeptWork(machine: ProgramMachine, row: TimerRow): TimerRow {
     : { ...row, args }
 }
 
-/** A promise among the rows resolves once more can be read, as in a `KeyScan`. */
+/**
+ * A promise among the rows resolves once more can be read, as in a `KeyScan`.
+ *
+ * @param state - if given, rows in other states may be omitted. Failed and running work is then found without reading records from disk.
+ */
 export function* timerRows(
   machine: ProgramMachine,
   onlyKey: string | undefined,
+  state?: string,
 ): Generator<TimerRow | Promise<void>> {
-  for (const key of machine.form.timerScopes(machine, onlyKey)) {
+  const isWorkOnly = state === 'failed' || state === 'running'
+  for (const key of machine.form.timerScopes(machine, onlyKey, isWorkOnly)) {
     if (key instanceof Promise) yield key
     else yield* rowsOf(machine.timersOf(key), machine.shard, key)
   }
