@@ -34,7 +34,7 @@ export async function listShardTimers(
     matchesFilter(row, filter)
   // One more row than the limit shows whether another page follows.
   const first = new FirstById(limit + 1)
-  for (const row of timerRows(machine, key)) {
+  for (const row of timerRows(machine, key, filter.state)) {
     if (!(row instanceof Promise)) {
       if (matches(row)) first.add(row)
       continue
