@@ -232,6 +232,9 @@ test('a backup restores into other shards with its timers and tasks, unless it e
     },
     'raft',
     { a: 2 ** 20 },
+    undefined,
+    // The quota does not count records on disk.
+    { onDisk: [] },
   )
   const other = defineStore({ name: 'rooms', shards: 2, initial: {}, commands: { touch() {} } })
   await simulated(

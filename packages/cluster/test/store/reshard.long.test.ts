@@ -188,6 +188,9 @@ test('the copy of a reshard may fill the quota, but takes no space from end user
     },
     'raft',
     { a: 2 ** 20, b: 2 ** 20, c: 2 ** 20 },
+    undefined,
+    // The quota does not count records on disk.
+    { onDisk: [] },
   ))
 
 test('records, deletions and idempotency keys that change during the copy arrive', () =>
