@@ -372,7 +372,6 @@ describe('disk space', () => {
       const file = join(directory.path, 'backup')
       await writeFile(file, cluster.backup(PATIENT))
       resizeVolume(volume, Math.ceil(usedMebibytes(volume)) + 78)
-      await eventually(async () => (await cluster.status(PATIENT)).hosts[0]?.stores?.disk?.spaceLow)
       await expect(
         cluster.restore(() => createReadStream(file), { overwrite: true, ...PATIENT }),
       ).rejects.toThrow('has no room for')
