@@ -162,6 +162,7 @@ export type { BackupContents } from './backup/verify.ts'
 export {
   beginRecovery,
   finishRecovery,
+  hasRecordsOnDisk,
   recordedAlgorithms,
   recoveryState,
 } from './identity/offline.ts'

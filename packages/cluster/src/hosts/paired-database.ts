@@ -10,7 +10,9 @@ import { createStoreReplica } from './store-groups.ts'
 
 /** Lets a caller that knows the directory name it. */
 const MISSING = { details: { database: 'missing' } }
-const REJOIN = "or delete this host's log and database and restart it to recover from its peers"
+const FOREIGN = { details: { database: 'foreign' } }
+const REJOIN =
+  "or delete this host's log and database and restart it to recover from its peers, if it has any"
 
 /** What the pairing needs of a store. */
 export interface PairingContext {
@@ -45,7 +47,7 @@ export function checkWithoutDatabase(
   context: Pick<PairingContext, 'host' | 'name' | 'contents' | 'mark'>,
 ): void {
   if (!context.mark.exists) return
-  const what = `has its ${context.contents} in a database: pass that as "database", ${REJOIN}`
+  const what = `has its ${context.contents} in a database: pass that as "database" (with leaveDatabase to return to memory), ${REJOIN}`
   throw refused(context, what, MISSING)
 }
 
@@ -80,7 +82,7 @@ export class PairedDatabase {
     const stored = this.#database.get(key)
     const [owner, token = ''] = stored === undefined ? [] : decodeUtf8(stored).split('\n')
     if (owner !== undefined && owner !== own)
-      throw refused(context, `was given the database of ${owner}: give each host its own`)
+      throw refused(context, `was given the database of ${owner}: give each host its own`, FOREIGN)
     // A repair may have dropped the record, and the database may be the only copy of the data: unless what is left
     // names another one, it is this log's.
     const isRepaired = host.mayLackGroups === true && owner !== undefined
@@ -92,7 +94,7 @@ export class PairedDatabase {
     if (mark.exists && !mark.names(token)) {
       const what =
         'was given the database of another store or of an earlier log: check its directory'
-      throw refused(context, `${what}, ${REJOIN}`)
+      throw refused(context, `${what}, ${REJOIN}`, FOREIGN)
     }
     if (roots.length > 0 && !mark.exists && !rejoin) {
       const what = `has ${contents} in its database that are not those of its log: check both directories`

@@ -159,7 +159,7 @@ export class StoreQuota {
     const usedBytes = others.reduce((sum, [, sized]) => sum + sized.bytes, 0)
     const limit = Math.min(bytesMax, quotaBytes - (this.#keys?.bytesOn(id) ?? 0)) - usedBytes
     if (bytes === 0 || bytes <= limit) return
-    const message = `host ${id} cannot move its records into memory: they need ${mebibytes(bytes)}, and its quota leaves ${mebibytes(Math.max(0, limit))}; keep them on disk, delete records, or raise the heap (--max-old-space-size) and the quota`
+    const message = `host ${id} cannot move its records into memory: they need at least ${mebibytes(bytes)}, and its quota leaves ${mebibytes(Math.max(0, limit))}; keep them on disk, delete records, or raise the heap (--max-old-space-size) and the quota`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
 

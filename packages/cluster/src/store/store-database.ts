@@ -187,6 +187,7 @@ export class StoreDatabase {
     })
     await this.#database.deletePages(this.#prefix)
     await this.#paired.clear()
+    this.#cluster.host.logger.warn({ store: this.#name }, 'the records have been moved into memory')
   }
 
   async #save(shard: ShardId, program: Program, attempts: number): Promise<void> {

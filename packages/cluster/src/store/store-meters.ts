@@ -67,7 +67,7 @@ export function storeMeters(metrics: Metrics, store: string): StoreMeters {
     bytes: gauge('quorate_store_bytes', 'estimated heap of the replicas on this host'),
     setDisk(bytes, freeBytes) {
       gauge(
-        'quorate_store_disk_bytes',
+        'quorate_store_offloaded_bytes',
         'estimated heap that the records on disk would take in memory',
       ).set(bytes)
       if (freeBytes < Infinity)

@@ -64,7 +64,9 @@ export async function recordsOf(options: StartOptions): Promise<HostRecords> {
         if (previous === 'disk' && place === 'disk' && database && cluster)
           await pairRemoved(cluster, database, names)
       } catch (error) {
-        if (!isQuorateError(error) || error.details['database'] !== 'missing') throw error
+        if (!isQuorateError(error)) throw error
+        if (error.details['database'] === 'foreign') throw invalid(`${directory}: ${error.message}`)
+        if (error.details['database'] !== 'missing') throw error
         throw invalid(
           `host ${idOf(options)} has its records in a database, but ${directory} is missing or empty: put it back. If it is lost, delete ${dirname(directory)}${options.storage ? ', empty the storage' : ''} and restart the host with ${wording.option('records', 'disk')}: it recovers from its peers. A store without other replicas needs a backup.`,
         )
@@ -86,12 +88,12 @@ async function pairRemoved(
 
 /** Converts all stores, also those whose definition the host no longer has. */
 async function leave(cluster: Cluster, database: StateDatabase, logger: Logger): Promise<void> {
-  const leaving = (await storesOnDisk(cluster, database)).map(
-    (name) => StoreDatabase.start(cluster, name, { database, leaveDatabase: true })?.ready,
+  const names = await storesOnDisk(cluster, database)
+  const leaving = names.map(
+    async (name) => StoreDatabase.start(cluster, name, { database, leaveDatabase: true })?.ready,
   )
   await Promise.allSettled(leaving)
   await Promise.all(leaving)
-  logger.warn({ from: 'disk', to: 'memory' }, 'the records have been moved')
   await database.destroy().catch((error: unknown) => {
     const fields = { error, directory: database.location }
     logger.warn(fields, 'the records are in memory; delete the unused database')

@@ -44,8 +44,9 @@ export function taskLines(status: KvStatus): readonly string[] {
 export function idempotencyLines(status: KvStatus): readonly string[] {
   return storesOf(status).flatMap(({ name, bytes, store: { idempotencyBytes = 0 } }) => {
     const percent = Math.min(100, Math.floor((100 * idempotencyBytes) / Math.max(1, bytes)))
+    const isOnDisk = status.hosts.every(({ stores }) => stores?.disk?.stores.includes(name))
     if (percent === 0) return []
-    return `store "${name}": idempotency keys take ${percent}% of its size until they expire; if space is short, raise the quota now, and shorten idempotencyWindowMs for later keys`
+    return `store "${name}": idempotency keys take ${percent}% of its size until they expire; if space is short, ${isOnDisk ? '' : 'raise the quota now, and '}shorten idempotencyWindowMs for later keys`
   })
 }
 

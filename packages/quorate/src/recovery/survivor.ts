@@ -2,7 +2,7 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Survivor } from '@quorate/cluster/internal'
-import { digestOf, reportSets } from '@quorate/cluster/internal'
+import { hasRecordsOnDisk, digestOf, reportSets } from '@quorate/cluster/internal'
 import type { ConsensusFactory, HostStorage, NodeId } from '@quorate/core'
 import { noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
 import { requirePart } from '@quorate/core/internal'
@@ -19,6 +19,7 @@ import { checkPairing, storedStorage } from '../host/storage-pairing.ts'
 import type { HostEntry } from '../membership/host-table.ts'
 import { hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
 import { LOG_NAME } from '../server/topics/names.ts'
+import { hasStateDatabase } from '../state/state-database.ts'
 import { withDatabaseCopy } from './database-copy.ts'
 import type { StorePlan, SurvivorReport } from './plan.ts'
 
@@ -89,6 +90,7 @@ export async function withSurvivors<T>(
       })
       storages.push(storage)
       await checkPairing(storage, join(data, host))
+      await checkRecords(storage, options.name ?? 'kv', join(data, host, 'records'))
       const groups = offlineGroups(host, storage, withBothAlgorithms(consensus, algorithm))
       const kv = offlineKv(groups, ringOf(file), options.name)
       const log = offlineLog(groups, join(data, `${host}.topics`), LOG_NAME)
@@ -120,6 +122,13 @@ export async function withSurvivors<T>(
   } finally {
     await Promise.all(storages.map((storage) => storage.close()))
   }
+}
+
+/** The recovery would keep replicas whose state is missing, and delete the others. */
+async function checkRecords(storage: HostStorage, name: string, directory: string): Promise<void> {
+  if (hasStateDatabase(directory) || !(await hasRecordsOnDisk(storage, name))) return
+  const message = `${directory} is missing or empty: put it back. If it is lost, recover without this host, or restore a backup`
+  throw new QuorateError('INVALID_OPTIONS', message)
 }
 
 async function storageOf({ data, storage }: SurvivorOptions, host: NodeId): Promise<HostStorage> {

@@ -159,5 +159,6 @@ function checkDurable(
   throw new QuorateError(
     'STORAGE_CORRUPT',
     `the state machine of group "${group}" is at index ${machine.appliedIndex}, but had flushed up to ${snapshot.index}; put its files back, or delete all data of this host and let it rejoin`,
+    { details: { database: 'outdated' } },
   )
 }

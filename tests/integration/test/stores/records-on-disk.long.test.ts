@@ -164,7 +164,7 @@ describe('conversions', () => {
           )
         })
         isKilled = error?.signal === 'SIGKILL'
-        if (!isKilled) expect(error).toBeNull()
+        expect(isKilled ? null : error).toBeNull()
         cpSync(killed.path, copy.path, {
           recursive: true,
           filter: (path) => !statSync(path).isSocket(),
@@ -250,6 +250,27 @@ describe('mistakes', () => {
     },
   )
 
+  test('a recovery is refused for a survivor whose database is missing', LONG, async () => {
+    const directory = await filled('disk')
+    rmSync(join(directory.path, 'a', 'records'), { recursive: true })
+    await expect(current.recoverStore({ data: directory.path, dryRun: true })).rejects.toThrow(
+      'records is missing or empty',
+    )
+  })
+
+  test('a host without peers stops if its database is older than its log', LONG, async () => {
+    const directory = await filled('disk')
+    const [own, old] = [join(directory.path, 'a', 'records'), join(directory.path, 'old')]
+    cpSync(own, old, { recursive: true })
+    const host = await start(directory)
+    await write(host.notes)
+    await host.close()
+    rmSync(own, { recursive: true })
+    renameSync(old, own)
+    const reading = start(directory).then((restarted) => expectNotes(restarted.notes))
+    await expect(reading).rejects.toThrow('a database that is older than its log')
+  })
+
   test('a damaged record gives an error with the remedy, and no wrong result', LONG, async () => {
     const directory = await filled('disk')
     // A start moves the write buffer into a table file, whose contents LevelDB does not verify.
@@ -269,7 +290,7 @@ describe('mistakes', () => {
       'code',
     )
     await eventually(() => failures.length)
-    expect(`${failures[0]?.message} ${failures[0]?.cause}`).toContain(
+    expect(`${failures[0]?.message} ${String(failures[0]?.cause)}`).toContain(
       'restart it to recover from its peers',
     )
   })
