@@ -7,7 +7,7 @@ test('the status recommends a larger quota for stored idempotency keys, and a sh
     { name: 'meter', bytes: 1_000, store: { idempotencyBytes: 990 } },
     { name: 'carts', bytes: 1_000, store: {} },
   ]
-  expect(idempotencyLines({ sets } as unknown as KvStatus)).toEqual([
+  expect(idempotencyLines({ sets, hosts: [{}] } as unknown as KvStatus)).toEqual([
     expect.stringMatching(/"meter".* 99% .*raise the quota now.*idempotencyWindowMs for later/),
   ])
 })
