@@ -301,13 +301,13 @@ export class StoreQuota {
     const isReplacing =
       this.#store.suspects().size > 0 || Object.values(this.#hosts).includes('draining')
     const { used, limit } = this.#spaceOn(id, isReplacing ? REPLACEMENT_RATIO : 1)
-    let [free, largest, isDiskFull] = [limit - used, 0, false]
+    let [free, largest, isDiskFull] = [limit - used, -Infinity, false]
     for (const [shard, { held, bytes }] of others) {
       const isComing = held.move?.to.includes(id) === true
       if (this.#sizes.isOnDisk(id, shard)) {
-        if (this.disk.fits(id, DISK_RATIO.ofHeap * bytes)) continue
-        if (isComing) refused.push(shard)
-        else isDiskFull = true
+        // `checkMove` has checked the size of an incoming shard, whose copy is now taking the free space.
+        if (!isComing) isDiskFull ||= !this.disk.fits(id, DISK_RATIO.ofHeap * bytes)
+        else if (this.disk.status()?.spaceLow === true) refused.push(shard)
       } else if (!isComing) largest = Math.max(largest, bytes)
       else if (bytes > free) refused.push(shard)
       else free -= bytes

@@ -90,6 +90,8 @@ export class StoreDatabase {
     name: string,
     { database, databaseCacheBytes, leaveDatabase = false }: DatabaseOptions,
   ): StoreDatabase | undefined {
+    const { localSets } = cluster as OwnCluster
+    localSets.quota.setDisk(name, undefined)
     if (database === undefined) return undefined
     const shared = RecordDatabase.of(database)
     if (databaseCacheBytes !== undefined) shared.cacheBytes = databaseCacheBytes
@@ -128,7 +130,7 @@ export class StoreDatabase {
         if (!this.#isClosed) await this.drop(shardNumber(set.id, shard))
       },
     })
-    localSets.quota.setDisk(name, isLeaving ? undefined : this)
+    if (!isLeaving) localSets.quota.setDisk(name, this)
   }
 
   /** The free bytes on the volume of the database at the last {@link measure}; `Infinity` if unknown. */
@@ -168,7 +170,7 @@ export class StoreDatabase {
 
   /** Resolves once the database is no longer used for the pairing or a conversion. It stays open. */
   async close(): Promise<void> {
-    if (!this.#isClosed) this.#cluster.localSets.quota.setDisk(this.#name, undefined)
+    // The store stays in the host's limits: its peers must not count it as heap while the host is down.
     this.#isClosed = true
     await this.ready.catch(() => {})
   }
@@ -182,12 +184,14 @@ export class StoreDatabase {
       return bytes
     })
     await this.#cluster.localSets.quota.checkReturn(this.#name, sizing)
+    const bytes = await sizing
     await this.#paired.leave(async (shards) => {
       for (const shard of shards) await this.#save(shard, program, SAVE_ATTEMPTS)
     })
     await this.#database.deletePages(this.#prefix)
     await this.#paired.clear()
-    this.#cluster.host.logger.warn({ store: this.#name }, 'the records have been moved into memory')
+    const { logger } = this.#cluster.host
+    if (bytes > 0) logger.warn({ store: this.#name }, 'the records have been moved into memory')
   }
 
   async #save(shard: ShardId, program: Program, attempts: number): Promise<void> {

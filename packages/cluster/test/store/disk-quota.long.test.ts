@@ -51,6 +51,14 @@ test('records on disk exceed the quota, and can still be resharded and restored'
     expect(cluster.host.health().reasons).toEqual([])
   }))
 
+test('a store that a host has closed still does not count against its quota', () =>
+  run(['a', 'b', 'c'], async (world) => {
+    await fill(world, 'write')
+    await world.on('c').part.close()
+    await world.pass(15_000)
+    await expect(world.on('a').part.key('more', PATIENT).write(RECORD_BYTES)).resolves.toBeFalsy()
+  }))
+
 test('the quota of a voter in memory limits the others', () =>
   run(['a', 'b'], (world) =>
     expect(fill(world, 'write')).rejects.toMatchObject({

@@ -47,11 +47,10 @@ export async function recordsOf(options: StartOptions): Promise<HostRecords> {
   const directory = join(data, idOf(options), 'records')
   const previous = hasStateDatabase(directory) ? 'disk' : 'memory'
   const place = records ?? previous
-  const names =
-    options.stores?.flatMap((store) =>
-      specOf(store).program.form === 'perKey' ? store.name : [],
-    ) ?? []
-  const isSwitch = place !== previous && (names.length > 0 || place === 'memory')
+  const specs = options.stores?.map((store) => specOf(store)) ?? []
+  const names = specs.map(({ name }) => name)
+  const hasRecords = specs.some(({ program }) => program.form === 'perKey')
+  const isSwitch = place !== previous && (hasRecords || place === 'memory')
   if (isSwitch) checkConversionSpace(dirname(directory), place, 'records')
   const isUsed = place === 'disk' || previous === 'disk'
   const database = isUsed ? new StateDatabase(directory, await loadLevel()) : undefined
