@@ -575,6 +575,7 @@ test('a step that a forced recovery has undone is repeated and reported', () => 
         .find(({ group }) => group.endsWith('-map'))!
       await map.propose(
         Buffer.from(JSON.stringify({ type: 'reshard-step', id, step: 0, floor: 0 })),
+        { forward: true },
       )
       for (const host of 'abc') sim.crash(host)
       await start('a', 'b', 'c')
