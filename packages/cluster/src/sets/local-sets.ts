@@ -2,6 +2,7 @@
 // before the host has decided how to start, so that stores can register at once.
 import { createEmitter } from '@quorate/core'
 import type { Emitter, GroupId, NodeId, ShardId } from '@quorate/core'
+import type { KvDatabase } from '@quorate/runtime/internal'
 import type { ClusterService } from '../api/cluster.ts'
 import type { OpenShard, ShardCallOptions, ShardKind, ShardSet } from '../api/sets.ts'
 import type { HostWithout } from '../hosts/features.ts'
@@ -19,7 +20,6 @@ import { memoized } from '../memoized.ts'
 import type { ReshardCheck } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
-import type { DatabaseOptions } from '../store/store-database.ts'
 import { SetMonitor } from './set-monitor.ts'
 import { StoreQuota } from './store-quota.ts'
 import type { StoreQuotaOptions } from './store-quota.ts'
@@ -58,7 +58,7 @@ export class LocalSets {
   /** Sends a request to the leader of a shard, or to one host. The cluster sets it. */
   call!: (shard: ShardId, payload: Uint8Array, options: ShardCallOptions) => Promise<Uint8Array>
   /** The defaults for the stores with `perKey` that are hosted from now on. Tests set them, to run one scenario in both modes. */
-  databaseOptions: DatabaseOptions = {}
+  databaseOptions: { readonly database?: KvDatabase; readonly databaseCacheBytes?: number } = {}
   readonly quota: StoreQuota
   readonly events: Emitter<{ change: undefined }>
   readonly store: PlacedStore

@@ -30,6 +30,9 @@ const EXEMPT: Readonly<Record<string, { alerts: RegExp; under?: readonly Assembl
   },
 }
 
+/** An alert reads this series besides others. It exists only with records on disk, and is tested with them. */
+const OF_DATABASE = 'quorate_store_disk_free_bytes'
+
 /** The series that each alert reads, by its name without the prefix. */
 const ALERTS = readFileSync(RULES, 'utf8')
   .split('- alert: Quorate')
@@ -80,7 +83,8 @@ scenario('every alert that can apply has its series', {}, async (deployment, exp
   )
   const silent = async (): Promise<string[]> => {
     const text = await scrape(a)
-    const lacks = (series: string): boolean => valueOf(text, series) === undefined
+    const lacks = (series: string): boolean =>
+      series !== OF_DATABASE && valueOf(text, series) === undefined
     return ALERTS.filter(({ series }) => series.some(lacks)).map(({ name }) => name)
   }
   expect(ALERTS.filter(({ series }) => series.length === 0)).toMatchObject([{ name: 'HostDown' }])

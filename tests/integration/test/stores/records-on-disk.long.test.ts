@@ -16,9 +16,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { createCluster, defineStore, hostStore } from '@quorate/cluster'
 import type { HostStoreOptions } from '@quorate/cluster'
-import type { QuorateError } from '@quorate/core'
+import type { Metrics, QuorateError } from '@quorate/core'
 import { raft } from '@quorate/raft'
-import { createHost } from '@quorate/runtime'
+import { createHost, prometheusMetrics } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { freePorts } from '@quorate/test-support/system/free-port'
 import { temporaryDirectory } from '@quorate/test-support/system/temporary-directory'
@@ -58,10 +58,10 @@ async function start(directory: TemporaryDirectory, options: StoreOptions = {}) 
   }
 }
 
-async function startComposed(directory: TemporaryDirectory, id = 'a') {
+async function startComposed(directory: TemporaryDirectory, id = 'a', metrics?: Metrics) {
   const storage = fsStorage(join(directory.path, 'log'))
   const transport = memoryNetwork().transport()
-  const host = directory.own(await createHost({ id, storage, transport }))
+  const host = directory.own(await createHost({ id, storage, transport, metrics }))
   const cluster = directory.own(await createCluster({ host, consensus: raft(), members: [id] }))
   return { cluster, close: () => cluster.close().then(() => host.close()) }
 }
@@ -98,6 +98,15 @@ function bytesIn(directory: string): number {
     0,
   )
 }
+
+test('a host exports the free space of its database, for the alert on a full disk', async () => {
+  const [directory, metrics] = [temporaryDirectory(), prometheusMetrics()]
+  const database = directory.own(new ClassicLevel(join(directory.path, 'records')))
+  await write(hostNotes((await startComposed(directory, 'a', metrics)).cluster, { database }))
+  await eventuallyPasses(() =>
+    expect(metrics.text()).toMatch(/^quorate_store_disk_free_bytes\{.*store="notes".*\} [1-9]/m),
+  )
+})
 
 describe('conversions', () => {
   test(
@@ -195,7 +204,9 @@ describe('conversions', () => {
       await first.close()
       await expect(start(directory, { ...options, records: 'memory' })).rejects.toMatchObject({
         code: 'INVALID_OPTIONS',
-        message: expect.stringContaining('cannot move its records into memory: they need 1.'),
+        message: expect.stringContaining(
+          'cannot move its records into memory: they need at least 1.',
+        ),
       })
       const second = await start(directory, options)
       expect((await second.store.kv.status(PATIENT)).hosts[0]!.stores).toMatchObject({
