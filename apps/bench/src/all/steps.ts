@@ -45,6 +45,8 @@ export const LONG_STEPS: Steps = {
   'custom-store-small-rows': 'custom-store --row-bytes 100',
   'records-on-disk': 'records-on-disk',
   'records-on-disk-cluster': 'records-on-disk --parts cluster',
+  'records-on-disk-10m':
+    'records-on-disk --records 10000000 --timeout 7200 --record records-on-disk-10m',
   'idle-groups': 'idle-groups',
   'round-trips': 'round-trips',
   'large-cluster': 'large-cluster --hosts 50 --shards 1200',
