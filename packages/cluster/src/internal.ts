@@ -22,6 +22,7 @@ export {
   KeysMovedError,
   LONG_ANSWER_MS,
   MESSAGE_RECORD,
+  PROGRESS_RECORD,
   PING_TIMEOUT_MS,
   Pool,
   RoutedCalls,

@@ -118,6 +118,11 @@ export class ClientConnection implements Connection {
     }
   }
 
+  /** Handles the arrival of a part of a message. */
+  receivePart(): void {
+    if (!this.#closing) this.#handlers?.onPartialFrame?.()
+  }
+
   /** The socket is gone. */
   ended(reason: string): void {
     this.#closing = true

@@ -92,6 +92,7 @@ export function nodeConnection(
       const heldBytes = partial?.heldBytes ?? 0
       incoming.set(heldBytes)
       turns?.onChunk(heldBytes)
+      if (heldBytes > 0) connection.receivePart()
     })
   const count = (): void => outgoing?.set(connection.heldBytes)
   ws.once('close', release)

@@ -7,7 +7,7 @@ import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts } from './call-spec.ts'
 import type { Codec, HostWelcome, TimedRequest } from './codec.ts'
-import { CLUSTER_RECORD, MESSAGE_RECORD, WELCOME_RECORD } from './frames.ts'
+import { CLUSTER_RECORD, MESSAGE_RECORD, PROGRESS_RECORD, WELCOME_RECORD } from './frames.ts'
 import { Heartbeat, PROGRESS_BYTES_MIN, SUSPECT_AFTER_MS } from './heartbeat.ts'
 import { PROBE_EVERY_MS } from './host-probes.ts'
 import type { Probed } from './host-probes.ts'
@@ -30,6 +30,8 @@ const NEAR_MS = 5
 const MEASURE_PAUSE_MS = 20
 /** The time for the response to a probe, besides two round trips and the transfer of the requests before it. */
 const PROBE_TIMEOUT_MS = 500
+/** An upload counts as progressing for this long after the host has said so. */
+const PROGRESS_LASTS_MS = 1_000
 
 interface ChannelContext<Request, Welcome> {
   readonly address: string
@@ -90,6 +92,9 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
   #isRetired = false
   #lastId = 0
   #lastFrameMs = 0
+  /** The connection's `receivedBytes` at the last frame. */
+  #framedBytes = 0
+  #uploadsUntilMs = -Infinity
   #roundTripMs = Infinity
   #measurements = 0
   #measureAfterMs = -Infinity
@@ -107,6 +112,14 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
   /** Whether nothing has arrived since a response was due. The connection to a frozen host stays open. */
   get isSilent(): boolean {
     return this.#stall !== undefined || this.verdict === 'silent'
+  }
+
+  /** Whether a large frame is being sent or received, and is making progress. Other requests then wait behind it. */
+  get isTransferring(): boolean {
+    if (!this.open) return false
+    const partialBytes = (this.#connection?.receivedBytes ?? 0) - this.#framedBytes
+    if (partialBytes >= PROGRESS_BYTES_MIN && this.#heartbeat?.isReceiving === true) return true
+    return this.#context.clock.now() < this.#uploadsUntilMs
   }
 
   get verdict(): Probed['verdict'] {
@@ -274,7 +287,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     if (earlier !== undefined) {
       const wasDue = earlier.dueMs <= now
       Object.assign(earlier, { dueMs, respond, isOverdue: false, hasFailed: false })
-      this.#monitor(earlier, request)
+      this.#monitor(earlier, request.timeoutMs)
       if (wasDue) this.#noteStall()
       return
     }
@@ -294,7 +307,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     }
     attempts?.unanswered.push(pending)
     this.#pending.add(pending)
-    this.#monitor(pending, request)
+    this.#monitor(pending, request.timeoutMs)
     this.#queue?.add(pending)
   }
 
@@ -314,15 +327,25 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     return undefined
   }
 
-  #monitor(pending: Pending<Request>, { timeoutMs }: Request): void {
+  #monitor(pending: Pending<Request>, timeoutMs: number): void {
     this.#scheduleCheck()
     if (this.#movableAfterMs(pending) !== undefined) this.#context.onMovable()
     if (pending.attempts?.hasEnded !== undefined) return
     pending.timer?.cancel()
     pending.timer = this.#context.clock.setTimer(timeoutMs, () => {
+      if (this.#extend(pending)) return
       this.#onOverdue(pending)
       this.#failButKeep(pending)
     })
+  }
+
+  /** Gives the request of a stream more time during a transfer, because a new stream would repeat that transfer. */
+  #extend(pending: Pending<Request>): boolean {
+    const { clock, codec } = this.#context
+    if (codec.isOfStream?.(pending.request) !== true || !this.isTransferring) return false
+    pending.dueMs = clock.now() + PROGRESS_LASTS_MS
+    this.#monitor(pending, PROGRESS_LASTS_MS)
+    return true
   }
 
   /** Reports a timeout once, and afterwards passes on only a success. */
@@ -340,7 +363,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     const now = this.#context.clock.now()
     this.#checkTimer = undefined
     for (const pending of this.#pending.matching(({ dueMs }) => dueMs <= now))
-      this.#onOverdue(pending)
+      if (!this.#extend(pending)) this.#onOverdue(pending)
     if (this.open && this.#pending.size > 0) this.#scheduleCheck()
   }
 
@@ -414,6 +437,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     if (this.#connection === undefined) return
     this.#stall = this.#probe = undefined
     this.#lastFrameMs = this.#context.clock.now()
+    this.#framedBytes = this.#connection.receivedBytes ?? 0
     this.#heartbeat?.onFrame()
     try {
       this.#context.codec.read(frame, this.#onRecord)
@@ -426,6 +450,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
     if (id === WELCOME_RECORD) this.#onWelcome?.(reply)
     else if (id <= this.#lastId || !reply.ok) this.#settle(id, reply)
     else if (id === MESSAGE_RECORD) this.#context.onMessage?.(reply.body)
+    else if (id === PROGRESS_RECORD) this.#uploadsUntilMs = this.#lastFrameMs + PROGRESS_LASTS_MS
     else if (id === CLUSTER_RECORD) {
       this.clusterIds = decodeUtf8(reply.body).split(' ')
       if (this.open && !this.#context.staysOpen(this.clusterIds))

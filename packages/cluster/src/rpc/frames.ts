@@ -8,6 +8,8 @@ export const WELCOME_RECORD = 0
 // The ids of records that a host sends unasked. A client that does not know one ignores it as a response to no request.
 export const CLUSTER_RECORD: number = Number.MAX_SAFE_INTEGER
 export const MESSAGE_RECORD: number = CLUSTER_RECORD - 1
+/** Tells a client that the host is still receiving one of its frames. */
+export const PROGRESS_RECORD: number = CLUSTER_RECORD - 2
 
 /** Gathers records for one frame. A store's subclass adds its handshake, and requests that begin with their id. */
 export class FrameBuilder {
@@ -52,6 +54,13 @@ export class FrameBuilder {
     }
     this.#writer.setUint32(at, this.#writer.length - at - 4)
   }
+}
+
+/** A frame with only a {@link PROGRESS_RECORD}. */
+export function progressFrame(): Uint8Array {
+  const frame = new FrameBuilder()
+  frame.reply(PROGRESS_RECORD, okReply(0, new Uint8Array(0)))
+  return frame.take()
 }
 
 /**

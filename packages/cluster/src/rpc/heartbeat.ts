@@ -55,6 +55,11 @@ export class Heartbeat {
     this.#receivedBytes = context.receivedBytes()
   }
 
+  /** Whether data has arrived since the tick before the last. */
+  get isReceiving(): boolean {
+    return this.quietMs <= TICK_MS
+  }
+
   onFrame(): void {
     this.#hasPinged = false
     this.withoutFrameMs = 0

@@ -11,6 +11,7 @@ export type { Codec, HostWelcome, TimedRequest } from './codec.ts'
 export { deadlines } from './deadlines.ts'
 export {
   MESSAGE_RECORD,
+  PROGRESS_RECORD,
   FrameBuilder,
   WELCOME_RECORD,
   eachRecord,

@@ -78,6 +78,11 @@ export class Link<Request extends TimedRequest, Welcome extends HostWelcome> {
     return this.#current?.isSilent === true
   }
 
+  /** Whether a large frame is being sent or received, and is making progress. */
+  get isTransferring(): boolean {
+    return this.#current?.isTransferring === true
+  }
+
   /** The connection that gets new requests. */
   get current(): Probed | undefined {
     return this.#current

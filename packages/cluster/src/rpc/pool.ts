@@ -173,6 +173,12 @@ export class Pool<
     return this.#direct(host)?.measureRoundTripMs()
   }
 
+  /** Whether requests to a host may be waiting behind a large frame that is making progress. */
+  isTransferring(host: NodeId): boolean {
+    const direct = this.#direct(host)
+    return (direct?.open === true ? [direct] : this.open).some((link) => link.isTransferring)
+  }
+
   nearest(hosts: readonly NodeId[]): NodeId | undefined {
     return hosts.find((host) => this.#direct(host)?.isLive === true)
   }

@@ -52,6 +52,8 @@ export interface RoutingContext<Request> {
   readonly deadlines: Deadlines
   readonly silence: Silence
   readonly retries: RetryQueues
+  /** Whether requests to a host may be waiting behind a large frame that is making progress. */
+  readonly isTransferring?: ((host: NodeId) => boolean) | undefined
   /** Reports that routes seem to be outdated. */
   refresh?(): void
   /** Asks other hosts whether one of them has replaced a silent leader, and updates the route if so. */
@@ -80,7 +82,7 @@ export class RoutedCall<T, Request> implements Expiring {
   #abortListener: (() => void) | undefined
   #attempt = 0
   /** The attempt that is waited for. */
-  #waiting: { readonly target: NodeId; readonly sentMs: number; checks: number } | undefined
+  #waiting: { readonly target: NodeId; sentMs: number; checks: number } | undefined
   /** Whether the latest attempt began after half of the call's time. */
   #beganLate = false
   /** Whether an attempt of a write may have been applied; it makes no difference that a read was. */
@@ -144,6 +146,9 @@ export class RoutedCall<T, Request> implements Expiring {
       if (silent) this.#distrust(waiting.target)
       return this.#timeOut()
     }
+    // The time of an attempt counts from the end of its transfer, since a copy would only slow that down.
+    if (waiting !== undefined && this.#context.isTransferring?.(waiting.target) === true)
+      waiting.sentMs = now
     this.deadline = waiting === undefined ? this.#until : this.#nextCheck(now, waiting.sentMs)
     deadlines.add(this)
     if (waiting === undefined) return

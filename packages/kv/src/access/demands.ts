@@ -192,6 +192,9 @@ export function demandOf(request: KvRequest): Demand {
     case 'report':
     case 'status':
       return { operation: request.kind, needs: [], isDiagnosis: true }
+    // The shards that a host leads are part of its report, so a policy sees no new operation.
+    case 'leads':
+      return demandOf({ ...request, kind: 'report' })
     case 'barrier':
       return { operation: request.kind, needs: [] }
   }

@@ -32,6 +32,7 @@ export function kvCodec(store: string): Codec<KvRequest, Welcome> {
       // Other requests follow their leader instead.
       return kind === 'query' && isForAnyReplica(request.level) ? SHORT_ANSWER_MS : undefined
     },
+    isOfStream: ({ kind }) => kind === 'stream',
     isParked: isIdlePoll,
   }
 }

@@ -79,6 +79,8 @@ export class Dispatcher {
         return this.#respondWith(reports.completeMap().then(encodeMap), respond)
       case 'report':
         return respond(okReply(this.#context.routes.version, encodeJson(reports.report())))
+      case 'leads':
+        return respond(okReply(this.#context.routes.version, encodeJson(reports.leads())))
       case 'status':
         return this.#respondWith(reports.status({ timeoutMs }).then(encodeJson), respond)
       case 'admin':

@@ -226,7 +226,7 @@ function present(best: ReplicaReport | undefined, all: readonly ReplicaReport[])
 }
 
 /** A report or status as bytes. */
-export function encodeJson(value: HostReport | KvStatus): Uint8Array {
+export function encodeJson(value: HostReport | KvStatus | readonly ShardId[]): Uint8Array {
   return encodeUtf8(JSON.stringify(value))
 }
 

@@ -81,6 +81,14 @@ export class StoreReports {
     }
   }
 
+  /** The shards that this host leads. Every waiting client asks for them, so this must stay cheap. */
+  leads(): readonly ShardId[] {
+    const led: ShardId[] = []
+    for (const [shard, { replica }] of this.#context.shards)
+      if (replica.consensus().leader === this.#store.host.id) led.push(shard)
+    return led
+  }
+
   /** The report of any host; `undefined` if it does not respond. */
   async reportOf(host: NodeId, timeoutMs: number): Promise<HostReport | undefined> {
     const reply = await this.#store.ask(host, { kind: 'report', timeoutMs })

@@ -1,5 +1,5 @@
-// Asks the other replicas of a shard who leads it, while its presumed leader is silent. The question is a host's report,
-// which every release sends at once. One report serves all shards of that host.
+// Asks the other replicas of a shard who leads it, while its presumed leader is silent. A host responds at once with all
+// shards that it leads. Hosts up to 0.7.0 do not know the question, and are asked for their full report.
 import type { Attempts } from '@quorate/cluster/internal'
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
@@ -13,6 +13,8 @@ const PAUSE_MS = 100
 const RETRY_MS = 400
 /** Large reports are requested less often, so that they take at most 4 Mbit/s. */
 const BYTES_PER_MS = 500
+/** After this time, a host that has refused the question may have been upgraded. */
+const OLD_FOR_MS = 60_000
 
 /** What is needed of each replica in a host's report. */
 interface ReportedReplica {
@@ -23,6 +25,7 @@ interface ReportedReplica {
 /** The requests to one host. They share their attempts, so a connection carries only one of them at a time. */
 interface Questions extends Attempts {
   afterMs: number
+  isOldUntilMs: number
   /** The hosts whose successors are wanted. */
   readonly silent: Set<NodeId>
 }
@@ -46,29 +49,42 @@ export class LeaderSearch {
       if (host === silent) continue
       const questions = this.#questionsTo(host)
       questions.silent.add(silent)
-      if (now < questions.afterMs) continue
-      questions.afterMs = now + RETRY_MS
-      const onReply = (reply: KvReply): void => {
-        if (reply.ok) this.#learn(host, reply.body, questions)
-      }
-      this.#exchange.send(host, { kind: 'report', timeoutMs: TIMEOUT_MS }, onReply, questions)
+      if (now >= questions.afterMs) this.#send(host, questions)
     }
+  }
+
+  #send(host: NodeId, questions: Questions): void {
+    const now = this.#clock.now()
+    const kind = now < questions.isOldUntilMs ? 'report' : 'leads'
+    questions.afterMs = now + RETRY_MS
+    const onReply = (reply: KvReply): void => {
+      if (reply.ok) return this.#learn(host, reply.body, questions)
+      if (kind === 'report' || reply.error.code !== 'MALFORMED') return
+      questions.isOldUntilMs = this.#clock.now() + OLD_FOR_MS
+      this.#send(host, questions)
+    }
+    this.#exchange.send(host, { kind, timeoutMs: TIMEOUT_MS }, onReply, questions)
   }
 
   #questionsTo(host: NodeId): Questions {
     let questions = this.#questions.get(host)
     if (questions === undefined) {
-      questions = { untilMs: 0, unanswered: [], afterMs: -Infinity, silent: new Set() }
+      questions = {
+        untilMs: 0,
+        unanswered: [],
+        afterMs: -Infinity,
+        isOldUntilMs: -Infinity,
+        silent: new Set(),
+      }
       this.#questions.set(host, questions)
     }
     return questions
   }
 
   #learn(host: NodeId, body: Uint8Array, questions: Questions): void {
-    for (const { shard, leader } of replicasIn(body)) {
+    for (const shard of shardsLedBy(host, body)) {
       const route = this.#routes.all[shard]
-      // A follower may still name an earlier leader.
-      if (route === undefined || leader !== host) continue
+      if (route === undefined) continue
       if (route.leader === undefined || questions.silent.has(route.leader)) route.leader = host
     }
     questions.silent.clear()
@@ -76,11 +92,15 @@ export class LeaderSearch {
   }
 }
 
-/** A malformed report names no leader. */
-function replicasIn(body: Uint8Array): readonly ReportedReplica[] {
+/** Reads the response to `leads`, or a report. A malformed response names no shard. */
+function shardsLedBy(host: NodeId, body: Uint8Array): readonly ShardId[] {
   try {
-    const { replicas } = JSON.parse(decodeUtf8(body)) as { replicas: readonly ReportedReplica[] }
-    return replicas.map(({ shard, leader }) => ({ shard, leader }))
+    const response = JSON.parse(decodeUtf8(body)) as
+      | unknown[]
+      | { readonly replicas: readonly ReportedReplica[] }
+    if (Array.isArray(response)) return response.filter((shard) => typeof shard === 'number')
+    // Only a host's claim about itself counts, because a follower may still name an earlier leader.
+    return response.replicas.filter(({ leader }) => leader === host).map(({ shard }) => shard)
   } catch {
     return []
   }

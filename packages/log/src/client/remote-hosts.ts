@@ -52,7 +52,13 @@ export class RemoteHosts {
       this.pool.refresh()
       for (const { instance } of this.#endpoints.values()) this.pool.dial(instance)
     }
-    this.#calls = new RoutedCalls({ ...options, exchange: this.pool, callsMax: Infinity, refresh })
+    this.#calls = new RoutedCalls({
+      ...options,
+      exchange: this.pool,
+      isTransferring: (host) => this.pool.isTransferring(host),
+      callsMax: Infinity,
+      refresh,
+    })
   }
 
   /** Sends a request, with retries until the signal is aborted. */

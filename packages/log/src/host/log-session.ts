@@ -1,7 +1,8 @@
 // The host's side of the topic protocol: passes the requests of one remote client to the broker.
+import { PROGRESS_RECORD } from '@quorate/cluster/internal'
 import type { ServedCall, ServedClient, Session } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
-import { numbered, pack, packFailure, unnumbered } from '../wire/message.ts'
+import { EMPTY, numbered, pack, packFailure, unnumbered } from '../wire/message.ts'
 import { ATTEMPT_MS, HINT_CALL, readRequest } from '../wire/requests.ts'
 import type { Authorize } from './actions.ts'
 import { OPERATIONS } from './actions.ts'
@@ -44,6 +45,10 @@ export class LogSession implements Session<LogCall> {
     const refusal = this.#client.admit(call)
     if (refusal === undefined) this.#run(call)
     else this.#client.send(numbered(id, packFailure(refusal)))
+  }
+
+  progressFrame(): Uint8Array {
+    return numbered(PROGRESS_RECORD, EMPTY)
   }
 
   rerun(call: LogCall): void {

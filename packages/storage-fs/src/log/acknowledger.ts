@@ -3,7 +3,8 @@
 //
 // - A second copy of the newest hard states, as many as fit in a slot. A replica that lost a vote could vote twice in
 //   one epoch, so a vote is acknowledged only after `meta` was written. A hint is a hard state with the same vote as the
-//   previous one, such as a new commit index. It is acknowledged at once, and copied shortly afterwards.
+//   previous one, such as a new commit index. It is acknowledged at once, and copied shortly afterwards,
+//   without delaying the log.
 // - How far the log is durable. Each frame records that too, but the last write of an idle log has no later frame.
 import type { Timer } from '@quorate/core'
 import { isFullJob } from '../pipe/log-pipe.ts'
@@ -72,7 +73,8 @@ export class Acknowledger {
       return this.#journal.drained(false)
     }
     for (const write of writes) this.#waiting.push(write)
-    if (!this.#isWritingMeta) this.#writeMeta()
+    if (this.#isWritingMeta) this.#meta.hurry()
+    else this.#writeMeta()
   }
 
   /** Acknowledges the first `count` writes of a list, and removes them. Every acknowledgement passes through here. */
@@ -100,7 +102,9 @@ export class Acknowledger {
     // `applied`, but the votes there are not noted yet: a salvage could replace one by an older vote, and report no doubt.
     const applied = this.#journal.applied()
     this.#journal.assert(applied >= this.#meta.durable, 'the position in `meta` never decreases')
-    this.#attemptEnded = this.#meta.write(applied).then(
+    const fail = (error: unknown): void =>
+      this.#journal.fail(error, 'a write of the hard states failed')
+    this.#attemptEnded = this.#meta.write(applied, count === 0 ? fail : undefined).then(
       () => {
         this.#isWritingMeta = false
         if (this.#journal.hasFailed()) return
@@ -110,7 +114,7 @@ export class Acknowledger {
         this.#journal.drained(true)
       },
       (error: unknown) => {
-        if (!isFullJob(error)) return this.#journal.fail(error, 'a write of the hard states failed')
+        if (!isFullJob(error)) return fail(error)
         this.#context.events.space(false)
         this.room.wait().then(
           () => this.#writeMeta(),

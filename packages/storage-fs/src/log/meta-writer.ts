@@ -18,6 +18,8 @@ export class MetaWriter {
   #seq: number
   #durable: number
   #busy = false
+  /** Repeats the pending background sync on the log's thread. */
+  #hurry: (() => void) | undefined
 
   constructor(log: RecoveredLog, context: JournalContext) {
     this.#log = log
@@ -52,21 +54,33 @@ export class MetaWriter {
     this.#hardStates.delete(group)
   }
 
-  /** Writes and syncs `meta`. If the disk is full, deletes the ballast file to free space, and tries once more. */
-  async write(durable: number): Promise<void> {
+  /**
+   * Writes and syncs `meta`. If the disk is full, deletes the ballast file to free space, and tries once more.
+   *
+   * @param onLateFailure - given if nothing waits for this write. Its sync then runs on the second thread, so that it delays
+   * no write of the log. After {@link hurry}, that sync can fail although the write has resolved.
+   */
+  async write(durable: number, onLateFailure?: (error: unknown) => void): Promise<void> {
     assert(!this.#busy, 'the two slots of `meta` are never written at the same time')
     this.#busy = true
     try {
-      await this.#writeSlot(durable)
+      await this.#writeSlot(durable, onLateFailure)
     } catch (error) {
       if (!isFullJob(error) || !(await this.#context.ballast.release())) throw error
       await this.#writeSlot(durable)
     } finally {
       this.#busy = false
+      this.#hurry = undefined
     }
   }
 
-  async #writeSlot(durable: number): Promise<void> {
+  /** Ends a write in the background soon. Its sync may be queued behind that of a large snapshot. */
+  hurry(): void {
+    this.#hurry?.()
+    this.#hurry = undefined
+  }
+
+  async #writeSlot(durable: number, onLateFailure?: (error: unknown) => void): Promise<void> {
     const seq = ++this.#seq
     const slot = {
       store: this.#log.store,
@@ -76,12 +90,18 @@ export class MetaWriter {
       starts: this.#starts,
     }
     const { bytes, position } = encodeMetaSlot(slot)
-    const file = this.#log.metaFile
+    const { pipe } = this.#context
+    const write = { op: 'write', file: this.#log.metaFile, bytes, position } as const
+    const sync = { op: 'datasync', file: this.#log.metaFile } as const
     try {
-      await this.#context.pipe.run([
-        { op: 'write', file, bytes, position },
-        { op: 'datasync', file },
-      ])
+      if (onLateFailure === undefined) await pipe.run([write, sync])
+      else {
+        const hurried = new Promise<void>((resolve) => (this.#hurry = resolve))
+        await pipe.run([write])
+        const synced = pipe.background([sync])
+        await Promise.race([synced, hurried.then(() => pipe.run([sync]))])
+        synced.catch(onLateFailure)
+      }
     } catch (error) {
       // The next attempt goes to the same slot, because the other slot is now the only valid one.
       this.#seq = seq - 1

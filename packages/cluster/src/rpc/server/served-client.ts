@@ -6,11 +6,14 @@
 import { QuorateError } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, FairPool, Logger, Timer } from '@quorate/core'
 import { requestBudget } from '@quorate/core/internal'
+import { progressFrame } from '../frames.ts'
 import { Admission } from './admission.ts'
 import { ResponseQueue } from './response-queue.ts'
 import type { ServedCall, ServerLimits, Session } from './session.ts'
 
 const HANDSHAKE_TIMEOUT_MS = 5_000
+/** Shorter than the time after which a client takes its host for frozen. */
+const PROGRESS_EVERY_MS = 200
 const TOO_SLOW = 'responses are not read fast enough'
 
 /** What the clients of a server share. */
@@ -41,6 +44,8 @@ export class ServedClient<Call extends ServedCall> implements ConnectionHandlers
   readonly #rerunning = new Map<Call, number>()
   #expectedBytes = 0
   #drainReason: string | undefined
+  /** When the client is next told that its frame is still arriving; `undefined` between frames. */
+  #progressDueMs: number | undefined
   #isGreeted = false
   #isClosed = false
 
@@ -87,12 +92,22 @@ export class ServedClient<Call extends ServedCall> implements ConnectionHandlers
 
   onFrame(frame: Uint8Array): void {
     if (this.#isClosed) return
+    this.#progressDueMs = undefined
     try {
       this.session.onFrame(frame)
     } catch (error) {
       this.#context.logger.warn({ error }, 'a client sent a malformed request')
       this.end('a malformed frame')
     }
+  }
+
+  /** Only the host can see the progress of an upload: buffers and proxies on the way accept the client's bytes at once. */
+  onPartialFrame(): void {
+    const now = this.#context.clock.now()
+    if (now < (this.#progressDueMs ??= now + PROGRESS_EVERY_MS)) return
+    this.#progressDueMs = now + PROGRESS_EVERY_MS
+    if (this.#isGreeted && this.#responses.isEmpty)
+      this.send(this.session.progressFrame?.() ?? progressFrame())
   }
 
   onClose(): void {

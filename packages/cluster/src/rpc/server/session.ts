@@ -25,6 +25,8 @@ export interface Session<Call> {
   fail(call: Call, error: QuorateError): void
   /** Sends the responses that the session has gathered for one frame, because the connection is about to end. */
   flush?(): void
+  /** Encodes a `PROGRESS_RECORD`, if the protocol has other frames than those of `frames.ts`. */
+  progressFrame?(): Uint8Array
   /** Releases the session's subscriptions and timers. Called once, whatever has ended the connection. */
   onClose?(): void
 }

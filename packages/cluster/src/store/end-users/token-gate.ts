@@ -57,6 +57,10 @@ export class TokenGate implements ConnectionHandlers {
     } else this.#end('a request before the sign-in')
   }
 
+  onPartialFrame(): void {
+    this.#server?.onPartialFrame?.()
+  }
+
   onClose(reason: string): void {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -12,6 +12,8 @@ const RETRY_WITHIN_MS = 1_000
 
 interface Call extends Attempts {
   untilMs: number
+  /** The link of the latest attempt. */
+  link: Link<StoreRequest, StoreWelcome>
   /** The callback of the latest attempt. */
   respond(reply: Reply): void
 }
@@ -25,14 +27,21 @@ export class OverdueCalls {
     this.#clock = clock
   }
 
+  /** The link on which an earlier attempt of a request is pending, if that link is busy with a transfer. */
+  transferring(request: StoreRequest): Call['link'] | undefined {
+    const call = this.#calls.size === 0 ? undefined : this.#calls.get(identityOf(request))
+    return call?.unanswered.length && call.link.isTransferring ? call.link : undefined
+  }
+
   /** Sends commands or a query. A success can follow a timeout. */
   send(
     link: Link<StoreRequest, StoreWelcome>,
     request: StoreRequest,
     respond: Call['respond'],
   ): void {
-    const call = this.#take(request) ?? { untilMs: 0, unanswered: [], respond }
+    const call = this.#take(request) ?? { untilMs: 0, unanswered: [], link, respond }
     call.untilMs = this.#clock.now() + request.timeoutMs + RETRY_WITHIN_MS
+    call.link = link
     call.respond = respond
     const onReply = (reply: Reply): void => {
       if (reply.ok) return call.respond(reply)

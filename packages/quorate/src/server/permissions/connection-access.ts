@@ -46,6 +46,7 @@ export class ConnectionAccess {
           const handlers = accept(connection)
           return {
             onFrame: (frame) => handlers.onFrame(frame),
+            onPartialFrame: () => handlers.onPartialFrame?.(),
             onClose: (reason) => {
               this.#remove(connection)
               handlers.onClose(reason)
