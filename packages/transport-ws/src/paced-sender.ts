@@ -7,6 +7,9 @@ const PIECE_BYTES = 262_144
 /** Hosts and clients of the first 0.0.0 build refuse a message of more than 64 pieces. */
 const PIECES_MAX = 60
 
+/** Copying a shorter message costs less than a second write. */
+const SHORT_BYTES = 4_096
+
 /** Frames are gathered into messages of about this many bytes. */
 export const MESSAGE_BYTES = 131_072
 /** Bytes of a message besides its one largest frame. */
@@ -39,7 +42,11 @@ export class PacedSender {
       this.#ws.send(message.subarray(at, at + piece), PART)
       this.#count(piece)
     }
-    this.#ws.send(at === 0 ? message : message.subarray(at), LAST, onWritten)
+    const rest = at === 0 ? message : message.subarray(at)
+    // `ws` masks a copy of a Buffer behind its header, and so needs one write instead of two corked ones.
+    const last =
+      rest.length < SHORT_BYTES ? Buffer.from(rest.buffer, rest.byteOffset, rest.length) : rest
+    this.#ws.send(last, LAST, onWritten)
     this.#count(message.length - at)
   }
 

@@ -158,7 +158,7 @@ export class Pool<
 
   /** Connects to a host, if its address is known. */
   dial(host: NodeId): void {
-    this.#direct(host)?.dial()
+    this.linkTo(host)?.dial()
   }
 
   /** The open links that are not silent, or all open links if all are. */
@@ -170,22 +170,22 @@ export class Pool<
 
   /** The quickest response of a host; `undefined` if it has never been connected. It may ping the host. */
   roundTripMs(host: NodeId): number | undefined {
-    return this.#direct(host)?.measureRoundTripMs()
+    return this.linkTo(host)?.measureRoundTripMs()
   }
 
   /** Whether requests to a host may be waiting behind a large frame that is making progress. */
   isTransferring(host: NodeId): boolean {
-    const direct = this.#direct(host)
+    const direct = this.linkTo(host)
     return (direct?.open === true ? [direct] : this.open).some((link) => link.isTransferring)
   }
 
   nearest(hosts: readonly NodeId[]): NodeId | undefined {
-    return hosts.find((host) => this.#direct(host)?.isLive === true)
+    return hosts.find((host) => this.linkTo(host)?.isLive === true)
   }
 
   /** Sends a request to a host, through another host if it is not connected. */
   send(to: NodeId, request: Request, respond: (reply: Reply) => void, attempts?: Attempts): void {
-    const direct = this.#direct(to)
+    const direct = this.linkTo(to)
     if (direct?.open === true && (direct.isReachable || !this.#isConnected))
       return direct.send(request, '', respond, attempts)
     direct?.dial()
@@ -282,7 +282,7 @@ export class Pool<
   }
 
   /** An open link to a host, which may advertise another address; otherwise the link to dial. */
-  #direct(host: NodeId): Link<Request, Welcome> | undefined {
+  linkTo(host: NodeId): Link<Request, Welcome> | undefined {
     const link = this.#recorded(host)
     return link?.open === true ? link : (this.open.find((one) => one.host === host) ?? link)
   }

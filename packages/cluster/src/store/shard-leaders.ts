@@ -54,7 +54,7 @@ export class ShardLeaders {
     if (number === undefined) return requests.map(responseOfRetired)
     const local = handle().serving(number)
     if (local?.program.isLeader)
-      return askHere(host, options, () => local.submit(requests, { timeoutMs, parsed }))
+      return await askHere(host, options, () => local.submit(requests, { timeoutMs, parsed }))
     // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
     const tag = requests.length > 1 || spec.program.hasContext ? TAGS.commands : TAGS.command
     const message = taggedText([...this.#wrapper, tag], requests.join('\n'))

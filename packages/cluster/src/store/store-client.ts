@@ -308,20 +308,17 @@ export class ShardCalls {
     // This runs for most calls, and copying an object is much faster than adding its members one by one.
     const calls: Record<string, unknown> = { ...this.#methods }
     for (const name of Object.keys(calls)) {
-      calls[name] =
-        calls[name] === 'call'
-          ? async (...args: unknown[]) =>
-              this.#active.run(() =>
-                this.#command(
-                  shard,
-                  session.prepareCommand(name, args, within, key, idempotencyKey),
-                  within,
-                ),
+      const isCommand = calls[name] === 'call'
+      calls[name] = async (...args: unknown[]) =>
+        await this.#active.run(() =>
+          isCommand
+            ? this.#command(
+                shard,
+                session.prepareCommand(name, args, within, key, idempotencyKey),
+                within,
               )
-          : async (...args: unknown[]) =>
-              this.#active.run(() =>
-                this.#query(shard, session.prepareQuery(name, args, queryKey), within),
-              )
+            : this.#query(shard, session.prepareQuery(name, args, queryKey), within),
+        )
     }
     return calls as UntypedCalls
   }

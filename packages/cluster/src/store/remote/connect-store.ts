@@ -253,15 +253,20 @@ class RemoteCalls extends ShardCalls {
 
   constructor(spec: ClientSpec, hosts: RemoteHosts, { commandBytesMax }: StoreWelcome) {
     const subscriptions = new RemoteSubscriptions(hosts)
-    const send = async (
+    const send = <T>(
       kind: 'commands' | 'query' | 'each',
       shard: ShardId,
       lines: readonly string[],
       options: CallOptions,
-    ): Promise<Uint8Array> => {
+      read: (body: Uint8Array) => T,
+    ): Promise<T> => {
       const payload = messageOf(lines)
       checkSize(payload.length, commandBytesMax)
-      return hosts.call({ kind, shard, payload }, options).catch(explainOldHost)
+      const response =
+        kind === 'commands'
+          ? hosts.commands(shard, payload, options)
+          : hosts.call({ kind, shard, payload }, options)
+      return response.then(read, explainOldHost)
     }
     super(spec, {
       clock: hosts.context.clock,
@@ -269,12 +274,11 @@ class RemoteCalls extends ShardCalls {
       commandBytesMax,
       user: () => hosts.user(),
       routes: protocolOf(spec).hasRecords ? hosts : undefined,
-      commands: (shard, requests, options) =>
-        send('commands', shard, requests, options).then(linesOf),
-      query: (shard, query, options) => send('query', shard, [query], options).then(decodeUtf8),
+      commands: (shard, requests, options) => send('commands', shard, requests, options, linesOf),
+      query: (shard, query, options) => send('query', shard, [query], options, decodeUtf8),
       listKeys: (range, options) => hosts.callJson('keys', range, options),
       queryEach: (range, query, options) =>
-        send('each', 0, [JSON.stringify(range), query], options).then(decodeUtf8),
+        send('each', 0, [JSON.stringify(range), query], options, decodeUtf8),
       subscribe(shard, query, subscriber) {
         checkSize(encodeUtf8(query).length, commandBytesMax)
         return subscriptions.subscribe(shard, query, subscriber)

@@ -62,19 +62,28 @@ export class ConnectionAccess {
   }
 
   /**
-   * Throws unless the user of a connection may do something.
+   * Throws unless the user of a connection may do something. It returns a promise only if it must ask other hosts.
    *
    * @param audited - the subject of an operation that the audit log records even if it is allowed
    * @throws QuorateError `UNAUTHORIZED`; `UNAVAILABLE` while this host does not know the users
    */
-  async check(
+  check(
     connection: Connection,
     operation: string,
     needs: readonly KvNeed[],
     audited?: string,
-  ): Promise<void> {
+  ): Promise<void> | undefined {
+    const decide = (): undefined => this.#decide(connection, operation, needs, audited)
+    return this.#users.isConfirmed ? decide() : this.#users.confirm().then(decide)
+  }
+
+  #decide(
+    connection: Connection,
+    operation: string,
+    needs: readonly KvNeed[],
+    audited: string | undefined,
+  ): undefined {
     const { access } = this.#context.kv
-    await this.#users.confirm()
     if (!access.isOn) return
     const client = this.#clients.get(connection)
     if (client === undefined) throw new QuorateError('UNAVAILABLE', 'the connection has ended')

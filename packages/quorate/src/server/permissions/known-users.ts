@@ -24,10 +24,16 @@ export class KnownUsers {
     this.#context = context
   }
 
+  /** Whether {@link confirm} has nothing to do. */
+  get isConfirmed(): boolean {
+    const { kv, clock } = this.#context
+    return kv.access.isOn || clock.now() - this.#noUsersAtMs < ASK_AGAIN_MS
+  }
+
   /** A host on an empty disk does not know of users yet, and the other hosts trust all of its requests. */
   async confirm(): Promise<void> {
+    if (this.isConfirmed) return
     const ageMs = (): number => this.#context.clock.now() - this.#noUsersAtMs
-    if (this.#context.kv.access.isOn || ageMs() < ASK_AGAIN_MS) return
     this.#asking ??= this.#ask().finally(() => (this.#asking = undefined))
     if (ageMs() >= NO_USERS_VALID_MS) await this.#asking
     if (ageMs() < NO_USERS_VALID_MS || this.#context.kv.access.isOn) return

@@ -54,10 +54,10 @@ export async function serveCustomStores(
       throw error
     }
   }
-  const allow = async (
+  const allow = (
     action: StoreAction | StoreAdminAction | StoreRecordAction,
     connection: Connection,
-  ): Promise<true> => {
+  ): Promise<true> | true => {
     if (connection.identity?.startsWith('{"refusal":') === true) {
       const { refusal } = JSON.parse(connection.identity) as { refusal: string }
       throw new QuorateError('UNAUTHORIZED', refusal)
@@ -65,8 +65,8 @@ export async function serveCustomStores(
     const ofTimers = action.operation === 'cancel-timer' ? action.store : undefined
     const audited = 'keys' in action ? auditedRecords(action) : ofTimers
     const name = 'failures' in action ? `${action.failures}-failures` : action.operation
-    await access.check(connection, `store-${name}`, storeNeeds(action), audited)
-    return true
+    const checking = access.check(connection, `store-${name}`, storeNeeds(action), audited)
+    return checking?.then(() => true) ?? true
   }
   const listener = access.watch(
     webSocketListener({ ...clients, ...pages, authenticate, path: STORES_PATH }),

@@ -129,11 +129,11 @@ export class Executor {
   }
 
   async #runAll(): Promise<void> {
-    const { machine } = this.#context
+    const { machine, host } = this.#context
     this.#isRunning = true
-    // Requests that arrive together share the first batch.
-    await Promise.resolve()
     while (this.#jobs.length > 0) {
+      // The host reads its sockets first, so that the requests of all connections share the batch.
+      await new Promise<void>((resolve) => host.clock.defer(resolve))
       try {
         if (machine.applying !== undefined) await machine.applying
         else if (machine.handover !== undefined) this.#answerWithoutBatch()

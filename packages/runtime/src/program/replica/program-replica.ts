@@ -164,7 +164,7 @@ export class ProgramReplica {
    */
   async submit(requests: readonly string[], options: SubmitOptions): Promise<readonly string[]> {
     this.#checkSize(requests)
-    return this.#submit(requests, options)
+    return await this.#submit(requests, options)
   }
 
   /** Like {@link ProgramReplica.submit}, for an operator's write. A record can be larger than any command. */
@@ -188,7 +188,8 @@ export class ProgramReplica {
     if (machine.ledger?.version !== machine.program.version) options.parsed?.splice(0)
     if (machine.ledger === undefined && (await this.#mustReplay(options)))
       return this.#replay(requests, options)
-    if ((machine.version || 1) === machine.program.version) return this.#execute(requests, options)
+    if ((machine.version || 1) === machine.program.version)
+      return await this.#execute(requests, options)
     return linesOf(await this.#askDelegate('execute', messageOf(requests), options))
   }
 
