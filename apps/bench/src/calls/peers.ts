@@ -36,6 +36,8 @@ function installed(peers: string, file: string): string {
 
 export function restate(peers: string, nodes: number): System {
   return ({ directory, port }) => {
+    if (Number.parseInt(process.versions.node) < 22)
+      throw new Error("Restate's SDK needs Node 22 or later: run the whole suite with it")
     const server = installed(
       peers,
       `@restatedev/restate-server-linux-${process.arch}/bin/restate-server`,

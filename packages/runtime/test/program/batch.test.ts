@@ -67,7 +67,8 @@ async function opened(): Promise<ProgramMachine> {
   return machine
 }
 
-function executorOf(context: { host: object; [part: string]: unknown }): Executor {
+function executorOf(context: { host: { clock: object }; [part: string]: unknown }): Executor {
+  Object.assign(context.host.clock, { defer: setImmediate })
   const slow = new SlowFunctions(context.host as never)
   return new Executor({ ...context, slow, runOf: () => ({}), isLeader: () => true } as never, {
     isClaimed: false,
