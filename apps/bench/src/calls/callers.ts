@@ -212,6 +212,12 @@ export function runCallers(target: Target): void {
   const callers = new Callers(target) as unknown as Untyped
   process.on('disconnect', () => process.exit())
   process.on('message', ([name, args]: [string, unknown[]]) => {
-    void callers[name]!(...args).then((result) => process.send!(result ?? {}))
+    callers[name]!(...args).then(
+      (result) => process.send!(result ?? {}),
+      (error: unknown) => {
+        console.error(error)
+        process.exit(1)
+      },
+    )
   })
 }

@@ -175,8 +175,9 @@ export class Pool<
 
   /** Whether requests to a host may be waiting behind a large frame that is making progress. */
   isTransferring(host: NodeId): boolean {
-    const direct = this.linkTo(host)
-    return (direct?.open === true ? [direct] : this.open).some((link) => link.isTransferring)
+    // Several addresses can lead to one host. Without a connection to it, any other host may be forwarding.
+    const direct = this.open.filter((link) => link.host === host)
+    return (direct.length > 0 ? direct : this.open).some((link) => link.isTransferring)
   }
 
   nearest(hosts: readonly NodeId[]): NodeId | undefined {

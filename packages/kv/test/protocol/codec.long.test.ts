@@ -91,6 +91,7 @@ const requests: KvRequest[] = [
   { kind: 'map', timeoutMs: 9 },
   { kind: 'report', timeoutMs: 9 },
   { kind: 'status', timeoutMs: 9 },
+  { kind: 'leads', timeoutMs: 9 },
 ]
 const error = { message: 'no', leader: 'b', epoch: 4, retryable: true }
 const replies = [

@@ -304,6 +304,20 @@ describe('a call', () => {
     expect(asked.sent.map((one) => [one.to, command(one)])).toEqual([['c', command(first)]])
   })
 
+  test('asks for the led shards, and for a report only if the host refuses that question', () => {
+    const asked = new AskedRouter()
+    asked.write()
+    asked.clock.advance(600)
+    const kinds = () => asked.questions.map(({ to, request }) => `${to} ${request.kind}`)
+    expect(kinds()).toEqual(['b leads', 'c leads'])
+    const [ofOld, ofNew] = asked.questions.splice(0)
+    ofOld!.reply(refusal('MALFORMED'))
+    expect(kinds()).toEqual(['b report'])
+    ofNew!.reply(ok(bytes('[0]')))
+    asked.clock.advance(210)
+    expect(asked.sent.map(({ to }) => to)).toEqual(['c'])
+  })
+
   test('fails with the error that prevents opening or reopening a session', async () => {
     const asked = new AskedRouter()
     const { outcome, first } = asked.write()

@@ -245,6 +245,24 @@ test('a response that exceeds its message is kept only by the session, also in a
   expect(run(restored, call(2)).responses).toEqual([response])
 })
 
+test('requests that arrive in one turn of the event loop share a batch', async () => {
+  const machine = await opened()
+  const counts: unknown[] = []
+  const propose = async (payload: Uint8Array) => {
+    const [result] = await machine.apply([{ index: ++index, payload }])
+    counts.push(machine.state['count'])
+    return result
+  }
+  const host = { clock: { now: () => 0 }, limits: defaultLimits }
+  const executor = executorOf({ machine, replica: { propose }, host })
+  const arrive = (seq: number) =>
+    new Promise((resolve) =>
+      setImmediate(() => resolve(executor.run([JSON.stringify(call(seq))], 0, 60_000))),
+    )
+  await Promise.all([1, 2, 3].map(arrive))
+  expect(counts).toEqual([3])
+})
+
 test('a request behind a full batch does not start after its deadline', async () => {
   const machine = await opened()
   let nowMs = 0

@@ -133,6 +133,30 @@ describe('the copy of a hint', () => {
     expect(copyOf(one)).toBe(HINT)
   })
 
+  it('delays neither an append nor a vote while its sync is pending', async () => {
+    const one = new Store({ markerIdleMs: 86_400_000 })
+    const syncs: unknown[] = []
+    let resume = (): void => {}
+    const held = new Promise<void>((resolve) => (resume = resolve))
+    one.adapt = (pipe) => {
+      const background = pipe.background.bind(pipe)
+      pipe.background = async (steps) => {
+        if (steps[0]?.op === 'datasync' && syncs.push(steps) > 0) await held
+        return background(steps)
+      }
+      return pipe
+    }
+    await one.open()
+    await one.write({ hardState: Uint8Array.of(VOTE) })
+    await hint(one)
+    await one.clock.pass(50)
+    await one.append(2, 2)
+    expect([syncs.length, copyOf(one)]).toEqual([1, VOTE])
+    await one.write({ hardState: Uint8Array.of(NEXT_VOTE) })
+    expect(copyOf(one)).toBe(NEXT_VOTE)
+    resume()
+  })
+
   it('is made by a close, which leaves no timer', async () => {
     const one = await voted()
     await hint(one)

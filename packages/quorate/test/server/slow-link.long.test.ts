@@ -1,0 +1,101 @@
+// A transfer on a slow link takes longer than a client waits for one attempt. It must still cross the link only once.
+import { once } from 'node:events'
+import { connect as connectSocket, createServer } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
+import { memoryStorage } from '@quorate/storage-memory'
+import { afterAll, beforeAll, test } from 'vitest'
+import type { TestContext } from 'vitest'
+import { connect, connectStore, defineStore, openStore } from '../../src/index.ts'
+import type { ClientOf, KvClient, Store } from '../../src/index.ts'
+
+const TICK_MS = 20
+const BYTES_PER_TICK = 2_000
+/** Five seconds on the link. */
+const TEXT = 'x'.repeat(500_000)
+const LONG = { timeoutMs: 60_000 }
+
+const notes = defineStore({
+  name: 'notes',
+  shards: 1,
+  perKey: { text: '' },
+  commands: { set: (note, text: string) => (note.text = text).length },
+  queries: { text: (note) => note.text },
+})
+
+let store: Store
+beforeAll(async () => {
+  store = await openStore({ storage: memoryStorage(), shards: 1, stores: [notes], clients: 0 })
+  await store.use(notes).key('large').set(TEXT)
+  await store.kv.put('large', TEXT)
+})
+afterAll(() => store.close())
+
+interface SlowLink {
+  readonly address: string
+  /** How often the bytes that have entered the link would hold `TEXT`. */
+  copies(): number
+}
+
+/** A proxy that accepts all bytes at once, like a buffer in the network, and passes them on slowly. */
+async function slowLink({ onTestFinished }: TestContext): Promise<SlowLink> {
+  const queues = new Map<Socket, Buffer>()
+  let bytes = 0
+  const forward = (from: Socket, to: Socket): void => {
+    queues.set(to, Buffer.alloc(0))
+    from.on('error', () => {}).on('close', () => to.destroy())
+    from.on('data', (chunk: Buffer) => {
+      bytes += chunk.length
+      queues.set(to, Buffer.concat([queues.get(to)!, chunk]))
+    })
+  }
+  const server = createServer({ noDelay: true }, (near) => {
+    const far = connectSocket(Number(new URL(store.clientAddress!).port), '127.0.0.1')
+    forward(near, far.setNoDelay())
+    forward(far, near)
+  })
+  const ticks = setInterval(() => {
+    for (const [to, queued] of queues) {
+      if (queued.length > 0) to.write(queued.subarray(0, BYTES_PER_TICK))
+      queues.set(to, queued.subarray(BYTES_PER_TICK))
+    }
+  }, TICK_MS)
+  onTestFinished(() => {
+    clearInterval(ticks)
+    for (const socket of queues.keys()) socket.destroy()
+    server.close()
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { port } = server.address() as AddressInfo
+  return { address: `ws://127.0.0.1:${port}`, copies: () => Math.round(bytes / TEXT.length) }
+}
+
+/** Each transfers `TEXT`, and resolves with its length. */
+type Transfer<Client> = Readonly<Record<string, (client: Client) => Promise<number | undefined>>>
+
+const OF_STORE: Transfer<ClientOf<typeof notes>> = {
+  command: (client) => client.key('written', LONG).set(TEXT),
+  query: async (client) => (await client.key('large', LONG).text()).length,
+  async subscription(client) {
+    for await (const text of client.watch.key('large', LONG).text()) return text.length
+    return undefined
+  },
+}
+const OF_KEYS: Transfer<KvClient> = {
+  async put(kv) {
+    await kv.put('written', TEXT, LONG)
+    return (await store.kv.get('written'))?.value.length
+  },
+  get: async (kv) => (await kv.get('large', LONG))?.value.length,
+}
+
+test.concurrent.for(Object.keys({ ...OF_STORE, ...OF_KEYS }))(
+  'a large %s crosses a slow link with two addresses once',
+  async (name, context) => {
+    const links = [await slowLink(context), await slowLink(context)]
+    const addresses = links.map(({ address }) => address)
+    const [client, kv] = await Promise.all([connectStore(notes, addresses), connect(addresses)])
+    context.onTestFinished(async () => void (await Promise.all([client.close(), kv.close()])))
+    context.expect(await (OF_STORE[name]?.(client) ?? OF_KEYS[name]!(kv))).toBe(TEXT.length)
+    context.expect(links[0]!.copies() + links[1]!.copies()).toBe(1)
+  },
+)
