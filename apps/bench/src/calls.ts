@@ -4,7 +4,7 @@
 //   bench calls [--part one-host]          beside Restate and workerd
 //   bench calls --part three-hosts         beside three nodes of Restate
 //   bench calls --part hosts               three hosts, beside one leader zone and the checkout of --baseline
-//   all:        [--systems NAME,…] [--loads NAME,…] [--baseline CHECKOUT] [--records 10000] [--rounds 3] [--seconds 2]
+//   all:        [--systems NAME,…] [--loads NAME,…] [--baseline CHECKOUT] [--records N] [--rounds 3] [--seconds 2]
 //               [--warm-up 10] [--sync-delay MS] [--peers DIRECTORY] [--port 31400] [--seed 1] [--record NAME]
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -31,7 +31,7 @@ const { values } = parseArgs({
     systems: { type: 'string' },
     loads: { type: 'string' },
     baseline: { type: 'string' },
-    records: { type: 'string', default: '10000' },
+    records: { type: 'string' },
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '2' },
     'warm-up': { type: 'string', default: '10' },
@@ -49,6 +49,9 @@ interface Part {
   readonly systems: Readonly<Record<string, System>>
   readonly loads: readonly LoadName[]
 }
+
+/** workerd keeps several files open per object, and would exceed the usual limit with more. */
+const RECORDS = values.records ?? (values.part === 'one-host' ? '4000' : '10000')
 
 const peers = resolve(values.peers)
 const PARTS: Readonly<Record<string, Part>> = {
@@ -117,8 +120,8 @@ async function measure(sides: readonly Side[], loads: readonly LoadName[]): Prom
     ends.push({ system: side.name, residentMiB, restartSeconds, ...(await side.ask('verify')) })
   }
   console.table(ends)
-  const { records, rounds, seconds, seed } = values
-  const settings = { records, rounds, seconds, seed, delayMs, peers: PEER_VERSIONS }
+  const { rounds, seconds, seed } = values
+  const settings = { records: RECORDS, rounds, seconds, seed, delayMs, peers: PEER_VERSIONS }
   const isWhole = (values.systems ?? values.loads ?? delayMs) === undefined
   const name = values.record ?? (isWhole ? `calls-${values.part}` : undefined)
   if (name !== undefined) record(name, { ...settings, rows, ends })
@@ -129,7 +132,7 @@ async function run(): Promise<void> {
   const known = Object.keys(part.systems)
   const names = chosen('systems', values.systems ?? known.join(), known)
   const loads = chosen('loads', values.loads ?? part.loads.join(), Object.keys(LOADS) as LoadName[])
-  const records = checkInteger('--records', Number(values.records), 100)
+  const records = checkInteger('--records', Number(RECORDS), 100)
   const seed = checkInteger('--seed', Number(values.seed), 0)
   const starts = names.map((name, at) => (directory: string) => {
     const port = checkInteger('--port', Number(values.port), 1) + PORTS_PER_SYSTEM * at

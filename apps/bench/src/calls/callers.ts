@@ -14,19 +14,20 @@ const START_MS_MAX = 120_000
 interface Load {
   readonly isCommand: boolean
   readonly callers: number
-  readonly isHot?: true
+  /** The number of records that are called. Default: all. */
+  readonly records?: number
   /** Whether the callers share one connection. */
   readonly isShared?: true
 }
 
 export const LOADS = {
   commands: { isCommand: true, callers: CALLERS },
-  'hot-commands': { isCommand: true, callers: CALLERS, isHot: true },
+  'hot-commands': { isCommand: true, callers: CALLERS, records: HOT_RECORDS },
   'shared-commands': { isCommand: true, callers: CALLERS, isShared: true },
   'one-command': { isCommand: true, callers: 1 },
-  'one-hot-command': { isCommand: true, callers: 1, isHot: true },
+  'one-hot-command': { isCommand: true, callers: 1, records: 1 },
   queries: { isCommand: false, callers: CALLERS },
-  'hot-queries': { isCommand: false, callers: CALLERS, isHot: true },
+  'hot-queries': { isCommand: false, callers: CALLERS, records: HOT_RECORDS },
   'one-query': { isCommand: false, callers: 1 },
 } as const satisfies Record<string, Load>
 
@@ -136,14 +137,14 @@ export class Callers {
     name: LoadName,
     seconds: number,
   ): Promise<Record<'calls' | 'perSecond' | 'p50Ms' | 'p99Ms', number>> {
-    const { isCommand, callers, isHot, isShared }: Load = LOADS[name]
+    const { isCommand, callers, records = this.#target.records, isShared }: Load = LOADS[name]
     const clients = await this.#connected(isShared ? 1 : callers)
     const times: number[] = []
     const beganMs = performance.now()
     const loop = async (_: unknown, caller: number): Promise<void> => {
       const client = clients[caller % clients.length]!
       for (let atMs; (atMs = performance.now()) < beganMs + 1_000 * seconds;) {
-        const at = this.#random.below(isHot ? HOT_RECORDS : this.#target.records)
+        const at = this.#random.below(records)
         await (isCommand ? this.#touch(client, at) : this.#read(client, at))
         times.push(performance.now() - atMs)
       }
