@@ -116,7 +116,7 @@ export class Channel<Request extends TimedRequest, Welcome extends HostWelcome>
 
   /** Whether a large frame is being sent or received, and is making progress. Other requests then wait behind it. */
   get isTransferring(): boolean {
-    if (!this.open) return false
+    if (!this.open || this.verdict === 'silent') return false
     const partialBytes = (this.#connection?.receivedBytes ?? 0) - this.#framedBytes
     if (partialBytes >= PROGRESS_BYTES_MIN && this.#heartbeat?.isReceiving === true) return true
     return this.#context.clock.now() < this.#uploadsUntilMs

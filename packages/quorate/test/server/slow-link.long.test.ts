@@ -2,10 +2,12 @@
 import { once } from 'node:events'
 import { connect as connectSocket, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
+import { serveStores } from '@quorate/cluster'
 import { memoryStorage } from '@quorate/storage-memory'
+import { webSocketListener } from '@quorate/transport-ws'
 import { afterAll, beforeAll, test } from 'vitest'
 import type { TestContext } from 'vitest'
-import { connect, connectStore, defineStore, openStore } from '../../src/index.ts'
+import { QuorateError, connect, connectStore, defineStore, openStore } from '../../src/index.ts'
 import type { ClientOf, KvClient, Store } from '../../src/index.ts'
 
 const TICK_MS = 20
@@ -37,7 +39,10 @@ interface SlowLink {
 }
 
 /** A proxy that accepts all bytes at once, like a buffer in the network, and passes them on slowly. */
-async function slowLink({ onTestFinished }: TestContext): Promise<SlowLink> {
+async function slowLink(
+  { onTestFinished }: TestContext,
+  hostPort: number = Number(new URL(store.clientAddress!).port),
+): Promise<SlowLink> {
   const queues = new Map<Socket, Buffer>()
   let bytes = 0
   const forward = (from: Socket, to: Socket): void => {
@@ -49,7 +54,7 @@ async function slowLink({ onTestFinished }: TestContext): Promise<SlowLink> {
     })
   }
   const server = createServer({ noDelay: true }, (near) => {
-    const far = connectSocket(Number(new URL(store.clientAddress!).port), '127.0.0.1')
+    const far = connectSocket(hostPort, '127.0.0.1')
     forward(near, far.setNoDelay())
     forward(far, near)
   })
@@ -99,3 +104,25 @@ test.concurrent.for(Object.keys({ ...OF_STORE, ...OF_KEYS }))(
     context.expect(links[0]!.copies() + links[1]!.copies()).toBe(1)
   },
 )
+
+test.concurrent('a client leaves a host that refuses its slow upload', async (context) => {
+  let [chosen, refusing, refusals] = [-1, -1, 0]
+  const addresses = [0, 1].map(async (at) => {
+    const listener = webSocketListener({ host: '127.0.0.1', port: 0, path: '/stores' })
+    const allow = ({ operation }: { operation: string }): true => {
+      if (operation !== 'command' || (chosen = at) !== refusing) return true
+      throw new QuorateError('UNAVAILABLE', `refusal ${++refusals}`)
+    }
+    const stores = [store.use(notes)]
+    const server = await serveStores({ cluster: store.kv.cluster, stores, listener, allow })
+    context.onTestFinished(() => server.close())
+    return (await slowLink(context, listener.port)).address
+  })
+  const client = await connectStore(notes, await Promise.all(addresses))
+  context.onTestFinished(() => client.close())
+  await client.key('refused', LONG).set(TEXT.slice(0, 10_000))
+  await client.key('refused', LONG).set('')
+  refusing = chosen
+  context.expect(await client.key('refused').set(TEXT.slice(0, 50_000))).toBe(50_000)
+  context.expect(refusals).toBe(1)
+})

@@ -13,7 +13,10 @@ import type { JournalContext, JournalWrite, PlacedWrite } from './journal-contex
 import type { MetaWriter } from './meta-writer.ts'
 import { RoomTimer } from './room-timer.ts'
 
-/** How long a hint may lack its copy in `meta`. Not `markerIdleMs`, which may be hours, or 0. */
+/**
+ * When the copy of a hint in `meta` begins. Not `markerIdleMs`, which may be hours, or 0. The sync of the copy can then
+ * wait behind that of a snapshot.
+ */
 const HINT_COPY_MS = 50
 
 /** The journal, as its acknowledger sees it. */

@@ -13,8 +13,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'reshard-new-shard-serves',
     file: `${PROGRAM}/state/machine.ts`,
-    find: 'if (placement.isAdded !== true) return',
-    replace: 'return',
+    find: 'if (placement.isAdded === true) this.handover = UNFILLED',
+    replace: '',
     breaks: 'A new shard serves nothing until it is opened.',
     killedBy: entries('a new shard serves nothing'),
   },

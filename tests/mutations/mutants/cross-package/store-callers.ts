@@ -61,8 +61,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'store-callers-gateway-drops-order',
     file: 'packages/cluster/src/store/remote/untrusted.ts',
-    find: 'floor, after, skips, follows, ...invocationOf',
-    replace: 'floor, ...invocationOf',
+    find: 'floor, after, skips, follows, name, key',
+    replace: 'floor, name, key',
     breaks: 'Remote commands keep their order.',
     killedBy: [
       {

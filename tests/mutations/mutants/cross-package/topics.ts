@@ -5,8 +5,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'topics-empty-host',
     file: 'packages/quorate/src/server/permissions/connection-access.ts',
-    find: '    await this.#users.confirm()\n',
-    replace: '',
+    find: 'this.#users.isConfirmed ? decide() : this.#users.confirm().then(decide)',
+    replace: 'decide()',
     breaks: 'A host on an empty disk serves no topics before it knows of the users.',
     killedBy: [
       {

@@ -151,7 +151,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-emptied-without-rejoin',
-    file: 'packages/kv/src/disk/disk-shards.ts',
+    file: 'packages/cluster/src/hosts/paired-database.ts',
     find: 'roots.length > 0 && !mark.exists && !rejoin',
     replace: 'roots.length < 0 && !mark.exists && !rejoin',
     breaks: 'A wrong directory for the log deletes nothing.',
@@ -213,8 +213,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-records-without-root-kept',
-    file: 'packages/kv/src/disk/disk-shards.ts',
-    find: 'return kept && clearOtherShards(this.#database, name, kept)',
+    file: 'packages/cluster/src/hosts/paired-database.ts',
+    find: 'return kept && clearOtherShards(this.#database, prefix, kept)',
     replace: 'return void kept',
     breaks: 'A shard that has moved away takes no room, also after a loss of power.',
     killedBy: [
@@ -231,10 +231,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-unlisted-shard-cleared',
-    file: 'packages/kv/src/disk/disk-shards.ts',
-    find: 'clearOtherShards(this.#database, name, kept)',
+    file: 'packages/cluster/src/hosts/paired-database.ts',
+    find: 'clearOtherShards(this.#database, prefix, kept)',
     replace:
-      'clearOtherShards(this.#database, name, roots.map((root) => Number(root.slice(prefix.length))))',
+      'clearOtherShards(this.#database, prefix, roots.map((root) => Number(root.slice(rootPrefix(prefix).length))))',
     breaks: 'A damaged key of one root does not make a start delete other shards.',
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'root is not listed' }],
   },

@@ -1,7 +1,6 @@
 // What a host of a store believes once a repair or damage has taken the records that it keeps about itself.
 import type { Mutant } from '../../src/mutant.ts'
 
-const disk = 'packages/kv/src/disk/disk-shards.ts'
 const records = (name: string) => [
   { file: 'packages/kv/test/placement/bootstrap/lost-records.test.ts', name },
 ]
@@ -58,7 +57,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-repairs-own-database-refused',
-    file: disk,
+    file: 'packages/cluster/src/hosts/paired-database.ts',
     find: 'mark.names(token) || !mark.hasToken',
     replace: 'mark.names(token)',
     breaks: 'A repaired log keeps its database, which may be the only copy of the keys.',
@@ -66,7 +65,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-repairs-any-database-accepted',
-    file: disk,
+    file: 'packages/cluster/src/hosts/paired-database.ts',
     find: 'isRepaired && (mark.names(token) || !mark.hasToken)',
     replace: 'isRepaired',
     breaks: 'A repaired log that still names its database is not applied to that of another store.',

@@ -14,8 +14,8 @@ interface Call extends Attempts {
   untilMs: number
   /** The link of the latest attempt. */
   link: Link<StoreRequest, StoreWelcome>
-  /** The callback of the latest attempt. */
-  respond(reply: Reply): void
+  /** The callback of the latest attempt. `isPending` marks a timeout, after which the host may still respond. */
+  respond(reply: Reply, isPending?: boolean): void
 }
 
 export class OverdueCalls {
@@ -45,8 +45,9 @@ export class OverdueCalls {
     call.respond = respond
     const onReply = (reply: Reply): void => {
       if (reply.ok) return call.respond(reply)
-      if (call.unanswered.length > 0) this.#calls.set(identityOf(request), call)
-      respond(reply)
+      const isPending = call.unanswered.length > 0
+      if (isPending) this.#calls.set(identityOf(request), call)
+      respond(reply, isPending)
     }
     link.send(request, '', onReply, call)
   }
