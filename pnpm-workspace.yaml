@@ -16,6 +16,9 @@ catalog:
   '@informalsystems/quint': 0.35.0
   '@keyv/redis': 5.1.6
   '@keyv/test-suite': 2.1.2
+  '@opentelemetry/api': 1.9.0
+  '@opentelemetry/context-async-hooks': 2.12.2
+  '@opentelemetry/sdk-trace-base': 2.12.2
   '@peculiar/x509': 2.2.0
   '@subspace/jump-consistent-hash': 1.1.1
   '@seriousme/openapi-schema-validator': 2.11.0

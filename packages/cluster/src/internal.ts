@@ -206,7 +206,8 @@ export { parseRecordRequest, recordActionOf } from './store/records/record-reque
 // Schemas: views validate their values as custom stores validate their arguments.
 export { issuePath, validateSync } from './standard-schema.ts'
 export type { Validation } from './standard-schema.ts'
-export { isTokenRequest } from './store/remote/token-frames.ts'
+export { withHeaderFallback } from './store/remote/header-fallback.ts'
+export { failSpan, inSpan } from './tracing/spans.ts'
 export { keepsOwnAddresses } from './reconcile/host-addresses.ts'
 export {
   RESHARD_SHARDS_MAX,
@@ -224,6 +225,7 @@ export type { ReshardStep, ShardCopy, ShardHandovers } from './rebalance/handove
 export { Layouts, reshardableHash, routingVersion, tableOf } from './routing/layouts.ts'
 export { named } from './operate/close-parts.ts'
 export { FollowedServer } from './operate/followed-server.ts'
+export { checkBackupSchedule } from './operate/backup-schedule.ts'
 export { logUnhandledRejections } from './operate/unhandled-rejections.ts'
 export { HostFailure } from './operate/failure.ts'
 export { groupPeers } from './operate/host-monitor.ts'

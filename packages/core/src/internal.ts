@@ -1,5 +1,7 @@
 // What other Quorate packages build on. It is not a public API, and may change in any release.
 export { ActiveCalls, activeCalls } from './active-calls.ts'
+export { captureContext } from './async-context.ts'
+export type { InContext } from './async-context.ts'
 export { shownAddress, warnOfWildcard, wildcardWarning } from './addresses.ts'
 export {
   agreesGone,
@@ -52,6 +54,12 @@ export type { RequestTurn, RequestBudget } from './request-budget.ts'
 export { responseBudget, responseBudgetError, chargeResponse } from './response-budget.ts'
 export { sharedState } from './shared.ts'
 export { backoffMs, sleep, finishesWithin } from './sleep.ts'
-export { TOKEN_PROBE } from './token-probe.ts'
+export {
+  AUTHORIZATION_PROTOCOL,
+  TOKEN_PROBE,
+  authorizationProtocols,
+  tokenDialers,
+} from './token-sign-in.ts'
+export type { TokenDialers } from './token-sign-in.ts'
 export { volumeSpace } from './volume-space.ts'
 export type { BlockCounts } from './volume-space.ts'

@@ -1,6 +1,6 @@
 // Spans for the calls of a store, in a program that uses OpenTelemetry. The store itself knows nothing of it: without
 // this wrapper, nothing is spent.
-import { isQuorateError } from '@quorate/core'
+import { failSpan, inSpan } from '@quorate/cluster/internal'
 import type { KvView } from './kv-view.ts'
 
 /** The subset of an OpenTelemetry span that {@link tracedStore} uses. */
@@ -27,9 +27,8 @@ export interface KvTracer {
   startSpan(name: string, options: { kind: number; attributes: Record<string, string> }): KvSpan
 }
 
-/** `SpanKind.CLIENT` and `SpanStatusCode.ERROR`, which are numbers for good. */
+/** `SpanKind.CLIENT`, which the specification fixes. */
 const CLIENT = 2
-const ERROR = 2
 
 /** The calls that end, and so have a span. Those that hold something, such as a lock, have one until they have it. */
 const CALLS: readonly (keyof KvView)[] = [
@@ -86,17 +85,7 @@ export function tracedStore<S extends object>(store: S, tracer: KvTracer): S {
         return (...given: unknown[]) => tracedScan(call(...given) as AsyncIterable<unknown>, begin)
       }
       if (!CALLS.some((known) => known === name)) return call
-      return async (...given: unknown[]) => {
-        const span = begin(String(name))
-        try {
-          return await call(...given)
-        } catch (error) {
-          fail(span, error)
-          throw error
-        } finally {
-          span.end()
-        }
-      }
+      return async (...given: unknown[]) => inSpan(begin(String(name)), () => call(...given))
     },
   })
 }
@@ -109,16 +98,9 @@ async function* tracedScan<T>(
   try {
     yield* entries
   } catch (error) {
-    fail(span, error)
+    failSpan(span, error)
     throw error
   } finally {
     span.end()
   }
-}
-
-function fail(span: KvSpan, error: unknown): void {
-  const code = isQuorateError(error) ? error.code : 'Error'
-  span.setAttribute('error.type', code)
-  // Not the message of the error: it names the key, and that of a codec may show the value.
-  span.setStatus({ code: ERROR, message: code })
 }

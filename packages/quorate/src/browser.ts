@@ -1,12 +1,12 @@
 // What `quorate` exports to browsers: the remote clients, codecs, and enough to import the definition of a custom store.
 import { QuorateError, isQuorateError } from '@quorate/core'
+import { authorizationProtocols } from '@quorate/core/internal'
 import { webSocketDialer } from '@quorate/transport-ws/browser'
-import { AUTHORIZATION_PROTOCOL } from './client/addresses.ts'
 import type * as node from './client/connect.ts'
 import { connectKeysWith, connectWith } from './client/connect-with.ts'
 import type { DialerOf, StoreClientOptions } from './client/connect-with.ts'
 
-export { withTasks } from '@quorate/cluster'
+export { tracedClient, withTasks } from '@quorate/cluster'
 export type { TaskContext, WithTasksOptions } from '@quorate/cluster'
 export { ApplicationError, defineStore, storeAdmin, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
@@ -35,9 +35,7 @@ const dialerOf: DialerOf = (authorization, { tls }) => {
       'omit tls, since a browser chooses its own certificates',
     )
   if (authorization === undefined) return webSocketDialer()
-  const hex = authorization.replace(/./g, (character) => character.charCodeAt(0).toString(16))
-  // The host echoes the first protocol.
-  return webSocketDialer({ protocols: ['quorate', AUTHORIZATION_PROTOCOL + hex] })
+  return webSocketDialer({ protocols: authorizationProtocols(authorization) })
 }
 
 const anonymousDialerOf: DialerOf = (authorization, options) => {

@@ -9,8 +9,8 @@
  *
  * @packageDocumentation
  */
-export { withTasks } from '@quorate/cluster'
-export type { TaskContext, WithTasksOptions } from '@quorate/cluster'
+export { tracedClient, withTasks } from '@quorate/cluster'
+export type { BackupSchedule, StoreTracer, TaskContext, WithTasksOptions } from '@quorate/cluster'
 export { ApplicationError, defineStore, storeAdmin, taskTypes } from '@quorate/cluster'
 export { QuorateError, isQuorateError } from '@quorate/core'
 export { jsonCodec, keyParts, textCodec } from '@quorate/kv'

@@ -125,3 +125,4 @@ export { Batch, PAGES_FORMAT, Records, clearOtherShards, rootPrefix } from './di
 export type { Generation } from './disk/records.ts'
 export { READ_ROWS_MAX, Table } from './disk/table.ts'
 export { stopOnFailure } from './disk/stop-on-failure.ts'
+export { SLOW_REQUEST_MS } from './health/slow-requests.ts'

@@ -2,15 +2,15 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import { QuorateError } from '@quorate/core'
+import { AUTHORIZATION_PROTOCOL } from '@quorate/core/internal'
 
 const TOKEN = /^[!-~]{16,}$/
 
 /**
  * An `authenticate` function for {@link webSocketListener} that accepts the header `Authorization: Bearer TOKEN`.
  *
- * The command line sends this header with `QUORATE_TOKEN` or `--token-file`. So does `connectStore` of `quorate` with
- * `token`. With `connectStore` of `@quorate/cluster`, pass the header to the dialer instead:
- * `webSocketDialer({ headers: { authorization: 'Bearer TOKEN' } })`. Other clients get status 401. Without TLS,
+ * The command line sends this header with `QUORATE_TOKEN` or `--token-file`, and `connectStore` with `token`. Browsers and
+ * edge runtimes cannot set headers, and send the token as a WebSocket subprotocol. Other clients get status 401. Without TLS,
  * anyone who can read the traffic learns the token.
  *
  * @param tokens The token of each identity: at least 16 printable ASCII characters, such as the output of
@@ -43,7 +43,11 @@ export function bearerTokens(
   if (new Set(known.map(({ digest }) => digest.toString('hex'))).size < known.length)
     throw invalid('each identity must have its own token')
   return ({ headers }) => {
-    const given = digestOf(/^Bearer +(\S+)$/i.exec(headers.authorization ?? '')?.[1] ?? '')
+    const hex = headers['sec-websocket-protocol']?.split(AUTHORIZATION_PROTOCOL)[1]
+    // A browser may add a header of its own, such as the password of a proxy.
+    const offered = [headers.authorization, hex && Buffer.from(hex, 'hex').toString('latin1')]
+    const [token = ''] = offered.flatMap((each) => /^Bearer +(\S+)$/i.exec(each ?? '')?.[1] ?? [])
+    const given = digestOf(token)
     return known.find(({ digest }) => timingSafeEqual(digest, given))?.identity
   }
 }

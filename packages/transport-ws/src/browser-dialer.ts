@@ -7,7 +7,12 @@ import {
   type ClientDialer,
   type Clock,
 } from '@quorate/core'
-import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
+import {
+  authorizationProtocols,
+  rejectUnknownOptions,
+  shownAddress,
+  tokenDialers,
+} from '@quorate/core/internal'
 import { ClientConnection, type ConnectionLimits } from './client-connection.ts'
 import { positive } from './positive.ts'
 
@@ -52,7 +57,8 @@ const OPTIONS = ['frameBytesMax', 'queueBytesMax', 'timeoutMs', 'protocols', 'cl
 /** The part of the platform's WebSocket that is used, without the DOM's types. */
 interface PlatformSocket {
   binaryType: string
-  readonly bufferedAmount: number
+  /** Absent in Cloudflare Workers. */
+  readonly bufferedAmount?: number
   onopen: (() => void) | null
   onmessage: ((event: { readonly data: unknown }) => void) | null
   onerror: (() => void) | null
@@ -90,7 +96,7 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
     frameBytesMax: positive('frameBytesMax', options.frameBytesMax, defaultLimits.frameBytesMax),
     queueBytesMax: positive('queueBytesMax', options.queueBytesMax, 8_388_608),
   }
-  return {
+  const dialer: ClientDialer = {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true)
         throw abortError(signal, `connecting to ${shownAddress(address)}`)
@@ -134,6 +140,13 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       return connection
     },
   }
+  if (options.protocols === undefined)
+    tokenDialers().set(dialer, (authorization) => ({
+      bare: dialer,
+      withHeader: webSocketDialer({ ...options, protocols: authorizationProtocols(authorization) }),
+      isPage: true,
+    }))
+  return dialer
 }
 
 function connect(address: string, protocols: readonly string[] = []): PlatformSocket {
@@ -175,11 +188,11 @@ function platformConnection(
   const connection = new ClientConnection(
     {
       get bufferedAmount() {
-        return socket.bufferedAmount
+        return socket.bufferedAmount ?? 0
       },
       send(message, written) {
         socket.send(message)
-        if (socket.bufferedAmount > 0) ask(written)
+        if ((socket.bufferedAmount ?? 0) > 0) ask(written)
         else queueMicrotask(written)
       },
       close: (code, reason) => socket.close(code, shortReason(reason)),

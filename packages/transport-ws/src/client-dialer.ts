@@ -13,7 +13,12 @@ import {
   type Connection,
   type Timer,
 } from '@quorate/core'
-import { rejectUnknownOptions, shownAddress } from '@quorate/core/internal'
+import {
+  TOKEN_PROBE,
+  rejectUnknownOptions,
+  shownAddress,
+  tokenDialers,
+} from '@quorate/core/internal'
 import { WebSocket, type ClientOptions } from 'ws'
 import { nodeConnection } from './client-socket.ts'
 import { addressLimit } from './dial.ts'
@@ -109,7 +114,7 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   const lookUp = sharedLookups()
   /** Addresses whose last dial was not a patient one, and has not opened. */
   const hurried = new Set<string>()
-  return {
+  const dialer: ClientDialer = {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true)
         throw abortError(signal, `connecting to ${shownAddress(address)}`)
@@ -133,6 +138,15 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       })
     },
   }
+  const withHeader = (name: string, value: string): ClientDialer =>
+    webSocketDialer({ ...options, headers: { ...options.headers, [name]: value } })
+  if (!Object.keys(options.headers ?? {}).some((name) => /^authorization$/i.test(name)))
+    tokenDialers().set(dialer, (authorization) => ({
+      bare: withHeader(TOKEN_PROBE, '1'),
+      withHeader: withHeader('authorization', authorization),
+      isPage: false,
+    }))
+  return dialer
 }
 
 /**

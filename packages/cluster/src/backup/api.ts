@@ -93,3 +93,23 @@ export interface RestoreOptions<K = Key> extends Omit<BackupOptions, 'deferRecor
 
 /** Opens a backup for reading. It is called to verify the backup, to restore it, and again for each interrupted section. */
 export type BackupSource = () => AsyncIterable<Uint8Array>
+
+/** The option `backup` of `operate` and `openStore`. Pass the same schedule on every host. */
+export interface BackupSchedule {
+  /** The time from the cluster's last complete backup to the next, in milliseconds. At least 1,000. */
+  readonly everyMs: number
+  /**
+   * Stores a backup where it survives the hosts, and resolves once it is durable.
+   *
+   * It must read the whole stream. If it throws, the backup does not count, and is retried.
+   */
+  readonly write: (stream: AsyncIterable<Uint8Array>, backup: ScheduledBackup) => Promise<unknown>
+}
+
+/** The second argument of {@link BackupSchedule.write}. */
+export interface ScheduledBackup {
+  /** A file name with the time and the cluster ID, such as `20270105T093000Z-4f1c9a.qbk`. Names sort by time. */
+  readonly name: string
+  /** Aborts when the host shuts down. */
+  readonly signal: AbortSignal
+}

@@ -216,6 +216,11 @@ export class HostIdentity implements KvIdentity {
     return this.#context.rejoin || this.#handle?.rejoin === true
   }
 
+  /** Whether the store has a shard map. */
+  get isManaged(): boolean {
+    return this.#context.options.managed
+  }
+
   get record(): HostRecord {
     return this.#writer.latest
   }

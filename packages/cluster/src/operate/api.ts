@@ -2,6 +2,7 @@
 import type { AbortOptions, Closeable, QuorateError } from '@quorate/core'
 import type { PrometheusMetrics } from '@quorate/runtime'
 import type { Cluster } from '../api/cluster.ts'
+import type { BackupSchedule } from '../backup/api.ts'
 import type { KvIdentity } from '../identity/host-identity.ts'
 
 /** Options of {@link operate}. */
@@ -22,6 +23,15 @@ export interface OperateOptions {
    * @defaultValue `/metrics` is not served
    */
   readonly metrics?: PrometheusMetrics | undefined
+  /**
+   * Takes a backup in each period, on one host of the cluster. Pass it on every host.
+   *
+   * A new cluster takes no backup while it is empty. Its first follows one period after its first data, or
+   * 30 minutes if that is sooner. Failures are logged, and retried.
+   *
+   * @defaultValue no backups
+   */
+  readonly backup?: BackupSchedule | undefined
   /**
    * How long the host keeps serving after `/readyz` has begun to fail, in milliseconds.
    *

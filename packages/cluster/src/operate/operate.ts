@@ -8,6 +8,7 @@ import { added } from './added.ts'
 import type { Added } from './added.ts'
 import type { OperateOptions, Operations } from './api.ts'
 import type { ProbeRequest, ProbeResponse } from './api.ts'
+import { checkBackupSchedule } from './backup-schedule.ts'
 import { nameOf, named } from './close-parts.ts'
 import type { Part } from './close-parts.ts'
 import { HostFailure } from './failure.ts'
@@ -22,6 +23,7 @@ const OPTIONS: OptionNames<OperateOptions> = {
   cluster: true,
   stores: true,
   metrics: true,
+  backup: true,
   shutdownDelayMs: true,
   drainTimeoutMs: true,
   partTimeoutMs: true,
@@ -85,11 +87,13 @@ export function operate(options: OperateOptions): Operations {
   if (options.logUnhandledRejections) open.unshift(logUnhandledRejections(host.logger, process))
   const servers: Added[] = []
   const parts: Part[] = []
+  if (options.backup !== undefined) operated.scheduleBackups(options.backup)
   readiness.add(() => (operated.isOutsider() ? OUTSIDER : undefined))
 
   let closing: Promise<void> | undefined
   const close = (how?: AbortOptions): Promise<void> => {
     if (closing !== undefined) return closing
+    operated.stopBackups()
     for (const server of servers) server.endKeepAlive?.()
     const stopServers = (): Promise<unknown> =>
       Promise.all(servers.flatMap(({ stop }) => stop?.(drainTimeoutMs, how?.signal) ?? []))
@@ -168,6 +172,7 @@ function checkOptions(options: OperateOptions): OperatedStore {
     if (operated.host.metrics === noMetrics)
       throw invalid('the host reports no metrics: pass the same metrics to createHost')
   }
+  checkBackupSchedule(options.backup)
   if (process !== undefined)
     requirePart('the process of operate', process, ['on', 'off', 'exit'], "Node's process")
   if (typeof (options.logUnhandledRejections ?? false) !== 'boolean')

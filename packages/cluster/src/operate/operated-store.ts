@@ -5,10 +5,13 @@ import type { Closeable, NodeId, Unsubscribe } from '@quorate/core'
 import { sharedState } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
 import { addQuotaCheck } from '@quorate/runtime/internal'
+import type { BackupSchedule } from '../backup/api.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 import { ReadinessRule } from '../sets/readiness.ts'
+import { BackupScheduler } from './backup-schedule.ts'
+import type { BackupSubject } from './backup-schedule.ts'
 import { HostMonitor } from './host-monitor.ts'
 import type { MonitoredStore } from './host-monitor.ts'
 
@@ -38,7 +41,7 @@ export class OperatedStore implements MonitoredStore {
   readonly monitor: HostMonitor
   readonly gauges: Set<() => void> = new Set()
   /** The result of `createCluster` or `createKv`, which sets it. */
-  owner!: Pick<Closeable, 'close'>
+  owner!: Pick<Closeable, 'close'> & Pick<BackupSubject, 'backup'>
   /** Reports that the host has started with a definition that conflicts with the stored data. */
   reportConflict!: (error: QuorateError) => void
   /** Resolves with the first such conflict. */
@@ -47,6 +50,7 @@ export class OperatedStore implements MonitoredStore {
   })
   readonly #parts: OperatedParts
   readonly #removeQuotaCheck: Unsubscribe
+  #backups: BackupScheduler | undefined
   #isClaimed = false
   #stopReason: QuorateError | undefined
 
@@ -84,6 +88,19 @@ export class OperatedStore implements MonitoredStore {
     this.#isClaimed = true
   }
 
+  scheduleBackups(schedule: BackupSchedule): void {
+    if (this.#stopReason !== undefined) return
+    const { host, identity, owner } = this
+    // A key-value store with a fixed placement has no shard map.
+    const group = `${this.#parts.store.name}-${identity.isManaged ? 'map' : 0}`
+    const backup: BackupSubject['backup'] = (options) => owner.backup(options)
+    this.#backups = new BackupScheduler({ host, identity, group, backup }, schedule)
+  }
+
+  stopBackups(): void {
+    this.#backups?.close()
+  }
+
   /** A host that has not joined yet, or has left, need not reach the others. */
   hosts(): readonly NodeId[] {
     const { sets, members } = this.#parts
@@ -105,6 +122,7 @@ export class OperatedStore implements MonitoredStore {
   /** Makes the store unready, and takes it out of the monitor. */
   stop(reason: QuorateError): void {
     this.#stopReason ??= reason
+    this.stopBackups()
     this.#removeQuotaCheck()
     this.monitor.remove(this)
   }

@@ -44,8 +44,8 @@ export function outageLog(
       const isUp = (seen: GroupState): boolean | undefined =>
         seen === 'led' || (seen === state ? false : undefined)
       const { lost, restored } = outages.update(states.map(([group, seen]) => [group, isUp(seen)]))
-      if (lost.length > 0) logger.error(fieldsOf(lost), began)
-      if (restored.length > 0) logger.warn(fieldsOf(restored), ended)
+      if (lost.length > 0) logger.error({ alarm: 'quorum', ...fieldsOf(lost) }, began)
+      if (restored.length > 0) logger.warn({ alarmEnded: 'quorum', ...fieldsOf(restored) }, ended)
     }
     return expected.every((id) => host.reachable(id)) && states.every(([, seen]) => seen === 'led')
   }

@@ -11,7 +11,7 @@ import type {
   Random,
   Timer,
 } from '@quorate/core'
-import { shownAddress, sleep } from '@quorate/core/internal'
+import { captureContext, shownAddress, sleep } from '@quorate/core/internal'
 import { errorOf, errorReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { Attempts, RequestExchange } from './call-spec.ts'
@@ -63,6 +63,8 @@ export class Pool<
   /** A discovery response is used however late it is: on a slow link the next would be as late. */
   readonly #refreshes: Attempts = { untilMs: Infinity, unanswered: [] }
   readonly #probes: HostProbes
+  /** Connections outlive the call that needs them first, and must not keep its asynchronous context. */
+  readonly #inContext = captureContext()
   #clusterIds: readonly string[] = []
   #members: ReadonlySet<NodeId> = new Set()
   #connecting: { resolve(welcome: Welcome): void; reject(error: unknown): void } | undefined
@@ -83,7 +85,9 @@ export class Pool<
         'INVALID_OPTIONS',
         `onConnectionChange must be a function, got ${type}`,
       )
-    this.#options = options
+    const { dialer } = options
+    const dial: ClientDialer['dial'] = (...given) => this.#inContext(() => dialer.dial(...given))
+    this.#options = { ...options, dialer: { dial } }
     this.#probes = new HostProbes({
       clock: options.clock,
       open: () => this.open.flatMap(({ current }) => current ?? []),
@@ -319,9 +323,9 @@ export class Pool<
     if (isConnected) for (const link of this.open) if (!link.isReachable) link.releasePending()
     const { logger, onConnectionChange } = this.#options
     // The application may throw or close the client, so it runs after the link has finished its step.
-    Promise.resolve(isConnected)
-      .then(onConnectionChange)
-      .catch((error: unknown) => logger.error({ error }, 'onConnectionChange has failed'))
+    this.#inContext(() => Promise.resolve(isConnected).then(onConnectionChange)).catch(
+      (error: unknown) => logger.error({ error }, 'onConnectionChange has failed'),
+    )
   }
 
   #onFailed(link: Link<Request, Welcome>, error: unknown): void {

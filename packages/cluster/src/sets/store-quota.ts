@@ -34,11 +34,11 @@ const FAILURE_RATIO = 1 / 4
 /** Failures are dropped while they take a host above this part of a limit. */
 const FAILURES_YIELD_RATIO = 0.95
 /** From this part of a host's usage, idempotency keys are named as a cause. */
-const RECEIPTS_RATIO = 0.05
+const RECEIPTS_RATIO = 0.5
 /** The size of records on disk, roughly: to their estimated heap, and to their snapshot. */
 const DISK_RATIO = { ofHeap: 0.5, ofSnapshot: 1.25 }
 const HEAP_REMEDY =
-  'add hosts, keep records on disk (--records disk), or restart the host with more memory and a larger heap (--max-old-space-size)'
+  'delete data, keep records on disk (--records disk), add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
 
 /** What the quota of custom stores follows from. */
 export interface StoreQuotaOptions {
@@ -327,7 +327,10 @@ export class StoreQuota {
       this.#poll()
     const space = this.#spaceOn(id)
     const ratio = space.isHeap || this.#keys === undefined ? space.used / space.limit : 0
-    if (ratio < 0.9 * WARNING_RATIO) this.#hasWarned = false
+    if (this.#hasWarned && ratio < 0.9 * WARNING_RATIO) {
+      this.#hasWarned = false
+      logger.info({ alarmEnded: 'quota', usedBytes: space.used }, 'the quota has room again')
+    }
     if (ratio < WARNING_RATIO || this.#hasWarned) return
     this.#hasWarned = true
     const fields = { alarm: 'quota', usedBytes: space.used, quotaBytes: space.limit }
@@ -353,27 +356,38 @@ export class StoreQuota {
 
   #describe(host: NodeId, { used, limit, isHeap }: Space): string {
     const holds = `host ${host} holds ${mebibytes(used)} of its ${mebibytes(limit)}`
-    const advice = this.receiptAdvice(host, used)
-    const remedy = `${advice}; ${advice === '' ? 'delete data' : 'for a larger quota'}, ${HEAP_REMEDY}`
-    return isHeap
-      ? `${holds} for custom stores${remedy}`
-      : `${holds} quota${remedy}, and raise quotaBytes (--quota-bytes) if it is set`
+    const limited = isHeap
+      ? `${holds} for custom stores; ${HEAP_REMEDY}`
+      : `${holds} quota; ${HEAP_REMEDY}, and raise quotaBytes (--quota-bytes) if it is set`
+    return limited + this.causeOn(host, used)
+  }
+
+  /** The clauses that name the largest store in a host's memory, and its idempotency keys if they are the cause. */
+  causeOn(host: NodeId, used: number): string {
+    const [store, bytes] = largest(
+      [...this.#sizes.shards.values()]
+        .filter((each) => each.held.voters.includes(host) && !this.#isOnDisk(host, each.store))
+        .map((each) => [each.store, each.bytes]),
+    )
+    if (bytes === 0) return ''
+    return `; the largest custom store is "${store}", with ${mebibytes(bytes)}${this.#receiptAdvice(host, used)}`
   }
 
   /** Names the store whose idempotency keys take most of a host. Counts only the shards that this host holds too. */
-  receiptAdvice(host: NodeId, used: number): string {
-    const byStore = new Map<string, number>()
-    for (const [shard, { store, receiptBytes }] of this.replicas)
-      if (this.#sizes.votersOf(shard).includes(host) && !this.#isOnDisk(host, store))
-        byStore.set(store, (byStore.get(store) ?? 0) + receiptBytes())
-    const [store, bytes] = [...byStore].sort((a, b) => b[1] - a[1])[0] ?? ['', 0]
+  #receiptAdvice(host: NodeId, used: number): string {
+    const [store, bytes] = largest(
+      [...this.replicas]
+        .filter(([shard]) => this.#sizes.votersOf(shard).includes(host))
+        .filter(([shard]) => !this.#sizes.isOnDisk(host, shard))
+        .map(([, each]) => [each.store, each.receiptBytes()]),
+    )
     if (bytes <= RECEIPTS_RATIO * used) return ''
     const percent = Math.min(100, Math.round((100 * bytes) / used))
     return `; the idempotency keys of store "${store}" take ${percent}% of the used space, and stay until they expire even if you delete their records or shorten the window: raise the quota now, and shorten idempotencyWindowMs for later keys`
   }
 
   #noSpace(host: NodeId, space: Space, bytes: number): QuorateError {
-    const message = `quota exceeded: ${bytes} more bytes do not fit, as ${this.#describe(host, space)}`
+    const message = `quota exceeded: ${bytes > 0 ? `${bytes} more bytes do not fit, as ` : ''}${this.#describe(host, space)}`
     return new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
   }
 
@@ -442,6 +456,13 @@ export class StoreQuota {
     })
     this.#polling = Promise.allSettled(polls).finally(() => (this.#polling = undefined))
   }
+}
+
+/** The store with the largest sum of bytes. */
+function largest(sizes: readonly (readonly [string, number])[]): readonly [string, number] {
+  const sums = new Map<string, number>()
+  for (const [store, bytes] of sizes) sums.set(store, (sums.get(store) ?? 0) + bytes)
+  return [...sums].sort((a, b) => b[1] - a[1])[0] ?? ['', 0]
 }
 
 function partOf(limit: number, ratio: number, copyBytes: number): number {

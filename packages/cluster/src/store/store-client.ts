@@ -25,6 +25,7 @@ import {
   requestBatcher,
 } from '@quorate/runtime/internal'
 import type { PreparedCall, SubmitOptions } from '@quorate/runtime/internal'
+import type { CallLog } from './call-log.ts'
 import { checkedIdempotencyKey } from './command-options.ts'
 import type { StoreCallOptions } from './command-options.ts'
 import { eachResults, parsedPage } from './keys/each-query.ts'
@@ -38,6 +39,9 @@ import { followingMoves } from './reshard/routes.ts'
 import type { KeyRoutes } from './reshard/routes.ts'
 import type { StoreSpec } from './spec.ts'
 import { protocolOf } from './form-protocol.ts'
+
+/** The member of a client that has the name of its store. */
+export const STORE_NAME: unique symbol = Symbol.for('@quorate/store-name')
 
 /** How long `close` waits for calls in flight. */
 const DRAIN_MS = 1_000
@@ -150,7 +154,7 @@ export interface StoreClient<Commands, Queries> {
 }
 
 /** What a client needs of a definition. Of the functions, only the names count. */
-export interface ClientSpec extends Pick<StoreSpec, 'partitioner'> {
+export interface ClientSpec extends Pick<StoreSpec, 'name' | 'partitioner'> {
   readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> &
     Pick<StoreSpec['program'], 'hasContext' | 'form'>
 }
@@ -160,6 +164,7 @@ export interface ShardChannel {
   readonly clock: Clock
   readonly random: Random
   readonly commandBytesMax: number
+  readonly callLog?: CallLog | undefined
   /** Marks calls as a host's own, which get stacks and may be internal commands. Gateways drop the mark. */
   readonly isFromHost?: boolean
   /** Present for a store that can be resharded. */
@@ -222,6 +227,7 @@ export class ShardCalls {
     this.#lanes = channel.routes && new CommandLanes(channel.routes)
     this.#spec = spec
     this.#channel = channel
+    Object.defineProperty(this, STORE_NAME, { value: spec.name })
     this.#methods = Object.fromEntries([
       ...Object.keys(spec.program.commands).map((name) => [name, 'call'] as const),
       ...Object.keys(spec.program.queries).map((name) => [name, 'query'] as const),
@@ -257,7 +263,9 @@ export class ShardCalls {
       this.#active.run(() =>
         Promise.all(
           Array.from({ length: this.shards }, (_, shard) =>
-            this.#sessionOf(shard).query(name, args, options),
+            this.#timed(name, shard, undefined, () =>
+              this.#sessionOf(shard).query(name, args, options),
+            ),
           ),
         ),
       )
@@ -309,8 +317,8 @@ export class ShardCalls {
     const calls: Record<string, unknown> = { ...this.#methods }
     for (const name of Object.keys(calls)) {
       const isCommand = calls[name] === 'call'
-      calls[name] = async (...args: unknown[]) =>
-        await this.#active.run(() =>
+      calls[name] = (...args: unknown[]) =>
+        this.#timed(name, shard, key, () =>
           isCommand
             ? this.#command(
                 shard,
@@ -336,6 +344,24 @@ export class ShardCalls {
   protected drain(options?: AbortOptions): Promise<void> {
     this.#closing.abort()
     return (this.#draining ??= this.#active.drain(this.#channel.clock, DRAIN_MS, options))
+  }
+
+  async #timed(
+    name: string,
+    shard: ShardId,
+    key: string | undefined,
+    call: () => Promise<unknown>,
+  ): Promise<unknown> {
+    const { clock, callLog } = this.#channel
+    const beganMs = clock.now()
+    let failure: unknown
+    try {
+      return await this.#active.run(call)
+    } catch (error) {
+      throw (failure = error)
+    } finally {
+      callLog?.ended({ name, key }, shard, beganMs, failure)
+    }
   }
 
   #command(shard: ShardId, call: PreparedCall, options: CallOptions): Promise<unknown> {

@@ -15,7 +15,7 @@ import { storeMeters } from './store-meters.ts'
 import type { RunKind, StoreMeters } from './store-meters.ts'
 import { protocolOf } from './form-protocol.ts'
 
-/** Outcome commands may exceed the quota by a sixteenth, since one may have to start the task that frees the space. */
+/** Timers and outcome commands may exceed the quota by a sixteenth, since one may have to start the task that frees the space. */
 const OUTCOME_RATIO = 17 / 16
 
 interface Watched {

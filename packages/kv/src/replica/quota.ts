@@ -151,7 +151,7 @@ export class Quota {
       return new QuorateError('NO_SPACE', message, { retryable: true })
     }
     this.#monitor.refused()
-    const advice = this.stores?.receiptAdvice(fullest.host, fullest.usedBytes) ?? ''
+    const advice = this.stores?.causeOn(fullest.host, fullest.usedBytes) ?? ''
     return new QuorateError('NO_SPACE', quotaMessage(fullest) + advice, {
       details: { reason: 'quota-exceeded' },
     })

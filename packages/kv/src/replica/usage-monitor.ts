@@ -26,7 +26,7 @@ export function quotaMessage({ host, usedBytes, storeBytes, quotaBytes }: Usage)
   if (usedBytes < quotaBytes * WARNING_RATIO) return holds
   const state = usedBytes < quotaBytes ? 'quota nearly reached: ' : QUOTA_EXCEEDED
   if (2 * storeBytes > usedBytes)
-    return `${state}${holds}, mostly in custom stores; delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size), and raise quotaBytes (--quota-bytes) if it is set`
+    return `${state}${holds}, mostly in custom stores; delete data, keep records on disk (--records disk), add hosts, or restart the host with more memory and a larger heap (--max-old-space-size), and raise quotaBytes (--quota-bytes) if it is set`
   return `${state}${holds}; delete keys, add hosts, or restart the host with more memory and a higher quotaBytes (--quota-bytes); a host with keys on disk (--state disk) has no quota once that option is removed`
 }
 

@@ -2,9 +2,6 @@
 
 export const STORES_PATH = '/stores'
 
-/** A page cannot set headers, so it offers a WebSocket subprotocol of this prefix and its `Authorization` in hexadecimal. */
-export const AUTHORIZATION_PROTOCOL = 'quorate.authorization.'
-
 /** Custom stores are beside the path for keys, also behind a proxy. An address with another path stays as it is. */
 export function storesAddress(address: string): string {
   return address.replace(/^(wss?:\/\/[^/?]+)(?:\/?|(\/.*)?\/client)$/, `$1$2${STORES_PATH}`)

@@ -6,6 +6,7 @@ import type {
   RemoteStoreOptions,
   StoreDefinition,
 } from '@quorate/cluster'
+import { withHeaderFallback } from '@quorate/cluster/internal'
 import { QuorateError, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ClientDialer, ConnectionObserver, Logger } from '@quorate/core'
 import { checkOptionNames, shownAddress } from '@quorate/core/internal'
@@ -14,7 +15,6 @@ import { connect } from '@quorate/kv'
 import type { ConnectOptions, KvClient } from '@quorate/kv'
 import type { WebSocketDialerOptions } from '@quorate/transport-ws'
 import { STORES_PATH, storesAddress } from './addresses.ts'
-import { withHeaderFallback } from './header-fallback.ts'
 import { withProxyPath } from './proxy-path.ts'
 
 /**
@@ -38,7 +38,7 @@ export interface ConnectStoreOptions extends CallOptions, ConnectionObserver {
    */
   readonly dialer?: ClientDialer | undefined
   /**
-   * Logger for failed connections.
+   * Logger for failed connections, and for slow calls of a custom store.
    *
    * @defaultValue no logging
    */
@@ -120,7 +120,11 @@ export async function connectWith<Commands, Queries>(
     typeof token === 'function' ? renewing(token, fixed, dialerOf) : { token: token?.trim() }
   const parts = { ...prepared, ...credentials, partitioner }
   if (typeof token === 'string' && !CLUSTER_TOKEN.test(token.trim()))
-    parts.dialer = withHeaderFallback(dialerOf(undefined, fixed, true), parts.dialer, isPage)
+    parts.dialer = withHeaderFallback({
+      bare: dialerOf(undefined, fixed, true),
+      withHeader: parts.dialer,
+      isPage,
+    })
   const dialer = withProxyPath(parts.dialer, addresses, STORES_PATH)
   const store = definition as StoreDefinition<Commands, Queries>
   return connectStore(store, addresses.map(storesAddress), { ...parts, dialer }).catch(

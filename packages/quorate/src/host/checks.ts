@@ -1,6 +1,6 @@
 // The checks of options that need no file and no socket: a mistake is refused before anything is opened,
 // with the option that is meant.
-import { checkZone } from '@quorate/cluster/internal'
+import { checkBackupSchedule, checkZone } from '@quorate/cluster/internal'
 import { checkId, isId, QuorateError } from '@quorate/core'
 import { rejectUnknownOptions, requirePart, shownAddress } from '@quorate/core/internal'
 import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard } from '../net/address.ts'
@@ -73,6 +73,7 @@ export function checkStoreOptions(options: StoreOptions): void {
     if (value !== undefined && typeof value !== 'boolean' && !isPlain(value))
       throw invalid(`${name} must be true, false or an object of options, got ${shown(value)}`)
   }
+  checkBackupSchedule(options.backup)
   checkZone(options.zone)
   checkZone(options.leaderZone, 'leaderZone')
   checkPeers(options)

@@ -1,6 +1,6 @@
 // What a store is opened with. The names are a table too, so that a misspelt one is refused.
 import type { BlobsOptions } from '@quorate/blobs'
-import type { StoreDefinition } from '@quorate/cluster'
+import type { BackupSchedule, StoreDefinition } from '@quorate/cluster'
 import type {
   ClientListener,
   ConsensusFactory,
@@ -222,6 +222,15 @@ export interface StoreOptions {
    */
   readonly logUnhandledRejections?: boolean | undefined
   /**
+   * Takes a backup in each period, on one host of the cluster. Pass it on every host.
+   *
+   * A new cluster takes no backup while it is empty. Its first follows one period after its first data, or
+   * 30 minutes if that is sooner. Failures are logged, and retried.
+   *
+   * @defaultValue no backups
+   */
+  readonly backup?: BackupSchedule | undefined
+  /**
    * Serves custom stores to the users of your application, on a separate port.
    *
    * @defaultValue no end-user port
@@ -408,6 +417,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   signInTtlMs: true,
   shutdownDelayMs: true,
   logUnhandledRejections: true,
+  backup: true,
   endUsers: true,
   redis: true,
   redisSlots: true,

@@ -14,7 +14,7 @@ import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
 import { DRAIN_TIMEOUT_MS } from '@quorate/runtime/internal'
 import { httpOrigin } from '../net/address.ts'
-import { readinessOf, untilReady } from '../server/monitor/readiness.ts'
+import { operatedOf, readinessOf, untilReady } from '../server/monitor/readiness.ts'
 import { storesOf } from './host-parts.ts'
 import type { StoreOptions, StoreReloadOptions } from './options.ts'
 import { checkReloadOptions } from './service-checks.ts'
@@ -156,6 +156,7 @@ export type OpenedStore<Blobs, Topics = undefined> = RunningStore &
 export function storeOf(started: StartedHost, options: StoreOptions): ServingStore {
   const { host, kv, blobs, topics, clients, redis, credentials, failure } = started
   const clientAddress = clients?.address
+  if (options.backup !== undefined) operatedOf(kv).scheduleBackups(options.backup)
   let closing: Promise<void> | undefined
   const close = (how?: AbortOptions): Promise<void> => (closing ??= stopHost(started, options, how))
   return {
@@ -189,6 +190,7 @@ function stopHost(started: StartedHost, options: StoreOptions, how?: AbortOption
   const { host, kv, clients, redis, failure, open } = started
   const { drainTimeoutMs = DRAIN_TIMEOUT_MS, closeTimeoutMs } = options.host ?? {}
   clients?.http?.endKeepAlive()
+  operatedOf(kv).stopBackups()
   const stopServers = (): Promise<unknown> | undefined => {
     const requests = clients?.http?.drain(drainTimeoutMs, how?.signal)
     // `open` has the port too, and reports any error.

@@ -46,7 +46,9 @@ export function idempotencyLines(status: KvStatus): readonly string[] {
     const percent = Math.min(100, Math.floor((100 * idempotencyBytes) / Math.max(1, bytes)))
     const isOnDisk = status.hosts.every(({ stores }) => stores?.disk?.stores.includes(name))
     if (percent === 0) return []
-    return `store "${name}": idempotency keys take ${percent}% of its size until they expire; if space is short, ${isOnDisk ? '' : 'raise the quota now, and '}shorten idempotencyWindowMs for later keys`
+    const share = `store "${name}": idempotency keys take ${percent}% of its size until they expire`
+    if (percent < 50) return share
+    return `${share}; if space is short, ${isOnDisk ? '' : 'raise the quota now, and '}shorten idempotencyWindowMs for later keys`
   })
 }
 

@@ -12,7 +12,7 @@ const CONTROLS = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
 /** Those of them that the console does not escape in a string. */
 const LEFT_BY_CONSOLE = /[\p{Bidi_Control}\u2028\u2029]/gu
 
-/** Prints errors, and warnings with the field `alarm` (peers, quota, disk space, credentials), to standard error. */
+/** Prints errors, and the lines with the field `alarm` or `alarmEnded`, to standard error. */
 export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now'>): Logger {
   const counts = new Map<string, number>()
   let windowEndsMs = -Infinity
@@ -31,13 +31,10 @@ export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now'>): Logger {
     // Unlike a write to the stream, the console survives a closed pipe.
     console.error('quorate: host %s: %s %O', host, escaped(message), Object.fromEntries(shown))
   }
-  return {
-    ...silentLogger,
-    warn(fields, message) {
-      if ('alarm' in fields) print(fields, message)
-    },
-    error: print,
+  const printAlarm: Logger['warn'] = (fields, message) => {
+    if ('alarm' in fields || 'alarmEnded' in fields) print(fields, message)
   }
+  return { ...silentLogger, info: printAlarm, warn: printAlarm, error: print }
 }
 
 /** Replaces control characters with escape sequences. */

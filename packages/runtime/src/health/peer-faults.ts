@@ -30,6 +30,7 @@ interface Context {
 /** The time since a peer was last connected. */
 interface Outage {
   readonly timer: Timer
+  isLogged?: boolean
   refusal?: string
   /** Set if a dial has failed since the last refusal, which may still apply. */
   dialFailure?: string | undefined
@@ -65,6 +66,8 @@ export class PeerFaults {
       if (this.#watchesAll && this.#isMember(peer)) this.#note(peer)
       return
     }
+    if (this.#outages.get(peer)?.isLogged === true)
+      this.#context.logger.warn({ alarmEnded: 'peer', peer }, `connected to peer ${peer} again`)
     this.#endOutage(peer)
     // The peer may have restarted with other options.
     for (const peers of this.#ofGroups.values()) peers.delete(peer)
@@ -167,6 +170,7 @@ export class PeerFaults {
     const cause = this.#causeOf(peer)
     // The peer has been removed.
     if (cause === undefined && !this.#isMember(peer)) return void this.#outages.delete(peer)
+    this.#note(peer, { isLogged: true })
     this.#context.logger.warn(
       { alarm: 'peer', peer },
       `no connection to peer ${peer} for ${LOG_AFTER_MS / 1_000} s: ${cause ?? 'check that it is running and has the address of this host'}`,

@@ -126,8 +126,8 @@ export class ProgressMonitor {
     if (!hasChanged) return
     meters.slow.set(Number(worst?.verdict === 'slow'))
     meters.stalled.set(Number(worst?.verdict === 'stalled'))
-    if (worst === undefined) logger.warn({}, 'this host makes progress again')
-    else logger.warn({ reason: worst.reason }, `this host is ${worst.verdict}`)
+    if (worst === undefined) logger.warn({ alarmEnded: 'stall' }, 'this host makes progress again')
+    else logger.warn({ alarm: 'stall', reason: worst.reason }, `this host is ${worst.verdict}`)
   }
 
   #probe(): void {

@@ -16,7 +16,7 @@ export function slowRequestLog(clock: Pick<Clock, 'now'>, logger: Logger): Repor
   let suppressed = 0
   return (describe) => {
     if (clock.now() < nextAtMs) return void suppressed++
-    logger.warn({ ...describe(), suppressed }, 'slow request')
+    logger.warn({ alarm: 'slow', ...describe(), suppressed }, 'slow request')
     nextAtMs = clock.now() + INTERVAL_MS
     suppressed = 0
   }

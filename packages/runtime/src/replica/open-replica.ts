@@ -109,7 +109,9 @@ function withLogFields(context: ReplicaContext, { logFields }: ReplicaOptions): 
     (fields, message) =>
       context.logger[level]({ ...logFields, ...fields }, message)
   const logger = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
-  return { ...context, logger }
+  const reportSlowRequest: ReplicaContext['reportSlowRequest'] = (describe) =>
+    context.reportSlowRequest(() => ({ ...logFields, ...describe() }))
+  return { ...context, logger, reportSlowRequest }
 }
 
 function coreLimitsOf(limits: Limits, { logWindowBytesMax }: ReplicaOptions): Limits {

@@ -861,9 +861,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   onFull(full: boolean): void {
     this.full = full
     const { logger } = this.#context
-    if (!full) return logger.info({ group: this.group }, 'the disk has room again')
+    if (!full)
+      return logger.info({ alarmEnded: 'disk', group: this.group }, 'the disk has room again')
     logger.error(
-      { group: this.group },
+      { alarm: 'disk', group: this.group },
       'the disk is full: proposals are refused until there is room',
     )
     this.reconsiderLeading()

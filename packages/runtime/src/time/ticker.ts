@@ -1,6 +1,7 @@
 // Calls many replicas with one timer. Times are rounded up to a common grid, so that replicas with
 // ticks at about the same time act in one turn, and share frames.
 import type { Clock, Histogram, Timer } from '@quorate/core'
+import { setSharedTimer } from './turns.ts'
 
 /** An object with a next tick. */
 export interface Sleeper {
@@ -60,7 +61,7 @@ export function createTicker(clock: Clock, gridMs: number, stalls?: Histogram): 
     if (!Number.isFinite(first)) return
     const now = clock.now()
     timerDue = Math.max(now, first * gridMs)
-    timer = clock.setTimer(timerDue - now, fire)
+    timer = setSharedTimer(clock, timerDue - now, fire)
   }
 
   const fire = (): void => {

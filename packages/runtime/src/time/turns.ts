@@ -1,6 +1,10 @@
 // The turns of a host: what arrives from several sockets at about the same time is worked off in
 // one go, so that all groups share one write to the disk and one frame to each peer.
-import type { Clock } from '@quorate/core'
+import type { Clock, Timer } from '@quorate/core'
+import { captureContext } from '@quorate/core/internal'
+import type { InContext } from '@quorate/core/internal'
+
+const contexts = new WeakMap<Clock, InContext>()
 
 /** Runs what is deferred in turns. */
 export interface Turns {
@@ -15,8 +19,20 @@ export interface Turns {
   atEnd(job: () => void): void
 }
 
-/** Makes the turns of a host. What is deferred during a turn belongs to the next one. */
+/** Sets a timer whose work belongs to no caller. On a host's clock, it runs in the host's asynchronous context. */
+export function setSharedTimer(clock: Clock, delayMs: number, callback: () => void): Timer {
+  const inHost = contexts.get(clock)
+  return clock.setTimer(delayMs, inHost ? () => inHost(callback) : callback)
+}
+
+/**
+ * Makes the turns of a host. What is deferred during a turn belongs to the next one.
+ *
+ * A turn serves many callers, so it runs in the asynchronous context in which the host was created.
+ */
 export function createTurns(clock: Clock): Turns {
+  const inHost = captureContext()
+  const watch = clock.watch?.bind(clock)
   let jobs: (() => void)[] = []
   let late: (() => void)[] = []
   let last: (() => void)[] = []
@@ -26,8 +42,9 @@ export function createTurns(clock: Clock): Turns {
   const schedule = (): void => {
     if (scheduled) return
     scheduled = true
-    clock.defer(run)
+    clock.defer(runInHost)
   }
+  const runInHost = (): void => inHost(run)
   const run = (): void => {
     scheduled = false
     phase = 'jobs'
@@ -53,13 +70,13 @@ export function createTurns(clock: Clock): Turns {
     }
   }
 
-  return {
+  const turns: Turns = {
     clock: {
       now: () => clock.now(),
       wallNow: () => clock.wallNow(),
       setTimer: (delayMs, callback) => clock.setTimer(delayMs, callback),
       ...(clock.runWithin && { runWithin: clock.runWithin.bind(clock) }),
-      ...(clock.watch && { watch: clock.watch.bind(clock) }),
+      ...(watch && { watch: (work) => inHost(() => watch(work)) }),
       defer(job) {
         jobs.push(job)
         schedule()
@@ -74,6 +91,8 @@ export function createTurns(clock: Clock): Turns {
       if (phase === 'idle') schedule()
     },
   }
+  contexts.set(turns.clock, inHost)
+  return turns
 }
 
 /** Runs jobs in order; one that throws ends the turn for none of the others. */

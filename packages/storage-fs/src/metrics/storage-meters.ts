@@ -147,6 +147,11 @@ export class StorageMeters {
       const low = freeBytes < this.#lowWaterBytes + this.reservedBytes
       if (low && !this.#low)
         this.#context.logger.warn({ alarm: 'disk', freeBytes }, 'the disk is nearly full')
+      if (!low && this.#low)
+        this.#context.logger.info(
+          { alarmEnded: 'disk', freeBytes },
+          'the disk has free space again',
+        )
       this.#low = low
       // The next attempt to create a segment shows whether one fits.
       if (!low && retries) this.#room = true

@@ -58,7 +58,7 @@ test.for([
         )
         expect(resident).toBeLessThan(
           state === 'disk'
-            ? sizing('memory with disk state', { cache: 128 * MIB, shards })
+            ? sizing('memory with disk state', { cache: 128 * MIB, shards, writeBuffer: 0 })
             : sizing('memory to provide', { quota: peakBytes }),
         )
         return code === 6 && err.includes('delete data or enlarge the volumes')

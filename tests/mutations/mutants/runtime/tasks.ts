@@ -122,8 +122,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'tasks-no-headroom',
     file: `${source}/batches/command-runner.ts`,
-    find: '(call as StoredTimer).isOutcome === true',
-    replace: 'false',
+    find: "extra, kind === 'timer')",
+    replace: 'extra)',
     breaks: 'An outcome can start the task that frees space.',
     killedBy: [{ file: isolation, name: 'fanOut' }],
   },

@@ -28,6 +28,7 @@ import { hashRing } from '@quorate/ring'
 import { linesOf, messageOf } from '@quorate/runtime/internal'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import { adminLinks } from '../admin-link.ts'
+import { CallLog } from '../call-log.ts'
 import type { StoreDefinition } from '../definition.ts'
 import type { RecordAdmin } from '../records/protocol.ts'
 import { remoteRecords } from '../records/remote-records.ts'
@@ -45,6 +46,7 @@ import type {
   PublicQueries,
   RemoteClientOf,
 } from '../typing/clients.ts'
+import { signingIn } from './header-fallback.ts'
 import { checkSize } from './protocol.ts'
 import type { StoreDescription, StoreWelcome } from './protocol.ts'
 import { RemoteHosts } from './remote-hosts.ts'
@@ -58,16 +60,16 @@ export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
   /** Client transport, such as `webSocketDialer()`. */
   readonly dialer: ClientDialer
   /**
-   * The token for an end-user port, or a function that returns a fresh one.
+   * The token for `bearerTokens` or an end-user port, or a function that returns a fresh token for an end-user port.
    *
    * The function runs for each connection and before each expiry. If it throws, the client retries.
-   * A listener's `authenticate`, such as `bearerTokens`, does not see this token: set `authorization` in the dialer's `headers`.
+   * A listener's `authenticate` gets a string only through a `webSocketDialer` without `authorization` or `protocols`.
    */
   readonly token?: string | (() => MaybePromise<string | null | undefined>) | undefined
   /** The definition's `partitioner`, if it has one and the client connects by name. */
   readonly partitioner?: Pick<Partitioner, 'shards' | 'shardOf'> | undefined
   /**
-   * Logger for failed connections.
+   * Logger for failed connections and slow calls.
    *
    * @defaultValue `silentLogger`
    */
@@ -238,7 +240,7 @@ export async function connectByName(
     }
     hosts.expected = { shards: partitioner.shards, hashing }
   }
-  const spec = { program, partitioner: partitioner ?? { shards, shardOf: () => Number.NaN } }
+  const spec = { name, program, partitioner: partitioner ?? { shards, shardOf: () => Number.NaN } }
   return {
     client: new RemoteCalls(spec, hosts, welcome),
     description,
@@ -272,6 +274,7 @@ class RemoteCalls extends ShardCalls {
       clock: hosts.context.clock,
       random: hosts.context.random,
       commandBytesMax,
+      callLog: new CallLog(hosts.context, spec, hosts),
       user: () => hosts.user(),
       routes: protocolOf(spec).hasRecords ? hosts : undefined,
       commands: (shard, requests, options) => send('commands', shard, requests, options, linesOf),
@@ -333,7 +336,7 @@ export function remoteHosts(
   const getToken = typeof token === 'function' ? token : () => token
   return new RemoteHosts({
     addresses,
-    dialer: token === undefined ? dialer : withToken(dialer, getToken, logger),
+    dialer: token === undefined ? dialer : withToken(signingIn(dialer, token), getToken, logger),
     clock,
     random,
     logger,

@@ -1,6 +1,9 @@
 // Gives a host the implementations of a store's tasks, which stay out of the definition that clients import.
 import { QuorateError } from '@quorate/core'
 import { checkInteger, rejectUnknownOptions } from '@quorate/core/internal'
+import { SPAN_KINDS, inSpan } from '../../tracing/spans.ts'
+import type { StoreTracer } from '../../tracing/spans.ts'
+import { checkTracer } from '../../tracing/traced-client.ts'
 import type { StoreDefinition } from '../definition.ts'
 import { SPEC, specOf } from '../spec.ts'
 import type { StoreSpec } from '../spec.ts'
@@ -70,6 +73,14 @@ export interface WithTasksOptions {
    * @defaultValue `concurrency` if it is set, and otherwise `64` for each name
    */
   readonly concurrencyByName?: Readonly<Record<string, number>> | undefined
+  /**
+   * An OpenTelemetry tracer. Each attempt of these tasks then has an active span, in a trace of its own.
+   *
+   * The attribute `messaging.message.id` is the task's `idempotencyKey`, which all of its attempts share.
+   *
+   * @defaultValue No spans.
+   */
+  readonly tracer?: StoreTracer | undefined
 }
 
 /**
@@ -102,7 +113,7 @@ export function withTasks<Definition extends StoreDefinition>(
   options: WithTasksOptions = {},
 ): Definition {
   const base = specOf(definition)
-  rejectUnknownOptions(options, ['concurrency', 'concurrencyByName'], 'withTasks')
+  rejectUnknownOptions(options, ['concurrency', 'concurrencyByName', 'tracer'], 'withTasks')
   const { concurrency = base.tasks?.concurrency, concurrencyByName: limits = {} } = options
   if (concurrency !== undefined)
     checkInteger('concurrency of withTasks', concurrency, 1, CONCURRENCY_MAX)
@@ -116,7 +127,9 @@ export function withTasks<Definition extends StoreDefinition>(
       'withTasks: the tasks must be a plain object of functions, such as { async charge() {} }'
     throw new QuorateError('INVALID_OPTIONS', message)
   }
-  const functions = { ...base.tasks?.functions, ...tasks }
+  const { tracer } = options
+  const added = tracer === undefined ? tasks : tracedTasks(base.name, tasks as Tasks, tracer)
+  const functions = { ...base.tasks?.functions, ...added }
   if (Object.prototype.toString.call(limits) !== '[object Object]')
     throw new QuorateError(
       'INVALID_OPTIONS',
@@ -131,4 +144,27 @@ export function withTasks<Definition extends StoreDefinition>(
     )
   const spec: StoreSpec = { ...base, tasks: { functions, concurrency, concurrencyByName } }
   return Object.freeze(Object.defineProperty({ ...definition }, SPEC, { value: spec }))
+}
+
+type Tasks = Readonly<Record<string, (this: TaskContext, ...args: never[]) => unknown>>
+
+function tracedTasks(store: string, tasks: Tasks, tracer: StoreTracer): Tasks {
+  checkTracer('withTasks', tracer)
+  const traced = ([name, task]: [string, Tasks[string]]): [string, Tasks[string]] => [
+    name,
+    function (...args) {
+      const attributes = {
+        'messaging.system': 'quorate',
+        'messaging.destination.name': store,
+        'messaging.operation.name': name,
+        'messaging.message.id': this.idempotencyKey,
+        'quorate.task.attempt': this.attempt,
+      }
+      const options = { kind: SPAN_KINDS.consumer, root: true, attributes }
+      return tracer.startActiveSpan(`${name} ${store}`, options, (span) =>
+        inSpan(span, () => task.apply(this, args)),
+      )
+    },
+  ]
+  return Object.fromEntries(Object.entries(tasks).map(traced))
 }

@@ -1,7 +1,7 @@
 // Separates the credentials that a page presents from those that its browser adds. A browser sends the console's password
 // and its client certificate with every request to the host, whichever page has made the request.
 import type { IncomingMessage } from 'node:http'
-import { AUTHORIZATION_PROTOCOL } from '../../client/addresses.ts'
+import { AUTHORIZATION_PROTOCOL } from '@quorate/core/internal'
 
 /** Whether `Origin` names the address that the request was sent to. A proxy may have terminated TLS. */
 export function hasOwnOrigin({ headers: { origin, host }, socket }: IncomingMessage): boolean {

@@ -20,9 +20,9 @@ const RIGHTS: Readonly<Record<LogAction['operation'], KvRight | undefined>> = {
 /** The clients of one host's topics. */
 export class TopicAccess extends ConnectionAccess {
   /** Throws unless the user of a connection may do something. */
-  authorize(action: LogAction, connection: Connection): Promise<void> | undefined {
+  async authorize(action: LogAction, connection: Connection): Promise<void> {
     const audited = RIGHTS[action.operation] === 'admin' ? (action.topic ?? '') : undefined
-    return this.check(connection, `topic-${action.operation}`, needsOf(action), audited)
+    await this.check(connection, `topic-${action.operation}`, needsOf(action), audited)
   }
 }
 

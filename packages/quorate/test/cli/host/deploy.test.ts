@@ -174,19 +174,28 @@ it('systemd restarts a host after a disk failure, but not after permanent errors
 })
 
 it.skipIf(!hasSystemd && !required)(
-  'systemd accepts the unit (needs the Debian package systemd)',
+  'systemd accepts the units (needs the Debian package systemd)',
   async () => {
-    const unit = join(directory, 'quorate.service')
-    // The command is not installed here.
-    await writeFile(
-      unit,
-      (await read('systemd/quorate.service')).replace('/usr/bin/quorate', '/bin/sh'),
-    )
-    const { stdout, stderr } = await promisify(execFile)('systemd-analyze', [
-      'verify',
-      '--man=no',
-      unit,
-    ])
+    const names = ['quorate.service', 'quorate-backup.service', 'quorate-backup.timer']
+    for (const name of names) {
+      // The command is not installed here.
+      const unit = (await read(`systemd/${name}`)).replace('=/usr/bin/quorate', '=/bin/sh')
+      await writeFile(join(directory, name), unit)
+    }
+    const args = ['verify', '--man=no', ...names.map((name) => join(directory, name))]
+    const { stdout, stderr } = await promisify(execFile)('systemd-analyze', args)
     expect(stdout + stderr).toBe('')
+  },
+)
+
+it.skipIf(process.platform === 'win32')(
+  'the backup unit puts the time in the file name',
+  async () => {
+    const unit = await read('systemd/quorate-backup.service')
+    const [, script = ''] = /^ExecStart=\/bin\/sh -c '(.*)'$/m.exec(unit) ?? []
+    const unescaped = script.replace(/([$%])\1/g, '$1').replace('/usr/bin/quorate', 'echo')
+    const env = { ...process.env, STATE_DIRECTORY: '/backups' }
+    const { stdout } = await promisify(execFile)('sh', ['-c', unescaped], { env })
+    expect(stdout).toMatch(/^backup \/backups\/\d{8}T\d{6}Z\.qbk\n$/)
   },
 )

@@ -12,7 +12,7 @@ import { expect, it, onTestFinished } from 'vitest'
 
 type Kubectl = (...args: string[]) => Promise<{ stdout: string; stderr: string }>
 
-const MANIFEST = join(import.meta.dirname, '../../../../../deploy/kubernetes/quorate.yaml')
+const MANIFESTS = join(import.meta.dirname, '../../../../../deploy/kubernetes')
 const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
 const missing = ['etcd', 'kube-apiserver', 'kubectl'].filter(
   (program) => spawnSync(program, ['--help']).error !== undefined,
@@ -73,8 +73,9 @@ it.skipIf(missing.length > 0 && !required)(
     const kubectl = await startApiServer()
     await kubectl('create', 'namespace', 'shop')
     await kubectl('label', 'namespace', 'shop', 'pod-security.kubernetes.io/warn=restricted')
-    const applied = await kubectl('apply', '--namespace=shop', '--validate=strict', '-f', MANIFEST)
+    const applied = await kubectl('apply', '--namespace=shop', '--validate=strict', '-f', MANIFESTS)
     expect(applied.stdout).toContain('statefulset.apps/quorate created')
+    expect(applied.stdout).toContain('cronjob.batch/quorate-backup created')
     expect(applied.stderr).not.toContain('PodSecurity')
   },
   180_000,

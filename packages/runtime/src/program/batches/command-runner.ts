@@ -95,7 +95,7 @@ export class CommandRunner {
     freed: number = 0,
     receiptBytes?: (response: string) => number,
   ): string {
-    const { machine, writes } = this
+    const { machine, writes, refusals } = this
     const before = writes.savepoint()
     let response: string
     let thrown: unknown
@@ -105,9 +105,9 @@ export class CommandRunner {
       const { state, unknownFields } = machine
       const erased = unknownFields.length > 0 ? watchErasure(state, unknownFields) : undefined
       response = machine.form.runCommand(this, kind, call)
-      const isOutcome = kind === 'timer' && (call as StoredTimer).isOutcome === true
       const extra = receiptBytes?.(response) ?? 0
-      if (writes.growth + extra - before.growth > freed) this.#admit(call, before, extra, isOutcome)
+      if (writes.growth + extra - before.growth > freed)
+        this.#admit(call, before, extra, kind === 'timer')
       if (erased !== undefined) this.#undeclare(erased())
     } catch (error) {
       thrown = error
@@ -120,7 +120,8 @@ export class CommandRunner {
       }
     }
     const failure = isErrorResponse(response) ? response : undefined
-    this.outcomes.push({ kind, name: call.name, failure, thrown })
+    const isWaiting = kind === 'timer' && this.refusals > refusals
+    this.outcomes.push({ kind, name: call.name, failure, thrown, isWaiting })
     return response
   }
 
@@ -220,15 +221,15 @@ export class CommandRunner {
   }
 
   /** Throws unless the writes since `before`, and `extra` bytes, fit the caller's limit and the quota. */
-  #admit(caller: Caller, before: Savepoint, extra: number, isOutcome?: boolean): void {
+  #admit(caller: Caller, before: Savepoint, extra: number, isTimed?: boolean): void {
     checkUserBytes(this.callers, caller, this.writes.growth + extra - before.growth)
-    this.#reserve(extra, caller.bytesMax !== undefined, isOutcome)
+    this.#reserve(extra, caller.bytesMax !== undefined, isTimed)
   }
 
   /** Throws unless the growth of the batch fits the quota. */
-  #reserve(extra: number = 0, isLimitedUser?: boolean, isOutcome: boolean = false): void {
+  #reserve(extra: number = 0, isLimitedUser?: boolean, isTimed: boolean = false): void {
     const { checkGrowth, checkOutcomeGrowth = checkGrowth } = this.#context
-    const check: typeof checkGrowth = isOutcome ? checkOutcomeGrowth : checkGrowth
+    const check: typeof checkGrowth = isTimed ? checkOutcomeGrowth : checkGrowth
     try {
       check?.(this.writes.growth + extra, isLimitedUser)
     } catch (error) {

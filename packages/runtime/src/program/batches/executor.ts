@@ -124,26 +124,32 @@ export class Executor {
         length: 0,
         resolve,
       })
-      if (!this.#isRunning) this.#runAll().catch(ignore)
+      if (!this.#isRunning) this.#schedule()
     })
   }
 
-  async #runAll(): Promise<void> {
-    const { machine, host } = this.#context
-    this.#isRunning = true
-    while (this.#jobs.length > 0) {
-      // The host reads its sockets first, so that the requests of all connections share the batch.
-      await new Promise<void>((resolve) => host.clock.defer(resolve))
-      try {
-        if (machine.applying !== undefined) await machine.applying
-        else if (machine.handover !== undefined) this.#answerWithoutBatch()
-        else if (machine.fitsProgram) await this.#runBatch()
-        else await this.#declareProgram()
-      } catch (error) {
-        for (const job of this.#jobs.splice(0)) this.#finish(job, notRun(error as Error))
-      }
+  /**
+   * The host reads its sockets first, so that the requests of all connections share the batch. The batch also leaves the
+   * asynchronous context of the caller that happens to be first.
+   */
+  #schedule(): void {
+    this.#isRunning = this.#jobs.length > 0
+    if (this.#isRunning) this.#context.host.clock.defer(() => void this.#step().catch(ignore))
+  }
+
+  async #step(): Promise<void> {
+    const { machine } = this.#context
+    // The rest of the host's turn may bring more requests.
+    await Promise.resolve()
+    try {
+      if (machine.applying !== undefined) await machine.applying
+      else if (machine.handover !== undefined) this.#answerWithoutBatch()
+      else if (machine.fitsProgram) await this.#runBatch()
+      else await this.#declareProgram()
+    } catch (error) {
+      for (const job of this.#jobs.splice(0)) this.#finish(job, notRun(error as Error))
     }
-    this.#isRunning = false
+    this.#schedule()
   }
 
   #answerWithoutBatch(): void {

@@ -29,6 +29,8 @@ export interface Failure {
   /** The result of `errorResponse`. */
   readonly failure: string
   readonly thrown?: unknown
+  /** Set for a timer that was refused for lack of space, and will run again. */
+  readonly isWaiting?: boolean | undefined
 }
 
 /** A function that has run in a batch, and may have thrown. */
@@ -60,10 +62,13 @@ export function withStack(response: string, call: Invocation, thrown: unknown): 
 }
 
 /** Logs a failure with its stack, rate-limited. A refusal is logged at debug level, unless it has no caller to go to. */
-export function logFailure(context: Reporter, { kind, name, failure, thrown }: Failure): void {
+export function logFailure(
+  context: Reporter,
+  { kind, name, failure, thrown, isWaiting }: Failure,
+): void {
   const { host, logFields, machine } = context
-  const level =
-    kind === 'timer' || kind === 'migration' || isBugResponse(failure) ? 'error' : 'debug'
+  const isError = kind === 'timer' || kind === 'migration' || isBugResponse(failure)
+  const level = isWaiting ? 'warn' : isError ? 'error' : 'debug'
   const functions = machine.program[kind === 'query' ? 'queries' : 'commands']
   // Callers can invent any number of names.
   const key = `${level}/${kind}/${Object.hasOwn(functions, name) ? name : ''}`
@@ -71,23 +76,25 @@ export function logFailure(context: Reporter, { kind, name, failure, thrown }: F
   const pause = pauses.get(key)
   if (pause !== undefined && nowMs < pause.untilMs) return void pause.suppressed++
   pauses.set(key, { untilMs: nowMs + LOG_EVERY_MS, suppressed: 0 })
+  const fields = {
+    ...logFields,
+    [NAME_FIELDS[kind]]: name,
+    count: 1 + (pause?.suppressed ?? 0),
+    error: (JSON.parse(failure) as Response).error,
+  }
+  if (isWaiting)
+    return host.logger.warn({ alarm: 'quota', ...fields }, 'a timer is waiting for space')
   host.logger[level](
-    {
-      ...logFields,
-      [NAME_FIELDS[kind]]: name,
-      count: 1 + (pause?.suppressed ?? 0),
-      error: (JSON.parse(failure) as Response).error,
-      stack: stackOf(thrown),
-    },
+    { ...fields, stack: stackOf(thrown) },
     kind === 'timer' ? 'the command of a timer has failed' : `a ${kind} has failed`,
   )
 }
 
 /** Counts the functions of an applied batch, and logs their failures. */
 export function reportOutcomes(context: Reporter, outcomes: readonly Outcome[]): void {
-  for (const { kind, name, failure, thrown } of outcomes) {
-    if (kind !== 'migration') context.onRun?.(kind, failure !== undefined)
-    if (failure !== undefined) logFailure(context, { kind, name, failure, thrown })
+  for (const { kind, name, failure, thrown, isWaiting } of outcomes) {
+    if (kind !== 'migration' && !isWaiting) context.onRun?.(kind, failure !== undefined)
+    if (failure !== undefined) logFailure(context, { kind, name, failure, thrown, isWaiting })
   }
 }
 

@@ -124,7 +124,11 @@ export class SlowFunctions {
         this.#blocker = last
         this.blockedAtMs = clock.now()
         const fields = { store: last.store, group: last.group, [last.kind]: last.name, ms, limitMs }
-        if (hasFinished) return logger.warn(fields, `a slow ${last.kind} has blocked this host`)
+        if (hasFinished)
+          return logger.warn(
+            { alarm: 'slow', ...fields },
+            `a slow ${last.kind} has blocked this host`,
+          )
         logger.error(fields, `a ${last.kind} was stopped at its time limit`)
       }
       if (clock.watch === undefined) end(runWithin(clock, limitMs, () => run(ignore)))

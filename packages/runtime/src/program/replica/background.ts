@@ -1,5 +1,6 @@
 // Runs a job when it is due, and never twice at once. An idle job has no timer.
 import type { Clock, Timer } from '@quorate/core'
+import { setSharedTimer } from '../../time/turns.ts'
 
 /** The time at which a job is due may change without notice, as when clocks are corrected. */
 const WAIT_MS_MAX = 5_000
@@ -34,7 +35,7 @@ export class BackgroundJob {
     if (atMs >= this.#timerAtMs) return
     this.#timer?.cancel()
     this.#timerAtMs = atMs
-    this.#timer = this.#clock.setTimer(atMs - nowMs, () => void this.#fire())
+    this.#timer = setSharedTimer(this.#clock, atMs - nowMs, () => void this.#fire())
   }
 
   close(): void {

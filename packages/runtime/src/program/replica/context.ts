@@ -30,7 +30,7 @@ export interface ProgramEnvironment {
    * A time limit can stop it anywhere, so it must leave any request to a microtask.
    */
   checkGrowth?(bytes: number, isLimitedUser?: boolean): void
-  /** Like `checkGrowth` for the outcome command of a task, which may exceed the quota a little so that a backlog drains. */
+  /** Like `checkGrowth` for a timer or the outcome command of a task, which may exceed the quota a little so that a backlog drains. */
   checkOutcomeGrowth?(bytes: number): void
   /** Whether all hosts support `KeptWork` and `Overdraft`. */
   keepsWork?(): boolean

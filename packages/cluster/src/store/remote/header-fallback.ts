@@ -1,19 +1,19 @@
 // An application's token that is given as a string may be meant for an end-user port, which asks for it in a message, or
 // for the `authenticate` of a composed listener, which reads a header. Only the port can tell which.
-import { isTokenRequest } from '@quorate/cluster/internal'
 import type { ClientDialer, Connection } from '@quorate/core'
-import { TOKEN_PROBE } from '@quorate/core/internal'
+import { TOKEN_PROBE, tokenDialers } from '@quorate/core/internal'
+import type { TokenDialers } from '@quorate/core/internal'
+import { isTokenRequest } from './token-frames.ts'
 
-/**
- * Dials without the header first, and with the header if that fails or the port does not ask for a token.
- *
- * @param isPage - whether `bare` cannot mark its attempt in a header, so that the mark must be in the URL
- */
-export function withHeaderFallback(
-  bare: ClientDialer,
-  withHeader: ClientDialer,
-  isPage: boolean,
-): ClientDialer {
+/** Lets a dialer offer a token to the listener too, if the dialer can and the token fits a header. */
+export function signingIn(dialer: ClientDialer, token: unknown): ClientDialer {
+  if (typeof token !== 'string' || !/^[!-~]+$/.test(token.trim())) return dialer
+  const variants = tokenDialers().get(dialer)?.(`Bearer ${token.trim()}`)
+  return variants === undefined ? dialer : withHeaderFallback(variants)
+}
+
+/** Dials without the header first, and with the header if that fails or the port does not ask for a token. */
+export function withHeaderFallback({ bare, withHeader, isPage }: TokenDialers): ClientDialer {
   const known = new Map<string, ClientDialer>()
   return {
     async dial(address, handlers, options) {

@@ -1,0 +1,160 @@
+// Takes a backup in each period, on the host that leads the cluster's first group.
+//
+// The only shared state is the time of the last backup, which hosts keep in their records. A restore does not touch those.
+import { QuorateError } from '@quorate/core'
+import type { Timer } from '@quorate/core'
+import { checkInteger, checkOptionNames } from '@quorate/core/internal'
+import type { Host } from '@quorate/runtime'
+import type { BackupOptions, BackupProgress, BackupSchedule } from '../backup/api.ts'
+import type { HostIdentity } from '../identity/host-identity.ts'
+
+const CHECK_EVERY_MS = 1_000
+const RETRY_MS = { first: 1_000, max: 300_000 }
+/** How often a cluster without data is read again. */
+const EMPTY_MS = 10_000
+/** The first data may be the start of a restore, which gets this long. The alert waits an hour for a first backup. */
+const FIRST_BACKUP_MS = 1_800_000
+/** The backup of a cluster without data is smaller. */
+const EMPTY_BYTES_MAX = 1_048_576
+
+/** The store that is backed up. */
+export interface BackupSubject {
+  readonly host: Host
+  readonly identity: HostIdentity
+  /** The group whose leader takes the backups. */
+  readonly group: string
+  backup(options: BackupOptions): AsyncIterable<Uint8Array>
+}
+
+/** @throws QuorateError `INVALID_OPTIONS` */
+export function checkBackupSchedule(schedule: BackupSchedule | undefined): void {
+  if (schedule === undefined) return
+  if (typeof schedule?.write !== 'function') {
+    const message = 'backup must be { everyMs, write }, where write stores the stream'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  checkOptionNames('backup', schedule, { everyMs: true, write: true })
+  checkInteger('backup.everyMs', schedule.everyMs, CHECK_EVERY_MS)
+}
+
+export class BackupScheduler {
+  readonly #subject: BackupSubject
+  readonly #schedule: BackupSchedule
+  readonly #closed = new AbortController()
+  #timer: Timer | undefined
+  #failures = 0
+  #hasSeenData = false
+
+  constructor(subject: BackupSubject, schedule: BackupSchedule) {
+    this.#subject = subject
+    this.#schedule = schedule
+    this.#checkAfter(CHECK_EVERY_MS)
+  }
+
+  /** Aborts a running backup. Another host repeats it. */
+  close(): void {
+    this.#timer?.cancel()
+    this.#closed.abort()
+  }
+
+  #checkAfter(delayMs: number): void {
+    if (this.#closed.signal.aborted) return
+    this.#timer = this.#subject.host.clock.setTimer(delayMs, () => {
+      this.#check().then(
+        (nextMs) => this.#checkAfter(nextMs),
+        (error: unknown) => this.#retry(error),
+      )
+    })
+  }
+
+  /** Takes a backup if it is this host's turn, and resolves with the time until the next check. */
+  async #check(): Promise<number> {
+    if (!this.#isDue() || !(await this.#isLeader()) || !this.#isDue()) return CHECK_EVERY_MS
+    const { everyMs } = this.#schedule
+    if (this.#subject.identity.record.backup === undefined && !this.#hasSeenData) {
+      this.#hasSeenData = !(await this.#isEmpty())
+      return Math.min(everyMs, this.#hasSeenData ? FIRST_BACKUP_MS : EMPTY_MS)
+    }
+    await this.#backUp()
+    // Another host may have recorded the time, and this one may not know it yet.
+    return everyMs
+  }
+
+  /** A time in the future is from a wrong clock, and must not stop the backups. */
+  #isDue(): boolean {
+    const { host, identity } = this.#subject
+    const sinceMs = host.clock.wallNow() - (identity.record.backup?.atMs ?? -Infinity)
+    return Math.abs(sinceMs) >= this.#schedule.everyMs
+  }
+
+  /** The barrier wakes a hibernating group, and fails for a leader that has been replaced. */
+  async #isLeader(): Promise<boolean> {
+    const { host, group } = this.#subject
+    const replica = host.replica(group)
+    const barrier = replica?.readBarrier('quorum', { signal: this.#closed.signal })
+    const isCurrent = (await barrier?.catch(() => undefined)) !== undefined
+    return isCurrent && replica?.consensus().role === 'leader'
+  }
+
+  /** New hosts that are waiting for a restore must not store an empty backup, which would look like the latest. */
+  async #isEmpty(): Promise<boolean> {
+    let isEmpty = true
+    let bytes = 0
+    const onProgress = (progress: BackupProgress): void => void (isEmpty &&= !hasData(progress))
+    const options = { signal: this.#closed.signal, onProgress, deferRecord: () => {} }
+    for await (const chunk of this.#subject.backup(options))
+      if (!isEmpty || (bytes += chunk.length) > EMPTY_BYTES_MAX) return false
+    return isEmpty
+  }
+
+  async #backUp(): Promise<void> {
+    const { host, identity } = this.#subject
+    const { clock, logger } = host
+    const { signal } = this.#closed
+    const time = new Date(clock.wallNow()).toISOString().replace(/[-:]|\.\d+/g, '')
+    const name = `${time}-${identity.status().clusterId ?? host.cluster}.qbk`
+    const beganMs = clock.now()
+    let record: (() => Promise<void>) | undefined
+    let warnings: BackupProgress['warnings']
+    const stream = this.#subject.backup({
+      signal,
+      onProgress: (progress) => (warnings = progress.warnings),
+      deferRecord: (deferred) => (record = deferred),
+    })
+    this.#timer = clock.setTimer(this.#schedule.everyMs, () =>
+      logger.warn({ alarm: 'backup', name }, 'a backup takes longer than its period'),
+    )
+    try {
+      await this.#schedule.write(stream, { name, signal })
+    } finally {
+      this.#timer.cancel()
+      // An abandoned stream would keep its snapshots of the shards.
+      await stream[Symbol.asyncIterator]().return?.()
+    }
+    if (record === undefined) {
+      const message = 'write has returned before the end of the stream: await the whole upload'
+      throw new QuorateError('INVALID_ARGUMENT', message)
+    }
+    await record()
+    const fields = { name, ms: Math.round(clock.now() - beganMs), warnings }
+    const end = this.#failures > 0 && { alarmEnded: 'backup' }
+    logger[warnings ? 'warn' : 'info']({ ...end, ...fields }, 'a backup was stored')
+    this.#failures = 0
+  }
+
+  #retry(error: unknown): void {
+    if (this.#closed.signal.aborted) return
+    const maxMs = Math.min(this.#schedule.everyMs, RETRY_MS.max)
+    const retryMs = Math.min(maxMs, RETRY_MS.first * 2 ** this.#failures++)
+    this.#subject.host.logger.error({ alarm: 'backup', error, retryMs }, 'a backup has failed')
+    this.#checkAfter(retryMs)
+  }
+}
+
+/** A custom store has shards after its first query, so only its records count, if it has such a count. */
+function hasData({ entries, sections = [] }: BackupProgress): boolean {
+  const totals = sections.flatMap(({ name, counts }) =>
+    name.startsWith('store-') && 'records' in counts ? counts['records'] : Object.values(counts),
+  )
+  return entries > 0 || totals.some((total) => total > 0)
+}
