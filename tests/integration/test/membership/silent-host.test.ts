@@ -43,7 +43,7 @@ test('a staggered start, a rolling restart and a removal print nothing', async (
   expect(printed).toEqual([])
 })
 
-test('each lasting outage of a peer prints one line, except with silentLogger', async () => {
+test('each lasting outage of a peer prints its start and its end, except with silentLogger', async () => {
   const world = withDefaultLogger()
   await world.start(['a'])
   world.options = { logger: silentLogger }
@@ -52,9 +52,10 @@ test('each lasting outage of a peer prints one line, except with silentLogger', 
   expect(printed).toEqual([expect.stringMatching(/^quorate: host a: no connection to peer c .*$/)])
   await world.start(['c'])
   await world.clock.advance(1_000)
+  expect(printed.slice(1)).toEqual([expect.stringContaining('connected to peer c again')])
   await world.stop(['c'])
   await world.clock.advance(40_000)
-  expect(printed).toHaveLength(2)
+  expect(printed).toHaveLength(3)
 })
 
 test('a failed dial is added to a refusal, and a connection clears both', async () => {
