@@ -24,6 +24,8 @@ export interface TokenDialers {
   readonly withHeader: ClientDialer
   /** Whether `bare` cannot mark its attempt in a header, so that the mark must be in the URL. */
   readonly isPage: boolean
+  /** Whether to send the header only after the port has refused `bare`. A port that is merely down may be for end users. */
+  readonly needsRefusal?: boolean
 }
 
 /** The dialers that can send an `Authorization`, and have no credentials of their own. */

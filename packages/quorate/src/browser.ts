@@ -49,7 +49,7 @@ const anonymousDialerOf: DialerOf = (authorization, options) => {
 function withOriginRemedy(setting: string): (cause: unknown) => never {
   return (cause) => {
     if (!isQuorateError(cause, 'UNAVAILABLE')) throw cause
-    const message = `${cause.message}; check that the hosts list this page's origin in ${setting}`
+    const message = `${cause.message}; check that the hosts list this page's origin in ${setting}; a refused token looks the same`
     throw new QuorateError('UNAVAILABLE', message, { cause })
   }
 }

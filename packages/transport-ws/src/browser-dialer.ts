@@ -140,7 +140,9 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       return connection
     },
   }
-  if (options.protocols === undefined)
+  // This dialer cannot tell a refusal from an outage, and a browser's token is usually an end user's, which proxies must not log.
+  const isBrowser = Reflect.get(globalThis, 'location') !== undefined
+  if (options.protocols === undefined && !isBrowser)
     tokenDialers().set(dialer, (authorization) => ({
       bare: dialer,
       withHeader: webSocketDialer({ ...options, protocols: authorizationProtocols(authorization) }),

@@ -145,6 +145,7 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       bare: withHeader(TOKEN_PROBE, '1'),
       withHeader: withHeader('authorization', authorization),
       isPage: false,
+      needsRefusal: true,
     }))
   return dialer
 }

@@ -1,7 +1,7 @@
 // Takes a backup in each period, on the host that leads the cluster's first group.
 //
 // The only shared state is the time of the last backup, which hosts keep in their records. A restore does not touch those.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, offAbort, onAbort } from '@quorate/core'
 import type { Timer } from '@quorate/core'
 import { checkInteger, checkOptionNames } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
@@ -14,6 +14,8 @@ const RETRY_MS = { first: 1_000, max: 300_000 }
 const EMPTY_MS = 10_000
 /** The first data may be the start of a restore, which gets this long. The alert waits an hour for a first backup. */
 const FIRST_BACKUP_MS = 1_800_000
+/** A backup that has read nothing for this long, and for a period, no longer prevents the next one. */
+const STALLED_MS = 600_000
 /** The backup of a cluster without data is smaller. */
 const EMPTY_BYTES_MAX = 1_048_576
 
@@ -43,7 +45,8 @@ export class BackupScheduler {
   readonly #closed = new AbortController()
   #timer: Timer | undefined
   #failures = 0
-  #hasSeenData = false
+  /** `new` until this host has seen data in a cluster that was empty, or that it has just created. */
+  #data: 'unknown' | 'new' | 'seen' = 'unknown'
 
   constructor(subject: BackupSubject, schedule: BackupSchedule) {
     this.#subject = subject
@@ -69,15 +72,29 @@ export class BackupScheduler {
 
   /** Takes a backup if it is this host's turn, and resolves with the time until the next check. */
   async #check(): Promise<number> {
-    if (!this.#isDue() || !(await this.#isLeader()) || !this.#isDue()) return CHECK_EVERY_MS
-    const { everyMs } = this.#schedule
-    if (this.#subject.identity.record.backup === undefined && !this.#hasSeenData) {
-      this.#hasSeenData = !(await this.#isEmpty())
-      return Math.min(everyMs, this.#hasSeenData ? FIRST_BACKUP_MS : EMPTY_MS)
+    if (!this.#isDue()) {
+      this.#endAlarm()
+      return CHECK_EVERY_MS
     }
+    if (!(await this.#isLeader()) || !this.#isDue()) return CHECK_EVERY_MS
+    const { everyMs } = this.#schedule
+    const delayMs = this.#data === 'seen' ? 0 : await this.#firstDelayMs()
+    if (delayMs > 0) return Math.min(everyMs, delayMs)
     await this.#backUp()
     // Another host may have recorded the time, and this one may not know it yet.
     return everyMs
+  }
+
+  /** A restart does not begin the wait for a restore again, or frequent restarts would prevent the first backup. */
+  async #firstDelayMs(): Promise<number> {
+    if (await this.#isEmpty()) {
+      this.#data = 'new'
+      return EMPTY_MS
+    }
+    const { decided, record } = this.#subject.identity
+    const isNew = this.#data === 'new' || (!record.backup && (await decided) === 'bootstrap')
+    this.#data = 'seen'
+    return isNew ? FIRST_BACKUP_MS : 0
   }
 
   /** A time in the future is from a wrong clock, and must not stop the backups. */
@@ -107,7 +124,30 @@ export class BackupScheduler {
     return isEmpty
   }
 
-  async #backUp(): Promise<void> {
+  /** Stops waiting for a stalled backup, but does not interrupt it. If it completes later, it still counts. */
+  #backUp(): Promise<void> {
+    const { clock } = this.#subject.host
+    const limitMs = Math.max(this.#schedule.everyMs, STALLED_MS)
+    return new Promise((resolve, reject) => {
+      const message = `write has made no progress for ${limitMs} ms: give its requests a timeout`
+      let timer: Timer | undefined
+      const onProgress = (): void => {
+        timer?.cancel()
+        if (this.#closed.signal.aborted) return
+        timer = clock.setTimer(limitMs, () => reject(new QuorateError('TIMEOUT', message)))
+      }
+      onProgress()
+      onAbort(this.#closed.signal, onProgress)
+      this.#write(onProgress)
+        .finally(() => {
+          timer?.cancel()
+          offAbort(this.#closed.signal, onProgress)
+        })
+        .then(resolve, reject)
+    })
+  }
+
+  async #write(onChunk: () => void): Promise<void> {
     const { host, identity } = this.#subject
     const { clock, logger } = host
     const { signal } = this.#closed
@@ -116,29 +156,38 @@ export class BackupScheduler {
     const beganMs = clock.now()
     let record: (() => Promise<void>) | undefined
     let warnings: BackupProgress['warnings']
-    const stream = this.#subject.backup({
+    const chunks = this.#subject.backup({
       signal,
       onProgress: (progress) => (warnings = progress.warnings),
       deferRecord: (deferred) => (record = deferred),
     })
-    this.#timer = clock.setTimer(this.#schedule.everyMs, () =>
-      logger.warn({ alarm: 'backup', name }, 'a backup takes longer than its period'),
-    )
+    const stream = (async function* (): AsyncGenerator<Uint8Array> {
+      for await (const chunk of chunks) {
+        onChunk()
+        yield chunk
+      }
+    })()
     try {
       await this.#schedule.write(stream, { name, signal })
     } finally {
-      this.#timer.cancel()
       // An abandoned stream would keep its snapshots of the shards.
-      await stream[Symbol.asyncIterator]().return?.()
+      await stream.return(undefined)
     }
     if (record === undefined) {
-      const message = 'write has returned before the end of the stream: await the whole upload'
+      const message =
+        'write has returned before the end of a complete backup: await the whole stream'
       throw new QuorateError('INVALID_ARGUMENT', message)
     }
     await record()
-    const fields = { name, ms: Math.round(clock.now() - beganMs), warnings }
-    const end = this.#failures > 0 && { alarmEnded: 'backup' }
-    logger[warnings ? 'warn' : 'info']({ ...end, ...fields }, 'a backup was stored')
+    const fields = { name, ms: Math.round(clock.now() - beganMs) }
+    if (warnings === undefined) logger.info(fields, 'a backup was stored')
+    else logger.warn({ alarm: 'backup', ...fields, warnings }, 'a backup was stored, with warnings')
+    this.#endAlarm()
+  }
+
+  #endAlarm(): void {
+    if (this.#failures > 0)
+      this.#subject.host.logger.warn({ alarmEnded: 'backup' }, 'a backup has succeeded again')
     this.#failures = 0
   }
 
@@ -151,10 +200,10 @@ export class BackupScheduler {
   }
 }
 
-/** A custom store has shards after its first query, so only its records count, if it has such a count. */
+/** Applications create users, topics and the shards of custom stores as they start, so those alone are no data. */
 function hasData({ entries, sections = [] }: BackupProgress): boolean {
   const totals = sections.flatMap(({ name, counts }) =>
-    name.startsWith('store-') && 'records' in counts ? counts['records'] : Object.values(counts),
+    name === 'users' ? [] : (counts['records'] ?? Object.values(counts)),
   )
   return entries > 0 || totals.some((total) => total > 0)
 }

@@ -27,7 +27,7 @@ function bucket(intercept: (host: string) => unknown = () => true) {
   const open = (cluster: StandaloneCluster) => {
     const { id: host, clock } = cluster.host
     const write: BackupSchedule['write'] = async (stream, { name }) => {
-      if (intercept(host) === false) return
+      if ((await intercept(host)) === false) return
       const chunks = []
       for await (const chunk of stream) chunks.push(chunk)
       stored.push({ host, name, atMs: clock.wallNow(), chunks })
@@ -72,6 +72,7 @@ test('new hosts store no backup while they are empty, and restore one without ov
   })
   await simulated(fresh.open, async ({ on, pass, eventually }) => {
     expect(await on('a').part.key('k').text()).toBe('')
+    for await (const _ of on('a').cluster.backup());
     await pass(4 * EVERY_MS)
     await on('b').cluster.restore(async function* () {
       yield* old.stored[0]!.chunks
@@ -101,6 +102,35 @@ test.for([
     expect(logs.flatMap(({ mock }) => mock.calls)).toMatchObject(
       [1_000, 2_000, 4_000].map((retryMs) => [{ retryMs }, 'a backup has failed']),
     )
+  })
+})
+
+test('a write that hangs does not prevent later backups', async () => {
+  let attempts = 0
+  const { stored, open } = bucket(() => ++attempts > 1 || new Promise(() => {}))
+  await simulated(
+    open,
+    async ({ on, pass, eventually }) => {
+      await on('a').part.key('k').set('text')
+      await pass(600_000)
+      expect(attempts).toBe(1)
+      await eventually(() => expect(stored).toHaveLength(1))
+    },
+    'raft',
+    {},
+    undefined,
+    { runMs: 700_000 },
+  )
+})
+
+test('restarts within each period do not prevent the first backup', async () => {
+  const { stored, open } = bucket()
+  await simulated(open, async ({ on, sim, start, pass }) => {
+    await on('a').part.key('k').set('text')
+    for (const id of HOSTS) sim.crash(id)
+    await start(...HOSTS)
+    await pass(0.8 * EVERY_MS)
+    expect(stored).toHaveLength(1)
   })
 })
 

@@ -212,7 +212,7 @@ test('a store that idempotency keys have filled gives their share, and frees the
         for (let id = 0; ;) await Promise.all(Array.from({ length: 20 }, () => add(id++)))
       }
       await expect(fill()).rejects.toThrow(
-        /quota; the idempotency keys of store "meter" take (99|100)% .* raise the quota now, .* idempotencyWindowMs for later keys; for a larger quota, add hosts/,
+        /delete data, .* the largest custom store is "meter", .* the idempotency keys of store "meter" take (99|100)% .* raise the quota now, .* idempotencyWindowMs for later keys/,
       )
       const { bytes, store } = (await status('a'))!
       expect(store!.idempotencyBytes! / bytes).toBeCloseTo(1, 1)

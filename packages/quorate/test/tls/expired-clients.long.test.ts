@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { connect as connectTls } from 'node:tls'
 import { Command } from 'commander'
+import { systemClock } from '@quorate/core'
 import { defaultLogger } from '@quorate/runtime/internal'
 import { eventuallyPasses } from '@quorate/test-support/time/eventually'
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest'
@@ -57,7 +58,7 @@ beforeAll(async () => {
     .exitOverride()
     .parse([...flags, '--data', data], { from: 'user' })
   // The default logger of `openStore` prints the least.
-  host = await runHost(servedHost(command.opts<NodeOptions>()), defaultLogger('a', performance))
+  host = await runHost(servedHost(command.opts<NodeOptions>()), defaultLogger('a', systemClock()))
   const password = await hashPassword('correct horse')
   await host.kv.admin.changeUsers({ type: 'add', name: 'ada', admin: true, password })
 })

@@ -1,6 +1,6 @@
 // The logger of a host that was given none: a failure in the background must not go unnoticed.
 import { silentLogger } from '@quorate/core'
-import type { Clock, Logger, NodeId } from '@quorate/core'
+import type { Clock, LogFields, Logger, NodeId } from '@quorate/core'
 
 declare const console: { error(format: string, ...values: readonly unknown[]): void }
 
@@ -13,7 +13,7 @@ const CONTROLS = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
 const LEFT_BY_CONSOLE = /[\p{Bidi_Control}\u2028\u2029]/gu
 
 /** Prints errors, and the lines with the field `alarm` or `alarmEnded`, to standard error. */
-export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now'>): Logger {
+export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now' | 'wallNow'>): Logger {
   const counts = new Map<string, number>()
   let windowEndsMs = -Infinity
   let suppressed = 0
@@ -28,13 +28,19 @@ export function defaultLogger(host: NodeId, clock: Pick<Clock, 'now'>): Logger {
     const shown = Object.entries(fields).map(([name, value]) => [name, shownField(value)])
     if (suppressed > 0) shown.push(['suppressed', suppressed])
     suppressed = 0
+    // An alarm is compared with those of other hosts.
+    if (isAlarm(fields)) shown.push(['time', new Date(clock.wallNow())])
     // Unlike a write to the stream, the console survives a closed pipe.
     console.error('quorate: host %s: %s %O', host, escaped(message), Object.fromEntries(shown))
   }
   const printAlarm: Logger['warn'] = (fields, message) => {
-    if ('alarm' in fields || 'alarmEnded' in fields) print(fields, message)
+    if (isAlarm(fields)) print(fields, message)
   }
   return { ...silentLogger, info: printAlarm, warn: printAlarm, error: print }
+}
+
+function isAlarm(fields: LogFields): boolean {
+  return 'alarm' in fields || 'alarmEnded' in fields
 }
 
 /** Replaces control characters with escape sequences. */

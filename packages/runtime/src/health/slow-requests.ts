@@ -1,5 +1,6 @@
-// Logs requests that take long, with the stage that they waited for, and at most one line per interval.
-import type { Clock, LogFields, Logger } from '@quorate/core'
+// Logs requests that take long, with the stage that they waited for, and at most one line per interval. Also
+// logs a blocked event loop, which makes requests look as if they had waited for other hosts.
+import type { Clock, Histogram, LogFields, Logger } from '@quorate/core'
 
 /** A request is slow from this duration. */
 export const SLOW_REQUEST_MS = 1_000
@@ -19,5 +20,17 @@ export function slowRequestLog(clock: Pick<Clock, 'now'>, logger: Logger): Repor
     logger.warn({ alarm: 'slow', ...describe(), suppressed }, 'slow request')
     nextAtMs = clock.now() + INTERVAL_MS
     suppressed = 0
+  }
+}
+
+/** Wraps the histogram of late timers. A line takes a block of a second, which bounds their rate. */
+export function loggingStalls(stalls: Histogram, logger: Logger): Histogram {
+  return {
+    record(seconds) {
+      stalls.record(seconds)
+      const ms = Math.round(1_000 * seconds)
+      if (ms >= SLOW_REQUEST_MS)
+        logger.warn({ alarm: 'slow', ms }, 'the event loop was blocked, or the process was paused')
+    },
   }
 }

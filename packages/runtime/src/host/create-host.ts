@@ -51,7 +51,7 @@ import { ADMISSION_SERVICE, answerAdmission } from '../health/joining-voters.ts'
 import { Liveness } from '../health/liveness.ts'
 import { PeerFaults } from '../health/peer-faults.ts'
 import { ProgressMonitor } from '../health/progress-monitor.ts'
-import { slowRequestLog } from '../health/slow-requests.ts'
+import { loggingStalls, slowRequestLog } from '../health/slow-requests.ts'
 import {
   disksRecord,
   historyRecord,
@@ -281,7 +281,11 @@ class RunningHost implements StartedHost {
       replicas: this.#replicas,
       diskTimeoutMs: diskTimeoutOf(options),
     })
-    this.#ticker = createTicker(clock, TICK_GRID_MS, this.#meters.stallSeconds)
+    this.#ticker = createTicker(
+      clock,
+      TICK_GRID_MS,
+      loggingStalls(this.#meters.stallSeconds, logger),
+    )
     const served = new ServedChunks(clock, limits)
     this.#snapshots = createSnapshotServer(
       clock,

@@ -14,20 +14,20 @@ beforeEach(() => {
 })
 
 test('the default logger prints errors and alarms, but no other warnings', () => {
-  const logger = defaultLogger('a', { now: () => 0 })
+  const logger = defaultLogger('a', { now: () => 0, wallNow: () => 0 })
   logger.info({}, 'started')
   logger.warn({}, 'slow request')
   logger.warn({ alarm: 'disk' }, 'nearly full')
   logger.error({ group: 'g' }, 'stopped')
   expect(printed).toEqual([
-    "quorate: host a: nearly full { alarm: 'disk' }",
+    "quorate: host a: nearly full { alarm: 'disk', time: 1970-01-01T00:00:00.000Z }",
     "quorate: host a: stopped { group: 'g' }",
   ])
 })
 
 test('the default logger limits repeats of a message, and counts the suppressed lines', () => {
   let now = 0
-  const logger = defaultLogger('a', { now: () => now })
+  const logger = defaultLogger('a', { now: () => now, wallNow: () => 0 })
   for (let group = 0; group < 1_000; group++) logger.error({ group }, 'stopped')
   expect(printed).toHaveLength(5)
   logger.error({}, 'another error')
@@ -40,7 +40,7 @@ test('the default logger limits repeats of a message, and counts the suppressed 
 test('the default logger escapes control characters in messages, errors and causes, and keeps stacks', () => {
   const text = 'key \u001b[2J\nforged %s'
   const error = new QuorateError('STATE_MACHINE_FAILED', 'failed', { cause: new Error(text) })
-  defaultLogger('a', { now: () => 0 }).error({ error, key: text }, text)
+  defaultLogger('a', { now: () => 0, wallNow: () => 0 }).error({ error, key: text }, text)
   expect(printed[0]).not.toContain('\u001b')
   expect(printed[0]).not.toMatch(/^\s*forged/m)
   expect(printed[0]).toMatch(/QuorateError.*failed[^]*default-logger\.test[^]*STATE_MACHINE_FAILED/)
@@ -48,7 +48,10 @@ test('the default logger escapes control characters in messages, errors and caus
 
 test('the default logger escapes direction overrides in fields, also in nested ones', () => {
   const text = 'a\u202eb'
-  defaultLogger('a', { now: () => 0 }).error({ key: text, peers: [{ id: text }] }, 'failed')
+  defaultLogger('a', { now: () => 0, wallNow: () => 0 }).error(
+    { key: text, peers: [{ id: text }] },
+    'failed',
+  )
   expect(printed[0]).not.toContain('\u202e')
   expect(printed[0]?.match(/a\\+u202eb/g)).toHaveLength(2)
 })

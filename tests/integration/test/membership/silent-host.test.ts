@@ -58,6 +58,16 @@ test('each lasting outage of a peer prints its start and its end, except with si
   expect(printed).toHaveLength(3)
 })
 
+test('a blocked event loop is printed with its time', async () => {
+  const world = withDefaultLogger()
+  await world.start(['a', 'b', 'c'])
+  await world.clock.advance(5_000)
+  const now = world.clock.now.bind(world.clock)
+  vi.spyOn(world.clock, 'now').mockImplementation(() => now() + 2_000)
+  await world.clock.advance(1_000)
+  expect(printed).toContainEqual(expect.stringContaining('the event loop was blocked'))
+})
+
 test('a failed dial is added to a refusal, and a connection clears both', async () => {
   const world = new ManualHosts(raft())
   const transport = memoryNetwork({ clock: world.clock }).transport()

@@ -2,6 +2,8 @@
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -94,6 +96,24 @@ test('connectStore of the single package signs in with token', async () => {
   await expect(connectStore(votes, address, { dialer, token: 'wrong' })).rejects.toMatchObject({
     code: 'UNAUTHORIZED',
   })
+})
+
+test('connectStore of the single package sends no token to a port that is only unavailable', async () => {
+  const offered: unknown[] = []
+  const server = createServer().on('upgrade', ({ headers }, socket) => {
+    offered.push(headers.authorization)
+    socket.end('HTTP/1.1 503 Service Unavailable\r\n\r\n')
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const address = `ws://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const stop = new AbortController()
+  const options = { dialer: webSocketDialer(), token: TOKEN, signal: stop.signal }
+  const connecting = connectStore(votes, address, options).catch(() => {})
+  await expect.poll(() => offered.length, { timeout: 30_000 }).toBeGreaterThan(2)
+  stop.abort()
+  await connecting
+  expect(new Set(offered)).toEqual(new Set([undefined]))
 })
 
 const IMPORTS = {

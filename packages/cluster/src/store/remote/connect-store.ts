@@ -63,7 +63,8 @@ export interface RemoteStoreOptions extends CallOptions, ConnectionObserver {
    * The token for `bearerTokens` or an end-user port, or a function that returns a fresh token for an end-user port.
    *
    * The function runs for each connection and before each expiry. If it throws, the client retries.
-   * A listener's `authenticate` gets a string only through a `webSocketDialer` without `authorization` or `protocols`.
+   * A listener's `authenticate` gets a string only through a `webSocketDialer` without `authorization` or `protocols`,
+   * and not in a browser. There, use `connectStore` of `quorate`.
    */
   readonly token?: string | (() => MaybePromise<string | null | undefined>) | undefined
   /** The definition's `partitioner`, if it has one and the client connects by name. */

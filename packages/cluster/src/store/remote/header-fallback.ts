@@ -1,5 +1,6 @@
 // An application's token that is given as a string may be meant for an end-user port, which asks for it in a message, or
 // for the `authenticate` of a composed listener, which reads a header. Only the port can tell which.
+import { isQuorateError } from '@quorate/core'
 import type { ClientDialer, Connection } from '@quorate/core'
 import { TOKEN_PROBE, tokenDialers } from '@quorate/core/internal'
 import type { TokenDialers } from '@quorate/core/internal'
@@ -13,7 +14,12 @@ export function signingIn(dialer: ClientDialer, token: unknown): ClientDialer {
 }
 
 /** Dials without the header first, and with the header if that fails or the port does not ask for a token. */
-export function withHeaderFallback({ bare, withHeader, isPage }: TokenDialers): ClientDialer {
+export function withHeaderFallback({
+  bare,
+  withHeader,
+  isPage,
+  needsRefusal,
+}: TokenDialers): ClientDialer {
   const known = new Map<string, ClientDialer>()
   return {
     async dial(address, handlers, options) {
@@ -34,7 +40,11 @@ export function withHeaderFallback({ bare, withHeader, isPage }: TokenDialers): 
         const opening = dialer.dial(url, { onFrame, onClose }, options)
         return opening
       }
-      if (!isPage) return attempt(bare).catch(() => attempt(withHeader))
+      if (!isPage)
+        return attempt(bare).catch((error: unknown) => {
+          if (needsRefusal === true && !isQuorateError(error, 'UNAUTHORIZED')) throw error
+          return attempt(withHeader)
+        })
       // The unmarked attempt comes last, because `authenticate` sees it. An end-user port needs it behind a proxy that
       // matches the exact URL and also refuses the header.
       return attempt(bare, `${address}${address.includes('?') ? '&' : '?'}${TOKEN_PROBE}`)
