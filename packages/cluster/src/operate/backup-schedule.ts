@@ -1,10 +1,11 @@
 // Takes a backup in each period, on the host that leads the cluster's first group.
 //
 // The only shared state is the time of the last backup, which hosts keep in their records. A restore does not touch those.
-import { QuorateError, offAbort, onAbort } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import type { Timer } from '@quorate/core'
 import { checkInteger, checkOptionNames } from '@quorate/core/internal'
 import type { Host } from '@quorate/runtime'
+import { within } from '@quorate/runtime/internal'
 import type { BackupOptions, BackupProgress, BackupSchedule } from '../backup/api.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 
@@ -14,7 +15,7 @@ const RETRY_MS = { first: 1_000, max: 300_000 }
 const EMPTY_MS = 10_000
 /** The first data may be the start of a restore, which gets this long. The alert waits an hour for a first backup. */
 const FIRST_BACKUP_MS = 1_800_000
-/** A backup that has read nothing for this long, and for a period, no longer prevents the next one. */
+/** A backup that has read nothing for this long, and for a period, has failed. */
 const STALLED_MS = 600_000
 /** The backup of a cluster without data is smaller. */
 const EMPTY_BYTES_MAX = 1_048_576
@@ -78,7 +79,8 @@ export class BackupScheduler {
     }
     if (!(await this.#isLeader()) || !this.#isDue()) return CHECK_EVERY_MS
     const { everyMs } = this.#schedule
-    const delayMs = this.#data === 'seen' ? 0 : await this.#firstDelayMs()
+    const isFirst = this.#subject.identity.record.backup === undefined
+    const delayMs = isFirst && this.#data !== 'seen' ? await this.#firstDelayMs() : 0
     if (delayMs > 0) return Math.min(everyMs, delayMs)
     await this.#backUp()
     // Another host may have recorded the time, and this one may not know it yet.
@@ -91,8 +93,7 @@ export class BackupScheduler {
       this.#data = 'new'
       return EMPTY_MS
     }
-    const { decided, record } = this.#subject.identity
-    const isNew = this.#data === 'new' || (!record.backup && (await decided) === 'bootstrap')
+    const isNew = this.#data === 'new' || (await this.#subject.identity.decided) === 'bootstrap'
     this.#data = 'seen'
     return isNew ? FIRST_BACKUP_MS : 0
   }
@@ -124,36 +125,15 @@ export class BackupScheduler {
     return isEmpty
   }
 
-  /** Stops waiting for a stalled backup, but does not interrupt it. If it completes later, it still counts. */
-  #backUp(): Promise<void> {
-    const { clock } = this.#subject.host
-    const limitMs = Math.max(this.#schedule.everyMs, STALLED_MS)
-    return new Promise((resolve, reject) => {
-      const message = `write has made no progress for ${limitMs} ms: give its requests a timeout`
-      let timer: Timer | undefined
-      const onProgress = (): void => {
-        timer?.cancel()
-        if (this.#closed.signal.aborted) return
-        timer = clock.setTimer(limitMs, () => reject(new QuorateError('TIMEOUT', message)))
-      }
-      onProgress()
-      onAbort(this.#closed.signal, onProgress)
-      this.#write(onProgress)
-        .finally(() => {
-          timer?.cancel()
-          offAbort(this.#closed.signal, onProgress)
-        })
-        .then(resolve, reject)
-    })
-  }
-
-  async #write(onChunk: () => void): Promise<void> {
+  async #backUp(): Promise<void> {
     const { host, identity } = this.#subject
     const { clock, logger } = host
     const { signal } = this.#closed
     const time = new Date(clock.wallNow()).toISOString().replace(/[-:]|\.\d+/g, '')
     const name = `${time}-${identity.status().clusterId ?? host.cluster}.qbk`
     const beganMs = clock.now()
+    const limitMs = Math.max(this.#schedule.everyMs, STALLED_MS)
+    let readMs = beganMs
     let record: (() => Promise<void>) | undefined
     let warnings: BackupProgress['warnings']
     const chunks = this.#subject.backup({
@@ -161,27 +141,34 @@ export class BackupScheduler {
       onProgress: (progress) => (warnings = progress.warnings),
       deferRecord: (deferred) => (record = deferred),
     })
-    const stream = (async function* (): AsyncGenerator<Uint8Array> {
+    // A reader that outlives this attempt gets an error, and never a clean end of a truncated stream.
+    async function* stream(): AsyncGenerator<Uint8Array> {
       for await (const chunk of chunks) {
-        onChunk()
+        readMs = clock.now()
         yield chunk
       }
-    })()
+      if (record === undefined) throw new QuorateError('ABORTED', 'the backup is incomplete')
+    }
     try {
-      await this.#schedule.write(stream, { name, signal })
+      const writing = Promise.resolve(this.#schedule.write(stream(), { name, signal }))
+      const leftMs = (): number => readMs + limitMs - clock.now()
+      while ((await within(clock, writing, leftMs(), { signal })) === 'late') {
+        const message = `write has made no progress for ${limitMs} ms`
+        if (leftMs() <= 0) throw new QuorateError('TIMEOUT', message)
+      }
+      await writing
     } finally {
-      // An abandoned stream would keep its snapshots of the shards.
-      await stream.return(undefined)
+      // Releases the snapshots of the shards.
+      await chunks[Symbol.asyncIterator]().return?.()
     }
     if (record === undefined) {
-      const message =
-        'write has returned before the end of a complete backup: await the whole stream'
+      const message = 'write has returned before the end of the stream: await the whole upload'
       throw new QuorateError('INVALID_ARGUMENT', message)
     }
     await record()
     const fields = { name, ms: Math.round(clock.now() - beganMs) }
     if (warnings === undefined) logger.info(fields, 'a backup was stored')
-    else logger.warn({ alarm: 'backup', ...fields, warnings }, 'a backup was stored, with warnings')
+    else logger.warn({ alarm: 'backup-warning', ...fields, warnings }, 'a backup has warnings')
     this.#endAlarm()
   }
 

@@ -72,7 +72,6 @@ test('new hosts store no backup while they are empty, and restore one without ov
   })
   await simulated(fresh.open, async ({ on, pass, eventually }) => {
     expect(await on('a').part.key('k').text()).toBe('')
-    for await (const _ of on('a').cluster.backup());
     await pass(4 * EVERY_MS)
     await on('b').cluster.restore(async function* () {
       yield* old.stored[0]!.chunks
@@ -121,6 +120,23 @@ test('a write that hangs does not prevent later backups', async () => {
     undefined,
     { runMs: 700_000 },
   )
+})
+
+test('a reader that outlives its write gets an error instead of a truncated stream', async () => {
+  let abandoned: AsyncIterator<Uint8Array> | undefined
+  const write: BackupSchedule['write'] = async (stream) => {
+    if (abandoned === undefined) await (abandoned = stream[Symbol.asyncIterator]()).next()
+    throw new Error('a timeout of the application')
+  }
+  const open = (cluster: StandaloneCluster) => {
+    operate({ cluster, backup: { everyMs: EVERY_MS, write } })
+    return hostStore(cluster, notes)
+  }
+  await simulated(open, async ({ on, pass }) => {
+    await on('a').part.key('k').set('text')
+    await pass(3 * EVERY_MS)
+    await expect(abandoned!.next()).rejects.toMatchObject({ code: 'ABORTED' })
+  })
 })
 
 test('restarts within each period do not prevent the first backup', async () => {
