@@ -1,5 +1,5 @@
-// Connects a client to the operator's requests of its store. The link is no member of the client, so a client that was
-// derived from it, such as that of a task or of a test's user, does not inherit it.
+// Links a client to the admin operations of its store. The link is not a member of the client, so a derived client, such as
+// that of a task or of a test user, does not inherit it.
 import type { CallOptions, MaybePromise, ShardId } from '@quorate/core'
 import { sharedState } from '@quorate/core/internal'
 import type { RecordAdmin } from './records/protocol.ts'
@@ -14,7 +14,7 @@ export interface AdminLink {
   locate(key: string, options: CallOptions): MaybePromise<ShardId>
 }
 
-/** By client. An application may load several copies of this package. */
+/** The admin link of each client. The map is shared, because an application may load several copies of this package. */
 export function adminLinks(): WeakMap<object, AdminLink> {
   return sharedState('cluster/admin-links', () => new WeakMap<object, AdminLink>())
 }

@@ -1,4 +1,5 @@
-// Times the calls of one store by function, and logs the slow ones. Neither has keys or arguments.
+// Measures the latency of a store's calls by function, and logs slow calls. Neither metrics nor logs contain keys or
+// arguments.
 import type { Clock, Histogram, Logger, Metrics, ShardId } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import { SLOW_REQUEST_MS } from '@quorate/runtime/internal'
@@ -30,7 +31,7 @@ export class CallLog {
   readonly #context: CallLogContext
   readonly #store: string
   readonly #routes: Pick<KeyRoutes, 'layouts'> | undefined
-  /** Only the functions of the definition, because remote callers can invent any number of names. */
+  /** Tracks only the functions of the definition, because remote callers can send any number of unknown names. */
   readonly #functions: Map<string | undefined, Timed | undefined>
 
   constructor(
@@ -54,7 +55,7 @@ export class CallLog {
     timed.seconds?.record((nowMs - beganMs) / 1_000)
     if (nowMs - beganMs < SLOW_REQUEST_MS) return
     if (nowMs < timed.logAtMs) return void timed.suppressed++
-    // After a reshard, operators know a shard by another number than clients.
+    // Log the shard number that operators see. After a reshard, it differs from the number that clients use.
     const moved = key === undefined ? undefined : positionOf(this.#routes?.layouts(), key)
     const shard = moved ?? sentTo
     const call = { store: this.#store, function: name, shard, ms: Math.round(nowMs - beganMs) }
@@ -64,7 +65,7 @@ export class CallLog {
     this.#context.logger.warn({ alarm: 'slow', ...call, ...failure, suppressed }, 'slow call')
   }
 
-  /** A function has no series until it is called. */
+  /** Creates the histogram of a function at its first call. Returns `undefined` for an unknown function. */
   #first(name: string | undefined): Timed | undefined {
     if (name === undefined || !this.#functions.has(name)) return undefined
     const seconds = this.#context.metrics?.histogram(

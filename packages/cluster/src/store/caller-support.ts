@@ -1,5 +1,5 @@
-// Idempotency keys and the bytes of users are stored in tables that release 0.4.0 cannot read, and its executor would
-// ignore a key. The host that sends a command to its shard therefore checks first that all hosts are upgraded.
+// Idempotency keys and per-user byte counts are stored in tables that release 0.4.0 cannot read, and its executor would
+// ignore an idempotency key. The host that sends a command to its shard therefore first checks that all hosts are upgraded.
 import { QuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { retry } from '@quorate/runtime/internal'
@@ -20,12 +20,15 @@ export class CallerSupport {
     if (without !== undefined) throw refusalFor(without)
   }
 
-  /** Like `check`, but waits for the hosts. */
+  /** Like `check`, but retries while the release of a host is unknown. */
   confirm(options: CallOptions): Promise<void> {
     return retry(this.#cluster.host.clock, 'asking the hosts', options, async () => this.check())
   }
 
-  /** Whether limits can be applied. Throws `UNAVAILABLE` only in the moment before a connected host has said so. */
+  /**
+   * Whether all hosts support per-user byte limits. Throws `UNAVAILABLE` while a reachable host has not reported its release
+   * yet.
+   */
   isAvailable(): boolean {
     const without = this.#without()
     if (without?.isSilent && this.#cluster.host.reachable(without.host)) throw refusalFor(without)

@@ -23,10 +23,13 @@ type AnyOptions = DefineStoreOptions<unknown, Functions, Functions> & {
   readonly migrationDefaults?: Program['migrationDefaults']
 }
 
-/** Records spread by themselves, so their store can start with enough shards for a cluster that grows. */
+/** The default shard count with `perKey`. Records are distributed by key, so a store can start with enough shards for growth. */
 const PER_KEY_SHARDS = 16
 
-/** Responses expire at whole minutes, and a replica indexes each minute of the window. */
+/**
+ * The bounds of `idempotencyWindowMs`. Stored responses expire at whole minutes, and a replica indexes each minute of the
+ * window.
+ */
 const WINDOW_MS = { min: 60_000, max: 30 * 86_400_000 }
 
 const OPTIONS: OptionNames<AnyOptions> = {
@@ -133,7 +136,7 @@ export function defineStore<
     commands,
     queries,
   }
-  // Not enumerable: a copy with other properties would silently run the original.
+  // The spec is not enumerable. Otherwise a modified copy of the definition would silently run the original spec.
   return Object.freeze(Object.defineProperty(definition, SPEC, { value: spec })) as never
 }
 
@@ -192,7 +195,7 @@ function versionedProgram(options: AnyOptions): Program {
   }
 }
 
-/** A misspelt name would leave the function open to remote callers. */
+/** Rejects unknown names in `internal`. A misspelt name would leave the intended function open to remote callers. */
 function checkInternal(internal: unknown, functions: Functions): void {
   if (!Array.isArray(internal))
     throw invalid('internal must be an array of command and query names')
@@ -215,7 +218,10 @@ function migrationOptions({
   return { migrationDefaults, migrationFailuresMax }
 }
 
-/** A forgotten or deleted migration would silently relabel an old state, such as that of a backup. */
+/**
+ * Requires a migration for each version. Without one, an old state, such as that of a backup, would silently get the new
+ * version number without being converted.
+ */
 function checkMigrations(version: number, migrations: Program['migrations']): void {
   for (let each = 2; each <= version; each++) {
     if (migrations[each] === null || typeof migrations[each] === 'function') continue

@@ -73,7 +73,7 @@ export class DefinitionCheck {
     this.#subscriptions = []
   }
 
-  /** Treats a database that the store cannot use as a conflict at the start. */
+  /** Reports a database that the store cannot use in the same way as a definition conflict at startup. */
   refuse(cause: unknown): void {
     this.#refusal = isQuorateError(cause)
       ? cause
@@ -91,7 +91,10 @@ export class DefinitionCheck {
     if (conflict !== undefined) throw conflict
   }
 
-  /** Keeps a release that is about to be refused from migrating a shard, which would prevent its rollback. */
+  /**
+   * Until the definition has passed the check, refuses to open a shard that conflicts with it. A release that is about to be
+   * refused must not migrate a shard, because that would prevent a rollback.
+   */
   beforeOpen(set: ShardSet): void {
     if (!this.#hasPassed) this.beforeCall(set)
   }
@@ -138,7 +141,7 @@ export class DefinitionCheck {
     }
   }
 
-  /** Programs may handle every code of `health()`, so a conflict gets the code of a refused store. */
+  /** Reports a conflict in `health()` with the existing code `NOT_OPEN`, because programs may handle the codes exhaustively. */
   #showInHealth(check: () => Obstacle | undefined): Unsubscribe {
     return addHealthCheck(this.#context.cluster.host.clock, () => {
       const obstacle = check()
@@ -166,7 +169,10 @@ export class DefinitionCheck {
     }
   }
 
-  /** The map has the shards of a store that has been resharded, so only the hash function of the definition counts. */
+  /**
+   * Whether the definition fits a resharded store; `undefined` if the store was never resharded. The shard map then
+   * determines the number of shards, so only the hash function is compared.
+   */
   #fitsReshards(): boolean | undefined {
     const { hash } = this.#context.layouts() ?? {}
     const { partitioner } = this.#context.spec

@@ -6,7 +6,7 @@ import { TAGS } from './tags.ts'
 import { KEY_BYTES_MAX, isCallKey } from '@quorate/runtime/internal'
 
 interface FormProtocol {
-  /** What the shard map and a store's description say of the form. */
+  /** The fields that record the form in the shard map and in a store's description. */
   readonly mark: { readonly perKey?: true }
   /** Whether each key is stored by itself, so that keys can be listed, counted, watched and repartitioned. */
   readonly hasRecords: boolean
@@ -25,7 +25,7 @@ const initial: FormProtocol = {
   hasRecords: false,
   // Bytes and long strings are accepted, but only select the shard.
   callKey: (key) => (isCallKey(key) ? key : undefined),
-  // Equal subscriptions to a shard thus share one run and its memory.
+  // Queries carry no key, so that equal subscriptions to a shard share one run and its memory.
   queryKey: () => undefined,
   storedHashing: (fingerprint) => fingerprint,
   wrapper: [],
@@ -47,10 +47,12 @@ const perKey: FormProtocol = {
       'a call to a store with perKey must have a key: use key(), or keys() to list the keys'
     throw new QuorateError('INVALID_ARGUMENT', message)
   },
-  // Release 0.3.0 compares nothing else. It then neither calls the store nor restores its backup.
+  // The fingerprint is inverted, because release 0.3.0 does not compare the form. That release sees a different partitioner,
+  // and so neither calls the store nor restores its backup.
   storedHashing: (fingerprint) => ~fingerprint >>> 0,
-  // A host of release 0.3.0 opens the shards of any store with its own store's name. As the leader of
-  // an unused shard, it would run the request, and give the shard its `initial`. It refuses the wrapper.
+  // A host of release 0.3.0 opens the shards of any store that has the same name as one of its own. As the leader of an
+  // unused shard, it would run the request and initialize the shard with its `initial`. The wrapper makes it refuse the
+  // request.
   wrapper: [TAGS.records],
 }
 

@@ -22,7 +22,7 @@ interface NodeProcess {
 
 type Trace = (callee: object) => readonly CallSite[] | string
 
-/** It runs in a context of its own, so the application's `Error` stays as it is. */
+/** Code that captures call sites. It runs in a separate VM context, so the application's `Error` is not modified. */
 const TRACE = `Error.prepareStackTrace = (_, sites) => sites;
 (callee) => { const holder = {}; Error.captureStackTrace(holder, callee); return holder.stack }`
 

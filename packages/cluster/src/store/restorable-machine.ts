@@ -35,7 +35,7 @@ interface Hooks {
   onRestored(index: LogIndex): void
   /** Whether a reshard has sealed the shard, or is still filling it. */
   isResharded?(): boolean
-  /** Returns the result of a mark. */
+  /** Applies a mark, the log entry at which replicas take a digest, and returns its result. */
   onMark(index: LogIndex, token: Uint8Array): Uint8Array
 }
 
@@ -172,7 +172,7 @@ export class RestorableMachine implements Restorable {
   }
 }
 
-/** The pages that are staged now, each read when its turn comes. */
+/** Iterates over the pages that are staged now, except those in `skipped`. Each page is read lazily. */
 function listed(pages: StagedPages, skipped: RestoreStep['skipped'] = []): Iterable<Uint8Array> {
   const { length } = pages
   return (function* () {

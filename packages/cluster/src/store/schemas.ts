@@ -6,7 +6,7 @@ import type { ArgumentSchema } from './definition.ts'
 
 type Schemas = Readonly<Record<string, readonly ArgumentSchema[]>>
 
-/** A misspelt name would leave its function unchecked. */
+/** Validates the option `schemas`. It rejects unknown names, because a misspelt name would leave its function unchecked. */
 export function checkSchemas(schemas: Schemas, functions: Functions): void {
   const isSchema = (one: Partial<ArgumentSchema> | undefined): boolean =>
     typeof one?.['~standard']?.validate === 'function'

@@ -117,12 +117,12 @@ async function* snapshotOf(
     store.cluster.host.limits.commandBytesMax,
   )
   const { counts } = yield* replica.export(options)
-  // Asked afterwards, because a migration or a seal may have come just before the snapshot.
+  // Describe the shard after the snapshot, because a migration or a seal may have happened just before the snapshot.
   const { version, hasCallers, bytes: size = 0 } = await describeShard(store, shard, options)
   return { version, hasCallers, size, records: counts['records'] ?? Number.NaN }
 }
 
-/** A snapshot with the keys of shard `index` of `shards`, out of snapshots that have them among others. */
+/** Builds a snapshot of shard `index` of `shards` by selecting its keys from snapshots that may also contain other keys. */
 async function* combined(
   snapshots: readonly Snapshot[],
   { hash }: Layouts,

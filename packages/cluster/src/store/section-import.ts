@@ -10,7 +10,7 @@ import type { StoreSpec } from './spec.ts'
  * store with `perKey` starts with its `layout`, because an import does not get the manifest.
  */
 export const RECORDS = { begin: 0, data: 1, end: 2, layout: 3 } as const
-/** The characters that wait for all shards together. */
+/** The maximum number of buffered characters, for all shards together. */
 const BUFFER_LENGTH_MAX = 4_194_304
 const PARALLEL_SHARDS = 16
 
@@ -56,7 +56,7 @@ export async function importRepartitioned(
     }
     const lastLine = encodeUtf8(repartition.lastLine())
     await inGroups(uploads, (upload) => upload.write(lastLine))
-    // One by one, because a replica holds both its old and its new state during a commit.
+    // Commit one shard at a time, because a replica holds both its old and its new state during a commit.
     for (const upload of uploads) await upload.commit()
   } finally {
     await Promise.all(uploads.map((upload) => upload.close()))
@@ -82,7 +82,10 @@ function feed(repartition: Repartition, record: Uint8Array): void {
   else if (record[0] === RECORDS.end) repartition.end()
 }
 
-/** After a failure, it waits for the rest of the group, so that no page is staged after its upload was discarded. */
+/**
+ * Runs the items concurrently, one group at a time. After a failure, it waits for the rest of the group, so that no page is
+ * staged after its upload was discarded.
+ */
 export async function inGroups<T>(
   items: readonly T[],
   run: (item: T) => Promise<void>,
@@ -92,7 +95,8 @@ export async function inGroups<T>(
     const failures = (await Promise.allSettled(running)).flatMap((end) =>
       end.status === 'rejected' ? [end.reason as Error] : [],
     )
-    // The caller may repeat what a sealed shard has refused, but must learn of any other failure.
+    // Prefer any other error to that of a sealed shard, because the caller may retry after the latter and would miss the
+    // failure.
     const failure = failures.find((error) => !isMovedError(error)) ?? failures[0]
     if (failure !== undefined) throw failure
   }

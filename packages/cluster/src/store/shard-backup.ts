@@ -24,7 +24,7 @@ export interface ShardDescription {
   readonly bytes?: number | undefined
   /** The version of the state, if its snapshot has format 2. */
   readonly version?: number | undefined
-  /** Whether its snapshot has the tables of callers. */
+  /** Whether the snapshot has the caller tables: idempotency keys and per-user byte counts. */
   readonly hasCallers?: boolean | undefined
   /** Whether all hosts read snapshots of format 2. */
   readonly readsFormat2?: boolean | undefined
@@ -70,7 +70,7 @@ export function shardBackup(
     if (isSectionRequest(request)) return server.answer(request)
     if (request.op === 'describe') return whileServing(describe(timeoutMs))
     if (request.op === 'stage') stagedBytes = (request.page === 0 ? 0 : stagedBytes) + tagged.length
-    // A committed entry cannot be refused, and its replicas would stop at a full disk.
+    // Check the disk space before proposing. A committed entry cannot be refused, and a full disk would stop its replicas.
     if (request.op === 'commit') await checkCopy(stagedBytes)
     return replica.propose(tagged, { timeoutMs })
   }

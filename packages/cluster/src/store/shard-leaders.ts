@@ -15,7 +15,7 @@ import type { StoreSpec } from './spec.ts'
 import type { StoreShard } from './store-shard.ts'
 import { TAGS, tagged, taggedText } from './tags.ts'
 
-/** The handle of a store's kind, with the members of `RegisteredKind` that are not public. They take numbers of the map. */
+/** The handle of a store's kind, with the non-public members of `RegisteredKind`. They take shard numbers of the shard map. */
 export interface StoreHandle extends KindHandle<StoreShard> {
   serving(shard: ShardId): StoreShard | undefined
   send(shard: ShardId, payload: Uint8Array, options: SendOptions): Promise<Uint8Array>
@@ -55,7 +55,8 @@ export class ShardLeaders {
     const local = handle().serving(number)
     if (local?.program.isLeader)
       return await askHere(host, options, () => local.submit(requests, { timeoutMs, parsed }))
-    // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
+    // A leader of release 0.2.0 would log a `command` for replay. It refuses `commands`, so stores with a context always use
+    // that tag.
     const tag = requests.length > 1 || spec.program.hasContext ? TAGS.commands : TAGS.command
     const message = taggedText([...this.#wrapper, tag], requests.join('\n'))
     const how = { timeoutMs, signal, once: true, isResent: true }
@@ -110,7 +111,8 @@ export class ShardLeaders {
     if (isSetShard(shard) && routes.layouts()?.layoutOf(shard) === undefined) await routes.relearn()
     const layouts = routes.layouts()
     this.#checked = routes.map
-    // The caller has chosen the shard by a definition that has the number of shards after the reshard.
+    // The caller did not know of the reshard, and has chosen the shard by a definition that already has the new number of
+    // shards. Treat the shard as moved, so that the caller routes again.
     if (
       layouts &&
       !before &&
@@ -128,7 +130,7 @@ export class ShardLeaders {
   }
 }
 
-/** The sessions of a deleted shard are gone, so nobody knows whether a call has run. */
+/** The response on behalf of a deleted shard. Its sessions are gone, so it is unknown whether a call has run. */
 function responseOfRetired(request: string): string {
   return (JSON.parse(request) as { readonly type: string }).type === 'call' ? EXPIRED : MOVED
 }

@@ -42,7 +42,7 @@ export function specOf(definition: unknown): StoreSpec {
   throw new QuorateError('INVALID_OPTIONS', 'a custom store must be a result of defineStore({ … })')
 }
 
-/** Returns the spec that the function `of` was given, with its serial number. */
+/** Validates a spec, and returns it with a serial number. `of` names the calling function in error messages. */
 export function checkSpec(of: string, spec: StoreSpec): StoreSpec {
   const { name, partitioner, program } = spec
   const example = 'hashRing({ members: [], shards: 16 })'

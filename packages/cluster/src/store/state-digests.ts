@@ -4,7 +4,7 @@ import type { Clock, LogIndex, StateMachine } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
 import { inTurns } from '@quorate/runtime/internal'
 
-/** Concurrent verifications each need their digest. */
+/** How many digests are kept. Concurrent verifications each need their own. */
 const DIGESTS_MAX = 8
 
 export class StateDigests {
@@ -34,12 +34,15 @@ export class StateDigests {
     this.#expected = token
   }
 
-  /** Later entries are applied while the digest is computed. A mark with an unexpected token is old, and gets no digest. */
+  /**
+   * Starts the digest of a mark; later entries are applied while it is computed. A mark with an unexpected token is old, and
+   * gets no digest.
+   */
   mark(index: LogIndex, token: string): Uint8Array {
     const result = encodeUtf8(String(index))
     if (token !== '' && token !== this.#expected) return result
     const digest = this.#digest(index)
-    // `digestAt` reports it.
+    // `digestAt` reports the error.
     digest.catch(() => {})
     this.#digests.set(index, digest)
     if (this.#digests.size > DIGESTS_MAX) this.#digests.delete(Math.min(...this.#digests.keys()))

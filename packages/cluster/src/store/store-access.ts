@@ -13,7 +13,10 @@ export interface StoreAccess {
   readonly cluster: Cluster
   readonly spec: StoreSpec
   readonly routes: KeyRoutes
-  /** Ask this first, because `send` creates an unused store, and fixes its number of shards. */
+  /**
+   * Whether the store has been created. Call this before `send`, which would create an unused store and fix its number of
+   * shards.
+   */
   exists(options: CallOptions): Promise<boolean>
   /** Rejects with `CROSS_SHARD` if a reshard has sealed the shard. */
   readonly send: Send

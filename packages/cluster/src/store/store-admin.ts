@@ -175,7 +175,7 @@ async function write(
   throw new QuorateError(code, message, { details: { refusal } })
 }
 
-/** A checked copy. Replicas trust their records, and a host's own requests pass no other validation. */
+/** Returns a validated copy of a record. Replicas trust their records, and a host's own requests pass no other validation. */
 function documentOf(record: RecordWrite): RecordDocument {
   const key = flatKey((record as RecordWrite | undefined)?.key as string | readonly KeyPart[])
   const document = checkedDocument({ ...record, key })

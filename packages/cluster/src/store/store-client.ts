@@ -153,7 +153,7 @@ export interface StoreClient<Commands, Queries> {
   readonly watch: StoreWatches<Queries>
 }
 
-/** What a client needs of a definition. Of the functions, only the names count. */
+/** The parts of a definition that a client needs. It uses only the names of the functions. */
 export interface ClientSpec extends Pick<StoreSpec, 'name' | 'partitioner'> {
   readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> &
     Pick<StoreSpec['program'], 'hasContext' | 'form'>
@@ -165,7 +165,7 @@ export interface ShardChannel {
   readonly random: Random
   readonly commandBytesMax: number
   readonly callLog?: CallLog | undefined
-  /** Marks calls as a host's own, which get stacks and may be internal commands. Gateways drop the mark. */
+  /** Marks calls as a host's own. Their errors have stack traces, and they may call internal commands. Gateways drop the mark. */
   readonly isFromHost?: boolean
   /** Present for a store that can be resharded. */
   readonly routes?: KeyRoutes | undefined
@@ -175,9 +175,9 @@ export interface ShardChannel {
   readonly checkIdempotency?: () => void
   /** On a host: whether all hosts support a limit on the bytes of a user. */
   readonly countsUserBytes?: () => boolean
-  /** On a host: says so if the host is still loading or replaying a shard. */
+  /** On a host: returns a notice if the host is still loading or replaying a shard. */
   readonly replayNotice?: (shard: ShardId) => string | undefined
-  /** On a host: a better reason for a timeout than a missing majority. */
+  /** On a host: returns the reason for a timeout, if one is more likely than a missing majority. */
   readonly obstacle?: (shard: ShardId) => string | undefined
   /** Sends a message of `requestBatcher` once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
   commands(
@@ -213,7 +213,7 @@ export class ShardCalls {
   readonly #spec: ClientSpec
   readonly #channel: ShardChannel
   readonly #sessions = new Map<ShardId, SessionClient>()
-  /** The calls without options. */
+  /** Caches the result of `shard()` without options, by shard. */
   readonly #defaults: UntypedCalls[] = []
   readonly #recentKeys = new Map<Key, UntypedCalls>()
   /** The method of a session that calls each function. */

@@ -17,7 +17,7 @@ import type { RestorableMachine } from './restorable-machine.ts'
 
 /** Precedes the name of a store in the keys of its database. No key-value store has a dot in its name. */
 const PREFIX = 'store.'
-/** A replica that is being converted takes part in its group, and may be sent a snapshot meanwhile. */
+/** Saving is retried, because a replica that is being converted takes part in its group and may receive a snapshot meanwhile. */
 const SAVE_ATTEMPTS = 3
 
 /** The options of `hostStore` that concern its database. */
@@ -70,7 +70,7 @@ export function checkDatabaseOptions(options: DatabaseOptions): void {
   demand(!leaveDatabase || database !== undefined, 'leaveDatabase needs the database to leave')
 }
 
-/** Shards have their numbers in the shard map here. */
+/** The records of one store in a host's database. Shards are identified by their numbers in the shard map. */
 export class StoreDatabase {
   /** Whether the records are being moved into memory, or have been. */
   readonly isLeaving: boolean
@@ -232,7 +232,10 @@ export class StoreDatabase {
       .replace('{shard}', String(indexInSet(shard)))
   }
 
-  /** The shards of all sets. Those of other stores have no state under this store's prefix. */
+  /**
+   * The shards of all sets that this host stores. Including other stores is harmless: they have no state under this store's
+   * prefix.
+   */
   #storedShards(): readonly ShardId[] | undefined {
     return this.#cluster.host.stored?.().flatMap((group) => {
       const [, set, index] = /-s(\d+)-(\d+)$/.exec(group) ?? []

@@ -1,7 +1,7 @@
 // The metrics of one custom store on a host.
 import type { Counter, Gauge, Histogram, Metrics } from '@quorate/core'
 
-/** What has run a function of a store. */
+/** What has caused a function of a store to run. */
 export type RunKind = 'command' | 'query' | 'timer' | 'task'
 
 type Gauges =

@@ -20,7 +20,7 @@ const OUTCOME_RATIO = 17 / 16
 
 interface Watched {
   readonly shard: ShardId
-  /** Its number in the shard map. */
+  /** The shard's number in the shard map. */
   readonly number: ShardId
   readonly replica: Replica
   readonly program: ProgramReplica
@@ -53,7 +53,7 @@ export class StoreMonitor {
     | { readonly map: ShardMap; readonly shards: ReadonlySet<ShardId> | undefined }
     | undefined
 
-  /** @param measureDatabase - returns the free bytes of its volume; `undefined` for a store in memory */
+  /** @param measureDatabase - returns the free bytes of the database's volume; `undefined` for a store in memory */
   constructor(cluster: Cluster, spec: StoreSpec, measureDatabase: () => number | undefined) {
     this.#measureDatabase = measureDatabase
     this.#spec = spec
@@ -69,7 +69,7 @@ export class StoreMonitor {
     this.#meters.limit.set(this.#sets.quota.limits.bytesMax ?? 0)
   }
 
-  /** Call it once the replicas are closed. */
+  /** Call this method after the replicas are closed. */
   close(): void {
     if (this.#sets.stores.delete(this)) this.measure()
   }
@@ -108,7 +108,7 @@ export class StoreMonitor {
     }
   }
 
-  /** @throws QuorateError `NO_SPACE` unless the voters on disk of a shard have room for so many bytes */
+  /** @throws QuorateError `NO_SPACE` unless the shard's voters that keep their records on disk have space for `bytes` */
   checkCopy({ set, shard }: SetShard, bytes: number): Promise<void> {
     return this.#sets.quota.checkCopy(shardNumber(set.id, shard), bytes)
   }
@@ -221,7 +221,10 @@ export class StoreMonitor {
     return this.#serving.shards?.has(shard) ?? true
   }
 
-  /** A new shard inherits the failures of several old shards, so the local shards share the limits of the largest layout. */
+  /**
+   * The number of failures that a shard may keep. A new shard inherits the failures of several old shards, so the local
+   * shards share the total limit of the largest earlier layout.
+   */
   #failuresMax(shard: ShardId): number {
     const reshards = reshardsOf(this.#sets.placement, this.#spec.name)
     if (reshards.length === 0) return FAILURES_MAX

@@ -24,7 +24,7 @@ import { servingUnder } from './store-access.ts'
 import type { ServingShards, StoreAccess } from './store-access.ts'
 
 const PER_KEY_FORMAT = 3
-/** Added to the format if a shard has the tables of callers, so that release 0.4.0 refuses the backup. */
+/** Added to the format number if a shard has the caller tables, so that release 0.4.0 refuses the backup. */
 const WITH_CALLERS = 2
 
 interface Manifest {
@@ -127,7 +127,7 @@ export class StoreSection implements BackupSection {
     if (format !== version) await new CallerSupport(this.#store.cluster).confirm(options)
     if ((await this.#shardsWithData(target, options)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)
-    // The sizes of other shards depend on the keys, so `previewImport` checks them.
+    // If the backup has different shards, the new sizes depend on the keys, so `previewImport` checks them instead.
     if (version > 1 && hasSameShards && sizes !== undefined) await target.checkSizes(sizes, options)
   }
 
@@ -207,7 +207,7 @@ export class StoreSection implements BackupSection {
     return this.#store.exists(options)
   }
 
-  /** The newest shards that have served all keys. */
+  /** The newest complete layout, whose shards cover all keys. */
   #layout(): Pick<Manifest, 'shards' | 'hashing'> {
     const { spec, routes } = this.#store
     const layouts = routes.layouts()

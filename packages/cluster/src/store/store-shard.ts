@@ -36,9 +36,9 @@ import { ShardHandover } from './reshard/shard-handover.ts'
 
 /** A replica that lags for longer is not compared: the shards after this one wait meanwhile. */
 const LAG_MAX_MS = 15_000
-/** A restart reads the whole log, and truncating it copies no records that are on disk. */
+/** Snapshots are frequent for records on disk: a restart reads the whole log, and truncating the log copies no records. */
 const DISK_SNAPSHOTS = { everyBytes: 4_194_304, everyEntries: 10_000 }
-/** The steps of a restore or a reshard that carry no records are smaller. */
+/** The steps of a restore or a reshard that carry no records stay below this size. */
 const SMALL_ENTRY_BYTES = 1_024
 const BATCH_ENTRY = `${String.fromCharCode(TAGS.command)}{"type":"page"`
 /** No comparison expects this token, so the mark changes nothing. */
@@ -97,7 +97,7 @@ export async function openStoreShard(
       logWindowBytesMax: hasDefaultWindow
         ? logWindowBytes(memoryLimits(), opening.set.shards)
         : undefined,
-      // The JSON of records takes about half of their heap.
+      // The JSON of records is about half the size of their heap.
       ...(disk && { stateBytes: () => machine.tree.bytes / 2 }),
     })
   } catch (error) {

@@ -5,7 +5,7 @@ import { HANDOVER_TAG } from '../protocol/record-handover.ts'
 
 const pool = new BytePool()
 
-/** The first byte of a request. The entries of a program have `command` too, and `commands` has several requests. */
+/** The first byte of a request. `command` also tags the log entries of a program, and `commands` tags several requests. */
 export const TAGS = {
   command: 0,
   mark: 1,
@@ -27,7 +27,7 @@ export const TAGS = {
   backup: 255,
 } as const
 
-/** A request or log entry. */
+/** Builds a request or log entry from its tags and body. */
 export function tagged(
   tags: number | readonly number[],
   body: Uint8Array = new Uint8Array(0),

@@ -19,7 +19,7 @@ import type { StoreHandle } from './shard-leaders.ts'
 import type { StoreShard } from './store-shard.ts'
 import { TAGS, tagged } from './tags.ts'
 
-/** Announcing a mark takes no work, whatever the size of the shard. */
+/** A fixed timeout suffices, because announcing a mark takes no work, whatever the size of the shard. */
 const ANNOUNCE_MAX_MS = 5_000
 
 interface VerifierContext {
@@ -34,7 +34,7 @@ type ShardCall = (request: Uint8Array, host?: NodeId, timeoutMs?: number) => Pro
 type Found = Omit<Comparison, 'shard'>
 type Finding = Found['replicas'][number]
 
-/** The log entry at which the replicas take their digests, and why some will take none. */
+/** The log entry at which the replicas take their digests, and the findings for the replicas that will take none. */
 interface Mark {
   readonly index: Uint8Array
   readonly absent: readonly Finding[]
@@ -79,7 +79,7 @@ export class StoreVerifier {
     const problems: VerifyProblem[] = []
     for (const [at, shard] of shards.entries()) {
       const [item, number] = [`shard ${at}`, routes.numberOf(shard)]
-      // A shard without a quorum must leave time for the others.
+      // Use only a part of the remaining time, so that a shard without a quorum leaves time for the other shards.
       const call: ShardCall = (request, host) =>
         handle().send(number, request, {
           host,
@@ -119,8 +119,9 @@ export class StoreVerifier {
 }
 
 /**
- * A shard without a ledger is unused, or still replays commands as release 0.2.0 did, and would block while it takes a digest.
- * A shard that a reshard is filling or has sealed does not serve.
+ * The revision of a shard, or `undefined` if the shard must not be compared. A shard without a ledger is unused, or still
+ * replays commands as release 0.2.0 did, and would block while it takes a digest. A shard that a reshard is filling or has
+ * sealed does not serve.
  */
 function revisionOf({ program: { machine } }: StoreShard): number | undefined {
   return machine.handover === undefined ? machine.ledger?.revision : undefined
@@ -168,7 +169,7 @@ async function verifyShard(
   const refetches = await Promise.allSettled(
     differing.map(({ host }) => call(tagged(TAGS.refetch), host)),
   )
-  // The donor may have been another replica that differs.
+  // Compare again, because a replica may have fetched its state from another replica that also differs.
   const after = await mark()
     .then((next) => compare(call, next, voters))
     .catch((error: unknown) => ({ replicas: voters.map((host) => unknown(host, error)) }))

@@ -1,12 +1,12 @@
-// Counts what each end user takes of this host, over all connections.
+// Tracks each end user's usage of this host, across all of the user's connections.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Unsubscribe } from '@quorate/core'
 import type { Limits } from './options.ts'
 
-/** An account outlives its last connection, or reconnecting would reset its rates. */
+/** How long an account is kept after its last connection ends. Otherwise reconnecting would reset the rate limits. */
 const IDLE_MS = 60_000
 const SESSIONS_PER_SECOND = 1
-/** Begins the message of each limit. */
+/** The prefix of every error message about a per-user limit. */
 export const USER_LIMIT = 'a user is limited to'
 
 /** A token bucket. It can be overdrawn, so that a batch larger than the burst still passes. */
@@ -44,7 +44,7 @@ export class Account {
   readonly #calls: Rate
   readonly #sessions = new Map<string, Rate>()
   #subscriptions = 0
-  /** Reused, because a stack trace per refusal would make a flood expensive. */
+  /** The rate limit error. It is reused, because capturing a stack trace for each refusal would make a flood expensive. */
   #tooFast: QuorateError | undefined
 
   constructor(clock: Clock, limits: Limits) {
@@ -53,7 +53,7 @@ export class Account {
     this.#calls = new Rate(clock, limits.callsPerSecond, 2 * limits.callsPerSecond)
   }
 
-  /** Admits a request. */
+  /** Counts a request against the rate limit, or throws if the limit is exceeded. */
   admit(): void {
     if (this.#calls.isExceeded)
       throw (this.#tooFast ??= exceeded(`${this.#limits.callsPerSecond} calls per second`, true))
@@ -66,8 +66,9 @@ export class Account {
   }
 
   /**
-   * A shard keeps its 4,096 most recently used sessions, and a command whose session is evicted before its retry has an
-   * unknown outcome. At this rate, one user needs far longer to displace the others than a retry takes.
+   * Limits the rate at which a user opens sessions on a shard. A shard keeps its 4,096 most recently used sessions, and a
+   * command whose session is evicted before its retry has an unknown outcome. At this rate, evicting the sessions of other
+   * users takes far longer than a retry.
    */
   openSession(shard: string): void {
     const rate =
@@ -78,7 +79,7 @@ export class Account {
     rate.charge(1)
   }
 
-  /** Counts a subscription until the result is called. */
+  /** Counts a subscription until the returned function is called. */
   subscribe(): Unsubscribe {
     const { subscriptionsMax } = this.#limits
     if (this.#subscriptions >= subscriptionsMax)
@@ -93,7 +94,7 @@ export class Accounts {
   readonly #clock: Clock
   readonly #limits: Limits
   readonly #byUser = new Map<string, Account>()
-  /** When users without a connection lost their last one, oldest first. */
+  /** The time at which each idle user's last connection ended, oldest first. */
   readonly #idleSinceMs = new Map<string, number>()
 
   constructor(clock: Clock, limits: Limits) {

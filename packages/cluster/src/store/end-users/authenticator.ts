@@ -1,5 +1,5 @@
-// Calls the application's `authenticate`, which may throw, hang or return nonsense. None of that admits a user, and
-// none of it signs a user out: only a refusal is final.
+// Calls the application's `authenticate`, which may throw, hang or return an invalid result. Such a failure neither admits a
+// user nor signs one out: only an explicit refusal is final.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Logger, Timer } from '@quorate/core'
 import type { AuthenticateEndUser, EndUser } from './options.ts'
@@ -10,7 +10,7 @@ const SIGN_IN_MAX_MS = 3_600_000
 const CONCURRENT_MAX = 1_024
 const USER_LENGTH_MAX = 256
 const LOG_EVERY_MS = 10_000
-/** In milliseconds this is 1973, so a smaller time is in seconds, like the `exp` of a JWT. */
+/** As milliseconds, this value is a date in 1973. A smaller `expiresAt` is probably in seconds, like the `exp` of a JWT. */
 const SECONDS_BELOW = 1e11
 
 /** An accepted token. */
@@ -23,7 +23,7 @@ export class Authenticator {
   readonly #clock: Clock
   readonly #logger: Logger
   readonly #authenticate: AuthenticateEndUser
-  /** One for each running call. */
+  /** One timer for each running call of `authenticate`. */
   readonly #timeouts = new Set<Timer>()
   #logAfterMs = -Infinity
 
@@ -33,12 +33,15 @@ export class Authenticator {
     this.#authenticate = (token) => authenticate(token)
   }
 
-  /** Whether new connections must wait. Renewals do not, so that strangers cannot disconnect users. */
+  /**
+   * Whether too many checks are running to accept a new connection. Token renewals are exempt, so that unauthenticated
+   * clients cannot cause users to be disconnected.
+   */
   get isBusy(): boolean {
     return this.#timeouts.size >= CONCURRENT_MAX
   }
 
-  /** Resolves with `undefined` for a refused or expired token, and rejects with `UNAVAILABLE` if that is unknown. */
+  /** Resolves with `undefined` for a refused or expired token. Rejects with `UNAVAILABLE` if the token could not be checked. */
   async check(token: string): Promise<SignIn | undefined> {
     try {
       const result = await this.#call(token)
@@ -51,7 +54,7 @@ export class Authenticator {
           'authenticate has failed; to refuse a token, return undefined',
         )
       }
-      // The application's error may describe its database.
+      // Hide the application's error from the client, because it may reveal details of the application's database.
       throw new QuorateError('UNAVAILABLE', "the token could not be checked; see the host's log")
     }
   }

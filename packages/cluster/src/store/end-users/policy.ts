@@ -1,5 +1,5 @@
-// What sets an end user's connection apart from one on the client port: fewer kinds of requests, limits, and responses that
-// say nothing about the cluster.
+// The restrictions of an end user's connection, compared with the client port: fewer kinds of requests, per-user limits, and
+// responses that reveal nothing about the cluster.
 import { QuorateError } from '@quorate/core'
 import type { Clock, ErrorCode, ShardId, Unsubscribe } from '@quorate/core'
 import { MOVED, isBugResponse, isErrorResponse } from '@quorate/runtime/internal'
@@ -13,7 +13,7 @@ import { USER_LIMIT } from './accounts.ts'
 import type { Account } from './accounts.ts'
 import { isUnintended } from './unintended-errors.ts'
 
-/** Kinds that later releases add are refused until they are listed here. */
+/** The request kinds that end users may send. A new kind is refused until it is listed here. */
 const KINDS: readonly StoreRequest['kind'][] = [
   'hosts',
   'locate',
@@ -22,7 +22,7 @@ const KINDS: readonly StoreRequest['kind'][] = [
   'stream',
   'reshards',
 ]
-/** The messages of other errors can name hosts, addresses and files. */
+/** The errors whose messages end users may see. Other messages can name hosts, addresses and files. */
 const CALLER_ERRORS: readonly ErrorCode[] = [
   'INVALID_ARGUMENT',
   'LIMIT_EXCEEDED',
@@ -31,7 +31,7 @@ const CALLER_ERRORS: readonly ErrorCode[] = [
   'WIRE_VERSION_MISMATCH',
 ]
 const HIDDEN = 'the store cannot serve this request now'
-/** Limits how often a client reconnects while all hosts fail. */
+/** The minimum age of a connection that is closed for a stall. It limits how often a client reconnects while all hosts fail. */
 const CONNECTION_MIN_MS = 3_000
 const NEWLINE = 0x0a
 
@@ -59,7 +59,8 @@ export class EndUserPolicy implements SessionPolicy {
   admit({ kind, payload }: StoreRequest): void {
     const { account, callBytesMax } = this.#context
     if (kind === 'hello') return
-    // A stream has one such request at a time. Refusing it would hold up the results of a user who sends many commands.
+    // `receive` is exempt from the rate limit, since a stream has only one such request at a time. Refusing it would delay
+    // the subscription results of a user who sends many commands.
     if (kind === 'stream' && decodeStreamFrame(payload).type === 'receive') return
     account.admit()
     if (!KINDS.includes(kind)) {
@@ -82,7 +83,7 @@ export class EndUserPolicy implements SessionPolicy {
     return account.subscribe()
   }
 
-  /** A client that knows only a load balancer's address reaches another host by reconnecting. */
+  /** Closes the connection, because a client behind a load balancer can reach another host only by reconnecting. */
   onStall(): void {
     const { clock, drain } = this.#context
     if (clock.now() - this.#openedMs >= CONNECTION_MIN_MS) drain('try another host')
@@ -94,13 +95,13 @@ export class EndUserPolicy implements SessionPolicy {
   }
 
   error({ code, message, retryable }: ReplyError): ReplyError {
-    // Any other temporary limit is a full queue within the cluster.
+    // A retryable limit other than a per-user limit means a full queue within the cluster, so its message is hidden.
     const isOverload = retryable && !message.startsWith(USER_LIMIT)
     const shown = CALLER_ERRORS.includes(code) && !isOverload ? message : HIDDEN
     return { code, message: shown, retryable, leader: undefined, epoch: 0 }
   }
 
-  /** The application's refusals pass unchanged. Other errors keep their name and code. */
+  /** The application's deliberate errors pass unchanged. Other errors may lose their message, but keep their name and code. */
   response(response: string, isFromCluster: boolean = false): string {
     if (!isErrorResponse(response) || response === MOVED) return response
     const { error, isBug } = JSON.parse(response) as Response & Pick<Required<Response>, 'error'>

@@ -1,5 +1,5 @@
-// Stands between the listener and the connection server. The server gets a connection only once its token is accepted,
-// and loses it when the token expires, so a stranger reaches no code of the store protocol.
+// Sits between the listener and the connection server. The server gets a connection only once its token is accepted, and
+// loses it when the token expires, so an unauthenticated client reaches no code of the store protocol.
 import { QuorateError } from '@quorate/core'
 import type { Clock, Connection, ConnectionHandlers, Timer } from '@quorate/core'
 import { errorReply } from '../../protocol/reply.ts'
@@ -10,7 +10,7 @@ import type { Authenticator, SignIn } from './authenticator.ts'
 
 const SIGN_IN_TIMEOUT_MS = 5_000
 const HELLO_BYTES_MAX = 256
-/** The host asks for a fresh token this long before the expiry, and again whenever half of the rest has passed. */
+/** The host asks for a fresh token this long before the expiry, and again whenever half of the remaining time has passed. */
 const RENEW_BEFORE_MS = 60_000
 const RENEW_PAUSE_MIN_MS = 100
 
@@ -26,13 +26,16 @@ interface GateContext {
 export class TokenGate implements ConnectionHandlers {
   readonly #context: GateContext
   readonly #connection: Connection
-  /** The client's first frame, which waits for the sign-in. */
+  /** The client's first frame, which is held until the sign-in succeeds. */
   #hello: Uint8Array | undefined
   #user: string | undefined
   #server: ConnectionHandlers | undefined
   #expiry: Timer
   #renewal: Timer | undefined
-  /** Each request allows one token, so a client cannot make `authenticate` run more often. */
+  /**
+   * Whether a token request is outstanding. Each request allows one token, so a client cannot trigger extra calls of
+   * `authenticate`.
+   */
   #wantsToken = false
   #isClosed = false
 
@@ -48,10 +51,10 @@ export class TokenGate implements ConnectionHandlers {
       this.#wantsToken = false
       this.#signIn(readToken(frame)).catch((error: unknown) => this.#refuse(error))
     } else if (this.#server !== undefined) {
-      // A slow client may respond to a request and to its repetition.
+      // Drop a surplus token. A slow client may respond to both a token request and its retry.
       if (!isTokenFrame(frame)) this.#server.onFrame(frame)
     } else if (this.#hello === undefined && frame.length <= HELLO_BYTES_MAX) {
-      // A view would keep the whole message in memory.
+      // Copy the frame, because a view would keep the whole message in memory.
       this.#hello = new Uint8Array(frame)
       this.#askForToken()
     } else this.#end('a request before the sign-in')
@@ -117,7 +120,7 @@ export class TokenGate implements ConnectionHandlers {
     this.#connection.send(tokenRequest())
   }
 
-  /** A user whose renewal could not be checked stays until the current token expires. */
+  /** Refuses a failed sign-in. A user whose renewal could not be checked stays connected until the current token expires. */
   #refuse(error: unknown): void {
     if (this.#isClosed || this.#server !== undefined) return
     const frames = new FrameBuilder()

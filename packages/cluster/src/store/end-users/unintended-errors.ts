@@ -1,5 +1,5 @@
-// Recognizes the errors of a function that its application cannot have meant for end users. Applications throw the same
-// types as the engine and the cluster do, so only the message tells them apart. `strictErrors` needs no such list.
+// Recognizes errors that a store function cannot have meant for end users. Applications throw the same error types as the
+// JavaScript engine and the cluster, so only the message tells them apart. `strictErrors` does not depend on this list.
 import type { Response } from '@quorate/runtime/internal'
 
 const MESSAGES = new Map<string, readonly RegExp[]>([

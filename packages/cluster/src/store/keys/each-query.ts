@@ -5,7 +5,7 @@ import { parsedValueOf } from '@quorate/runtime/internal'
 import { EACH_KEYS_MAX } from './key-range.ts'
 import type { KeyRange } from './key-range.ts'
 
-/** A loop that ends early has then run the query on few records. */
+/** The first page is small, so that a loop that ends early has run the query on few records. */
 const FIRST_PAGE_KEYS = 128
 
 /** Options of {@link EachClient.each}. `timeoutMs` limits each page, and `signal` the whole iteration. */
@@ -118,7 +118,8 @@ export function eachResults(
       }
       if (next === undefined) return
       cursor = next
-      // Slow queries and large results end a page early, and its other keys were listed in vain.
+      // Size the next page by this one. Slow queries and large results end a page early, which wastes its remaining listed
+      // keys.
       limit = Math.min(4 * count, EACH_KEYS_MAX)
     }
   }

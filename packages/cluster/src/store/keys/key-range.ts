@@ -4,9 +4,9 @@ import { checkInteger } from '@quorate/core/internal'
 import { isCallKey } from '@quorate/runtime/internal'
 import type { CallOptions, KeyPart } from '@quorate/core'
 
-/** Most keys in a page. */
+/** The maximum number of keys in a page. */
 export const PAGE_KEYS_MAX = 1_000
-/** Most keys that a page of `each` covers. */
+/** The maximum number of keys that a page of `each` covers. */
 export const EACH_KEYS_MAX = 4_096
 
 export interface KeyRange {

@@ -1,5 +1,5 @@
-// Lists the keys of one replica in order. The first listing builds an index in short steps, and each change then updates
-// it, so a store that is never listed has no index. Records on disk need none.
+// Lists the keys of one replica in order. The first listing builds an index in short steps, and each change then updates it,
+// so a store that is never listed has no index. Records on disk need no index.
 import { QuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import type { ProgramMachine } from '@quorate/runtime/internal'
@@ -7,11 +7,11 @@ import type { KeyRange, StoreKeysPage } from './key-range.ts'
 import { SortedKeys } from './sorted-keys.ts'
 
 const STEP_KEYS = 1_024
-/** In characters. A page of long keys ends early. */
+/** The total length of a page's keys, in characters, after which the page ends early. */
 const PAGE_LENGTH_MAX = 131_072
 
 interface Index {
-  /** A snapshot or a restore replaces this object. */
+  /** The indexed records. A snapshot or a restore replaces this object, which invalidates the index. */
   readonly records: ProgramMachine['records']
   readonly sorted: SortedKeys
   building?: Promise<void> | undefined
@@ -32,10 +32,10 @@ export class ShardKeys {
     })
   }
 
-  /** A page of the local state. The caller passes a read barrier first. */
+  /** Returns a page from the local state. The caller must pass a read barrier first. */
   async list(range: KeyRange): Promise<StoreKeysPage> {
     const machine = this.#machine
-    // The key `after` and the key that shows another page are read too.
+    // Read two extra keys: `after` itself, and one that shows whether another page follows.
     const stored = machine.records.sortedKeys(firstOf(range), range.limit + 2)
     if (stored !== undefined) return pageOf(await firstKeys(stored, range), range)
     while (!this.#isClosed) {
@@ -66,7 +66,7 @@ export class ShardKeys {
     }
   }
 
-  /** It reads the current record, so the steps of the build and the changes between them may come in any order. */
+  /** Updates the index from the current record of a key, so build steps and changes may interleave in any order. */
   #update({ records, sorted }: Index, key: string): void {
     if (records.has(key)) sorted.add(key)
     else sorted.delete(key)

@@ -2,7 +2,7 @@
 const CHUNK_KEYS_MAX = 512
 
 export class SortedKeys {
-  /** In order, and never empty. */
+  /** The chunks in ascending order. No chunk is empty. */
   readonly #chunks: string[][] = []
 
   add(key: string): void {

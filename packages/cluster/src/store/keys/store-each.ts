@@ -12,21 +12,24 @@ import { TAGS, taggedText } from '../tags.ts'
 import type { KeyRange, StoreKeysPage } from './key-range.ts'
 import { listPage } from './store-keys.ts'
 
-/** In characters. A page ends with the result that exceeds it. */
+/** The size limit of a page, in characters. The result that exceeds it is the last of the page. */
 const PAGE_LENGTH_MAX = 1_048_576
-/** The results of a page and of its last round, as bytes and as text. */
+/** The heap reserved for the results of a page and of its last round, as bytes and as text. */
 const PAGE_HEAP_BYTES = 16 * PAGE_LENGTH_MAX
-/** The permissions and the queries of a page each get this part of its timeout, after which the page ends early. */
+/** The permission checks and the queries of a page each get this fraction of the timeout, after which the page ends early. */
 const STEP_RATIO = 1 / 8
 const PARALLEL_SHARDS = 8
-/** About so many keys are queried at once. More would finish sooner, but take the processor time of commands. */
+/** The approximate number of keys that are queried at once. More would finish sooner, but take CPU time from commands. */
 const PARALLEL_KEYS = 512
-/** A client asks for many keys only if the previous page has shown that the query is quick. */
+/**
+ * The first round asks one shard per this many keys. A client requests many keys only if the previous page has shown that the
+ * query is fast.
+ */
 const KEYS_PER_FIRST_SHARD = 256
 const PARALLEL_PERMITS = 64
-/** A synchronous policy lets other calls run after this time. */
+/** Permission checks yield to the event loop after this time, so that a synchronous policy does not block other calls. */
 const PERMITS_MS_MAX = 1
-/** A custom partitioner may put all keys of a prefix into one shard. */
+/** The minimum number of keys to request from each shard, since a custom partitioner may put a whole prefix into one shard. */
 const SHARD_KEYS_MIN = 128
 
 /** Throws or rejects to refuse the query for a key. */
@@ -65,7 +68,7 @@ export async function queryEach(
     return callBudgetOf(host).run({ ...call, ...left(), disconnection }, async () => {
       await ownTurn(clock)
       const page = eachPageOf(listed, await responsesTo(clock, stepMs, keys, serving, ask))
-      // An embedded caller parses the page and runs its loop in the same turn.
+      // Yield first, because an embedded caller parses the page and runs its loop in the same turn of the event loop.
       await ownTurn(clock)
       return page
     })
@@ -99,7 +102,7 @@ export function eachPageOf(
   return `{"values":[${values.join()}],${JSON.stringify({ keys: found, count, next }).slice(1)}`
 }
 
-/** The keys before the first that is refused. If there are none, it throws the refusal. */
+/** Returns the keys before the first refused key. Throws the refusal if the very first key is refused. */
 async function permitted(
   clock: Clock,
   stepMs: number,
@@ -124,8 +127,9 @@ async function permitted(
 }
 
 /**
- * The responses by position, including the first. A shard responds for as many of its keys as fit its limits, so each round
- * asks the shards with the lowest keys left. The rounds begin narrow, because the query may be slow or its results large.
+ * Returns the responses in the order of the keys, always including that of the first key. A shard responds for as many of its
+ * keys as fit its limits, so each round asks the shards with the lowest remaining keys. The first rounds ask few shards,
+ * because the query may be slow or its results large.
  */
 async function responsesTo(
   clock: Clock,

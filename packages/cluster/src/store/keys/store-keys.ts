@@ -11,7 +11,7 @@ import { servingUnder } from '../store-access.ts'
 import type { ServingShards, StoreAccess } from '../store-access.ts'
 
 const PARALLEL_SHARDS = 16
-/** What a shard's page of long keys takes, as JSON and parsed. */
+/** The memory that one shard's page of long keys takes, as JSON and in parsed form. */
 const SHARD_PAGE_BYTES = 524_288
 
 export async function listStoreKeys(
@@ -25,7 +25,7 @@ export async function listStoreKeys(
   )
 }
 
-/** @param shardLimit - below `range.limit`, it saves listing keys in vain, but the page may have fewer keys */
+/** @param shardLimit - the limit per shard; a value below `range.limit` lists fewer surplus keys, but may shorten the page */
 export async function listPage(
   { cluster, exists }: StoreAccess,
   { shards, send }: ServingShards,

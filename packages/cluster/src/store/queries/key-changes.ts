@@ -4,23 +4,29 @@
 import { encodeUtf8 } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
 
-/** A full history forgets its older half. */
+/** The capacity of a history. A full history drops its older half. */
 const CHANGES_MAX = 16_384
 
-/** Hashes keep the history and its reports small. A collision only runs a query without need. */
+/** Hashes keep the history and its reports small. A collision only causes an unnecessary run of a query. */
 export function keyHash(key: string): number {
   return murmur3.hash(encodeUtf8(key), 0) >>> 2
 }
 
 export class KeyChanges {
   readonly #newId: () => string
-  /** `undefined` while nobody reads, so that a shard without subscriptions keeps no history. */
+  /**
+   * The id of the history. It is `undefined` while there is no reader, so that a shard without subscriptions keeps no
+   * history.
+   */
   #id: string | undefined
   #hashes: number[] = []
   #forgotten = 0
   /** The position of the newest cursor. */
   #readUntil = 0
-  /** The last key, unless a cursor lies behind it. One command reports its key for each member that it changes. */
+  /**
+   * The key that was added last, unless a cursor has been issued since. It filters duplicates, because a command reports its
+   * key once for each member that it changes.
+   */
   #unreadKey: string | undefined
 
   /** @param newId - returns an id without spaces that no history of the shard has had */

@@ -7,7 +7,7 @@ import { linesOf } from '@quorate/runtime/internal'
 import { TAGS, taggedText } from '../tags.ts'
 
 const PAGE_QUERIES_MAX = 512
-/** In characters, unless the first query is longer. */
+/** The size limit of a page, in characters. A longer query is sent in a page of its own. */
 const PAGE_LENGTH_MAX = 65_536
 /** The timeout of a page doubles after each recent failure, since its queries may merely be slow. */
 const PAGE_MS_MIN = 4_000
@@ -27,7 +27,7 @@ type Send = (request: Uint8Array, options: CallOptions) => Promise<Uint8Array>
 export class QueryQueue {
   readonly #clock: Clock
   readonly #send: Send
-  /** By user. Users take turns at the front of a page, which ends early if its queries are slow. */
+  /** The pending queries by user. Users take turns at the front of a page, because a page ends early if its queries are slow. */
   readonly #queued = new Map<string, Set<Queued>>()
   #isSending = false
   #failures = 0

@@ -1,4 +1,4 @@
-// Holds the requests of hosts with subscriptions until the state of this replica changes.
+// Long polling for hosts with subscriptions: holds their requests until the state of this replica changes.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Replica } from '@quorate/core'
 import { sleep } from '@quorate/core/internal'
@@ -8,7 +8,7 @@ import { includingProvisional } from '@quorate/runtime/internal'
 import { KeyChanges } from './key-changes.ts'
 import { protocolOf } from '../form-protocol.ts'
 
-/** The longest hold. The next request finds out whether the replica still reaches a quorum. */
+/** The maximum time for which a request is held. The next request checks that the replica still reaches a quorum. */
 export const HOLD_MS = 4_000
 
 /** The revision of a shard, and the host that has reported it. */
@@ -53,7 +53,8 @@ export class RevisionWaits {
     const isKnown = (): boolean => known === `${this.#revision()}`
     if (isKnown()) await this.#replica.readBarrier('quorum', options)
     if (isKnown()) {
-      // A large batch changes the revision some time before `onChange`.
+      // A large batch changes the revision some time before `onChange` fires, so requests for an older revision may still be
+      // held.
       if (this.#heldAt !== known) this.#wake()
       this.#heldAt = known
       await sleep(this.#clock, HOLD_MS, (this.#changed ??= new AbortController()).signal)

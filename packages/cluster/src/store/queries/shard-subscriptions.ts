@@ -18,7 +18,7 @@ import type { Subscriber } from './watch-results.ts'
 const SUBSCRIBER_BYTES = 1_024
 const RETRY_MS = 100
 const STALLED_AFTER_MS = 3_000
-/** After a round, the shard rests three times as long as the round took, within these bounds. */
+/** The pause after a round of queries is three times as long as the round took, within these bounds. */
 const REST_MIN_MS = 10
 const REST_MAX_MS = 1_000
 
@@ -147,7 +147,7 @@ export class ShardSubscriptions {
       try {
         const response = await queue.run(shared.share.user, call.query)
         if (response !== POSTPONED) return this.#publish(shared, response, call.joined)
-        // The retry is a new run, because the other subscriptions wait for this one to end.
+        // End this run and retry in a new one, because the shard's other subscriptions wait for this run to end.
         return await sleep(clock, RETRY_MS, this.#closing.signal)
       } catch (error) {
         if (isPermanent(error)) return this.#fail(shared, error as Error)
@@ -165,7 +165,7 @@ export class ShardSubscriptions {
       const growth = response.length - shared.response.length
       if (!share.add(growth, textBytes(response) - textBytes(shared.response)))
         return this.#fail(shared, memoryError(this.#context.memory))
-      // A substring would keep its whole page in memory.
+      // Copy the response, because a substring would keep its whole page in memory.
       shared.response = decodeUtf8(encodeUtf8(response))
       for (const subscriber of subscribers)
         if (!joining.has(subscriber)) subscriber.onResponse(shared.response)
@@ -181,7 +181,7 @@ export class ShardSubscriptions {
   }
 
   #remove(shared: Shared): void {
-    // A queued query keeps its memory, or subscribing and cancelling could fill the queue.
+    // A queued query stays charged until its run ends. Otherwise repeated subscribing and cancelling could fill the queue.
     if (shared.running === undefined) shared.share.close()
     shared.subscribers.clear()
     shared.joining.clear()

@@ -15,7 +15,7 @@ export interface SubscriptionMemory {
   readonly heap: FairPool
 }
 
-/** The memory of a further store on a host. */
+/** Creates the pool of one store, and pairs it with the heap pool that all stores of the host share. */
 export function subscriptionMemory(host: { readonly clock: Clock }): SubscriptionMemory {
   const heap = heaps.get(host) ?? fairPool(Math.floor(spareBytes(memoryLimits()) / 4), host.clock)
   heaps.set(host, heap)
@@ -28,7 +28,7 @@ export function memoryError({ store, heap }: SubscriptionMemory): QuorateError {
   return new QuorateError('LIMIT_EXCEEDED', message)
 }
 
-/** What one distinct query holds of both pools. */
+/** The share of both pools that one distinct query holds. */
 export class SubscriptionShare {
   readonly user: string
   readonly #store: PoolShare

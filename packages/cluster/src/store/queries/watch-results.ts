@@ -22,7 +22,7 @@ export interface Watched<Result> {
   readonly shards: readonly ShardId[]
   /** Aborted when the client closes. */
   readonly closed?: AbortSignal
-  /** The reader is still busy with a response that has been replaced, so the subscription's memory no longer covers it. */
+  /** Called when the reader still uses a response that has been replaced, and so is no longer charged to the subscription. */
   readonly onOutdated?: ((response: string) => void) | undefined
   /** Makes a result of the latest response of each shard. */
   read(responses: readonly string[]): Result
@@ -50,7 +50,7 @@ class Watch<Result> {
   readonly #watched: Watched<Result>
   readonly #latest = new Map<ShardId, string>()
   readonly #cleanups: Unsubscribe[] = []
-  /** The shards whose latest response the reader is busy with. */
+  /** The shards whose latest response the reader is still processing. */
   #inUse = new Set<ShardId>()
   #wake: (() => void) | undefined
   #error: Error | undefined

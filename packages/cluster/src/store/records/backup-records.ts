@@ -9,7 +9,10 @@ import { recordsOf } from '../../backup/records.ts'
 import type { BackupContents } from '../../backup/verify.ts'
 import { RECORDS } from '../section-import.ts'
 
-/** The manifest version of a store with `perKey` in release 0.4.0, which counted no records. */
+/**
+ * The manifest version of a store with `perKey`. It identifies such a store in a backup of release 0.4.0, which has no record
+ * count.
+ */
 const UNCOUNTED_FORMAT = 3
 
 interface VerifiedBackup {

@@ -1,5 +1,5 @@
-// Reads a page of an export from the shards that have replaced one of its shards. An export keeps the shards that served
-// when it began. Their keys never change, so its cursor stays valid through any number of reshards.
+// Reads a page of an export from the shards that have replaced one of its shards. An export keeps addressing the shards that
+// served when it began. The assignment of keys to those shards never changes, so its cursor survives any number of reshards.
 import type { ShardId } from '@quorate/core'
 import { checkInteger } from '@quorate/core/internal'
 import { servingShards, shardsIn } from '../../protocol/reshard.ts'
@@ -9,7 +9,7 @@ import type { Layouts } from '../../routing/layouts.ts'
 import { RECORD_BYTES_MAX } from './protocol.ts'
 import type { RecordPage } from './protocol.ts'
 
-/** In characters, each of up to 3 bytes. Only a page of one record is longer. */
+/** The size limit of a page, in characters of up to 3 bytes each. Only a page with a single record may be longer. */
 const PAGE_LENGTH_MAX = RECORD_BYTES_MAX / 3
 
 /**

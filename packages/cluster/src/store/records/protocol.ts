@@ -4,7 +4,7 @@ import { QuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { RecordDocument, WriteOutcome } from '@quorate/runtime/internal'
 
-/** The JSON of one record. With a full page before it, it still fits a frame. */
+/** The maximum size of one record's JSON. Such a record still fits a frame when it follows a full page. */
 export const RECORD_BYTES_MAX = 8_000_000
 /** A page or a write ends with the record that exceeds this size. */
 export const RECORD_PAGE_BYTES = 262_144

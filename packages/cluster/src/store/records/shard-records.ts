@@ -1,5 +1,5 @@
-// Reads and writes the stored records of one shard for an operator. Reads run no function of the store, so any version of
-// the state will do.
+// Reads and writes the stored records of one shard for an operator. Reads run no function of the store, so they work with any
+// version of the state.
 import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import { EXPIRED, documentForCopy, documentForEdit, planWrites } from '@quorate/runtime/internal'
@@ -50,7 +50,7 @@ async function read(
   return toJson(planWrites(machine, { ...request, type: 'write' }))
 }
 
-/** The JSON of a `RecordPage` with the first of the listed keys. */
+/** The JSON of a `RecordPage` with as many of the listed keys as fit. */
 function pageOf({ records }: ProgramMachine, listed: StoreKeysPage, forEdit: boolean): Uint8Array {
   const texts: string[] = []
   const oversized: string[] = []

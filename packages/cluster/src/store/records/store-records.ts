@@ -87,7 +87,8 @@ class RecordCall {
 
   async #write(request: Writes): Promise<RecordResponses['write']> {
     const { spec, cluster, exists } = this.#store
-    // A file that turns out to be invalid must not create the store, which would fix its number of shards.
+    // A dry run must not create the store. That would fix its number of shards, even if the imported file turns out to be
+    // invalid.
     const isUnused = request.op === 'plan' && !(await exists(this.#left()))
     const empty = isUnused ? new ProgramMachine(spec.program, cluster.host.clock) : undefined
     const outcomes: WriteOutcome[] = []
@@ -130,7 +131,7 @@ class RecordCall {
     shard: ShardId,
     request: RecordRequest,
   ): Promise<Response> {
-    // A retry could replace what a command has written in the meantime.
+    // Send a write only once, because a retry could overwrite what a command has written in the meantime.
     const options = { ...this.#left(), once: request.op === 'write' }
     const message = tagged(TAGS.recordAdmin, toJson(request))
     return fromJson(await send(shard, message, options)) as Response

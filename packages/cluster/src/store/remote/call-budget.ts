@@ -4,12 +4,15 @@ import { QuorateError, fairPool, offAbort, onAbort } from '@quorate/core'
 import type { Clock, FairPool, PoolShare } from '@quorate/core'
 import { memoryLimits, spareBytes } from '@quorate/core/internal'
 
-/** The text is copied for the session, the batch and the leader's queue, with up to two bytes per character. */
+/**
+ * Heap bytes per byte of JSON. The text is copied for the session, the batch and the leader's queue, at up to two bytes per
+ * character.
+ */
 const TEXT_FACTOR = 6
 const CONTAINER_BYTES = 56
 const MEMBER_BYTES = 16
 const [BRACE, BRACKET, COMMA] = [0x7b, 0x5b, 0x2c]
-/** A call stops waiting while it still has this long to run, or half of its timeout. */
+/** A waiting call is refused once only this much time is left, or half of its timeout if that is less. */
 const RUN_MS = 2_000
 
 const budgets = new WeakMap<object, CallBudget>()
@@ -40,8 +43,9 @@ export class CallBudget {
   readonly #clock: Clock
   readonly #pool: FairPool
   /**
-   * Waiting calls in order of arrival, with a queue per user and power of two of the size. Only the head of each queue is
-   * tried, which keeps a release cheap, and yet no call waits behind another user's call or a much larger one.
+   * The waiting calls in order of arrival, with one queue per user and size class (a power of two). Only the head of each
+   * queue is tried, which keeps releasing memory cheap. No call waits behind another user's call or behind a much larger
+   * call.
    */
   readonly #queues = new Map<string, Set<TryStart>>()
 
@@ -57,7 +61,7 @@ export class CallBudget {
    */
   async run<T>(call: PendingCall, start: (timeoutMs: number) => Promise<T>): Promise<T> {
     const share = this.#pool.open(call.user)
-    // The largest call fits any budget, and leaves a part of it to small calls.
+    // Cap the reservation, so that even the largest call fits the budget and leaves a part of it for small calls.
     const bytes = Math.min(
       call.heapBytes ?? heapBytesOf(call.json),
       Math.floor(0.75 * this.#pool.capacity),
@@ -115,7 +119,7 @@ function noMemory(): QuorateError {
   return new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
 }
 
-/** An estimate. Punctuation within strings counts too, which only makes a call wait sooner. */
+/** Estimates the heap that a call needs. Punctuation within strings is counted too, which at worst makes a call wait sooner. */
 function heapBytesOf(json: Uint8Array): number {
   let bytes = TEXT_FACTOR * json.length
   for (const byte of json) {

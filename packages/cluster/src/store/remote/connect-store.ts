@@ -347,7 +347,10 @@ export function remoteHosts(
   })
 }
 
-/** Of the calls, only a command with an idempotency key has a type that a host may not know, and only `each` such a kind. */
+/**
+ * Turns an old host's `MALFORMED` into `NOT_SUPPORTED`. An unknown type can only mean a command with an idempotency key, and
+ * an unknown kind can only mean `each`.
+ */
 function explainOldHost(cause: QuorateError): never {
   const unknown = cause.code === 'MALFORMED' && /an unknown (type|kind)/.exec(cause.message)?.[1]
   if (!unknown) throw cause

@@ -30,10 +30,11 @@ export function withHeaderFallback({
         const onClose = (reason: string): void => handlers.onClose(reason)
         const onFrame = (frame: Uint8Array): void => {
           needed ??= isTokenRequest(frame) ? bare : withHeader
-          // A proxy in front of an end-user port may be what needs the header.
+          // Remember the dialer for this address, unless an end-user port was reached with the header: a proxy in front of
+          // the port may need that header.
           if (dialer === bare || needed === withHeader) known.set(address, needed)
           if (dialer === withHeader || needed === bare) return handlers.onFrame(frame)
-          // No call may run anonymously. The client dials again.
+          // Close the connection, so that no call runs anonymously. The client dials again, with the header.
           onClose('the port needs the token in a header')
           opening.then((connection) => connection.close('signing in with a header')).catch(() => {})
         }
@@ -45,8 +46,8 @@ export function withHeaderFallback({
           if (needsRefusal === true && !isQuorateError(error, 'UNAUTHORIZED')) throw error
           return attempt(withHeader)
         })
-      // The unmarked attempt comes last, because `authenticate` sees it. An end-user port needs it behind a proxy that
-      // matches the exact URL and also refuses the header.
+      // The attempt with neither probe nor header comes last, because `authenticate` sees it. It is needed for an end-user
+      // port behind a proxy that matches the exact URL and also refuses the header.
       return attempt(bare, `${address}${address.includes('?') ? '&' : '?'}${TOKEN_PROBE}`)
         .catch(() => attempt(withHeader))
         .catch(() => attempt(bare))

@@ -10,7 +10,7 @@ import { remoteHosts } from './connect-store.ts'
 import type { RemoteStoreOptions } from './connect-store.ts'
 import type { StoreWelcome } from './protocol.ts'
 
-/** A cluster without keys, from outside. */
+/** A remote client for operating a cluster that has no key-value store. */
 export interface RemoteCluster {
   readonly admin: ClusterAdmin & Reconfigurable['admin']
   status(options?: CallOptions): Promise<OperatorStatus>

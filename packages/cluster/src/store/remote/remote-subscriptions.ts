@@ -23,7 +23,7 @@ export class RemoteSubscriptions {
   readonly #hosts: RemoteHosts
   readonly #stream: StreamClient
   readonly #active = new Map<number, Subscription>()
-  /** The subscriptions whose start or end the host has not been sent. */
+  /** The subscriptions whose start or cancellation has not been sent to the host yet. */
   #unsent = new Set<number>()
   #send: SendToHost | undefined
   #retry: Timer | undefined

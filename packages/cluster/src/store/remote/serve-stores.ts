@@ -235,7 +235,7 @@ export async function startServer(
   }
 }
 
-/** Checks the options that the function `of` was given. */
+/** Validates the options and creates the server's context. `of` names the calling function in error messages. */
 export function contextOf(of: string, options: ServeStoresOptions<unknown>): ServerContext {
   const { stores, listener, advertise = '', authorizeCalls = true } = options
   requirePart(
@@ -279,7 +279,7 @@ export function contextOf(of: string, options: ServeStoresOptions<unknown>): Ser
   }
 }
 
-/** Call it after {@link contextOf}, which checks the cluster. */
+/** The part of the context for cluster requests. Call this function after {@link contextOf}, which validates the cluster. */
 function operatorContextOf(
   options: ServeStoresOptions<unknown>,
 ): Pick<ServerContext, 'operate' | 'admitOperator' | 'hasKeys'> {
@@ -313,7 +313,10 @@ function serviceOf({ name }: Cluster): string {
   return `addr-${name}`
 }
 
-/** A member that does not respond keeps its last address. */
+/**
+ * Returns a function that collects the advertised addresses of all hosts. A host that does not respond keeps its last
+ * address.
+ */
 function addressBook(cluster: Cluster): () => Promise<HostAddresses> {
   const { host } = cluster
   let known = new Map<NodeId, string>()

@@ -1,16 +1,16 @@
-// The points at which a server can restrict a connection beyond its permissions. End-user ports do.
+// The hooks with which a server restricts a connection beyond its permissions. End-user ports use them.
 import type { ShardId, Unsubscribe } from '@quorate/core'
 import type { ReplyError } from '../../protocol/reply.ts'
 import type { StoreRequest, StoreWelcome } from './protocol.ts'
 
-/** The first three methods throw to refuse. */
+/** `admit`, `openSession` and `subscribe` throw to refuse. */
 export interface SessionPolicy {
   /** The most bytes that the user may store in a shard. */
   readonly bytesMax: number | undefined
   /** Sees each request before it is parsed. */
   admit(request: StoreRequest): void
   openSession(store: string, shard: ShardId): void
-  /** The result must be called once, when the subscription ends. */
+  /** The returned function must be called once, when the subscription ends. */
   subscribe(query: string): Unsubscribe
   /** A call or subscription has not reached its shard from this host. */
   onStall(): void

@@ -9,18 +9,21 @@ import { MESSAGE_BYTES } from './protocol.ts'
 import type { SessionPolicy } from './session-policy.ts'
 import type { Target } from './untrusted.ts'
 
-/** Most refusals that a client has not read. They are in no memory pool. */
+/** The maximum number of refusals that a client has not read yet. No memory pool accounts for them. */
 const REFUSALS_MAX = 8_192
 
 /** The queries of a client's message, each with what it calls if it is authorized, and otherwise with its error response. */
 type Verdicts = ReadonlyMap<string, Target | string>
 
-/** A connection's state. Streams are synchronous and `authorize` is not, so the session asks before and after them. */
+/**
+ * A connection's state. Streams are synchronous and `authorize` is not, so the session authorizes before and after it calls
+ * the stream.
+ */
 export interface Watcher extends StreamSender {
   readonly gateway: StoreGateway
   readonly user: string | undefined
   readonly policy: SessionPolicy | undefined
-  /** For the message that is being handled. */
+  /** The verdicts for the message that is being handled. */
   verdicts: Verdicts | undefined
   /** The subscriptions with a result in the message that was just pulled. */
   readonly pulled: Target[]
@@ -102,7 +105,7 @@ export class SubscriptionStream implements StreamHandler {
       this.#stream.notify()
     }
     const onResponse = (response: string): void => respond(response, false)
-    // The client continues on another host.
+    // Closing the stream makes the client continue on another host.
     const onStall = (): void => {
       this.#stream.close()
       policy?.onStall()

@@ -44,7 +44,7 @@ async function freshToken(getToken: GetToken): Promise<string> {
   throw new QuorateError('UNAUTHORIZED', message)
 }
 
-/** A function that hangs must not keep the client from closing. */
+/** Stops waiting on abort, so that a token function that hangs cannot keep the client from closing. */
 function unlessAborted(token: Promise<string>, signal: AbortSignal | undefined): Promise<string> {
   return new Promise((resolve, reject) => {
     const abort = (): void => reject(abortError(signal as AbortSignal, 'connecting'))

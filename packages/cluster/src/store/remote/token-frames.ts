@@ -5,7 +5,7 @@ import { errorReply, okReply } from '../../protocol/reply.ts'
 import { FrameBuilder, MESSAGE_RECORD, WELCOME_RECORD, eachReply } from '../../rpc/frames.ts'
 
 export const TOKEN_BYTES_MAX = 16_384
-/** A token follows an empty record, which no frame of requests has. */
+/** A token frame begins with an empty record, which never occurs in a frame of requests. */
 const TOKEN_PREFIX = '\0\0\0\0'
 const REQUEST_BYTES_MAX = 128
 

@@ -16,7 +16,7 @@ type Send = (shard: ShardId, options: CallOptions) => Promise<unknown>
 interface Command {
   readonly number: number
   readonly key: string
-  /** Its shard while no reshard is known. */
+  /** The key's shard while no reshard is known. */
   readonly firstShard: ShardId
   readonly options: CallOptions
   readonly untilMs: number
@@ -31,7 +31,7 @@ interface Lane {
   /** The routes that have led to the shard. */
   layouts: Layouts | undefined
   pending: number
-  /** The waiting commands, each with the function that ends its timeout. */
+  /** The waiting commands, each with the function that removes its timer and abort listener. */
   readonly held: Map<Command, Unsubscribe>
   /** The routes under which the shard has refused a command. The lane waits for newer ones. */
   readonly refused: Set<Layouts | undefined>
@@ -41,7 +41,7 @@ interface Lane {
 export class CommandLanes {
   readonly #routes: KeyRoutes
   readonly #open = new Map<ShardId, Lane>()
-  /** Older shards first, since a key's earlier commands are there. */
+  /** The closed lanes, older shards first, because a key's earlier commands wait there. */
   #closed: readonly Lane[] = []
   #layouts: Layouts | undefined
   #count = 0
@@ -83,7 +83,7 @@ export class CommandLanes {
     )
   }
 
-  /** Closes the lanes of replaced shards first. */
+  /** Returns the current routes, after closing the lanes of shards that have been replaced. */
   #currentLayouts(): Layouts | undefined {
     const layouts = this.#routes.layouts()
     if (layouts === this.#layouts) return layouts
@@ -137,7 +137,7 @@ export class CommandLanes {
     if (this.#closed.includes(lane)) this.#release(lane)
   }
 
-  /** Sends the commands of a closed lane on, if it is time. */
+  /** Dispatches the commands of a closed lane again, once newer routes are known and no command is pending at its shard. */
   #release(lane: Lane): void {
     if (lane.held.size > 0 && lane.refused.has(this.#routes.layouts()))
       return void this.#learn(lane)

@@ -5,7 +5,7 @@ import type { Layouts } from '../../routing/layouts.ts'
 import type { Subscriber } from '../queries/watch-results.ts'
 import type { KeyRoutes } from './routes.ts'
 
-/** After so many seconds without a new shard, a remote client is better served by another host. */
+/** After this many polls of about a second each without a new shard, a remote client should try another host. */
 const STALLED_AFTER_POLLS = 3
 
 /** A new shard starts with the last state of the old one, so results never go back in time. */

@@ -13,7 +13,7 @@ import type { KeyRoutes } from './routes.ts'
 
 const RELEARN_MS = 1_000
 
-/** Clients number the first shards of a store from 0. Those that a reshard adds have their numbers in the map. */
+/** Clients number a store's original shards from 0. Shards that a reshard adds go by their numbers in the shard map. */
 export class HostRoutes implements KeyRoutes {
   readonly clock: Clock
   readonly #cluster: Cluster
@@ -21,7 +21,7 @@ export class HostRoutes implements KeyRoutes {
   readonly #name: string
   #map: ShardMap | undefined
   #layouts: Layouts | undefined
-  /** The map's number of shard 0. */
+  /** The number of the store's shard 0 in the shard map. */
   #first = Number.NaN
   #relearning: Promise<void> | undefined
 
@@ -32,7 +32,7 @@ export class HostRoutes implements KeyRoutes {
     this.#name = name
   }
 
-  /** A new object after each change. */
+  /** This host's copy of the shard map. Each change yields a new object. */
   get map(): ShardMap {
     return this.#sets.placement
   }
@@ -52,7 +52,7 @@ export class HostRoutes implements KeyRoutes {
     return isSetShard(shard) ? shard : this.#first + shard
   }
 
-  /** Whether a reshard has created a set. */
+  /** Whether a reshard has created the given set. */
   isAdded(set: number): boolean {
     return this.layouts()?.reshards.some(({ to }) => isInLayout(to, shardNumber(set, 0))) === true
   }

@@ -5,10 +5,10 @@ import { isMovedError, within } from '@quorate/runtime/internal'
 import type { Layouts } from '../../routing/layouts.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../rpc/routed-call.ts'
 
-/** The routes of a host or of a remote client. The first shards of a store have the numbers from 0 here. */
+/** The routes of a host or of a remote client. A store's original shards are numbered from 0 here. */
 export interface KeyRoutes {
   readonly clock: Clock
-  /** A new object after each change; `undefined` while no reshard is known. */
+  /** The current routes, as a new object after each change; `undefined` while no reshard is known. */
   layouts(): Layouts | undefined
   /** Asks for newer routes. Resolves once there are some, or after about a second. Rejects only if they will never come. */
   relearn(): Promise<void>

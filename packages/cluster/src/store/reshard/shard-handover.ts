@@ -1,4 +1,4 @@
-// Answers the leader of the map during a reshard, on one replica of a store with `perKey`.
+// Handles the requests of the shard map's leader during a reshard, on one replica of a store with `perKey`.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Replica, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -42,7 +42,7 @@ export class ShardHandover {
       if (stage !== 'cleared') return
       stop()
       this.close()
-      // The disk keeps the deleted records until the next snapshot.
+      // Take a snapshot now, because the disk keeps the deleted records until the next snapshot.
       host.clock.defer(() => void replica.takeSnapshot().catch(() => {}))
     })
   }
@@ -81,7 +81,7 @@ export class ShardHandover {
     this.#feed = undefined
   }
 
-  /** If no old shard is left to say which version an incomplete copy has, it gets the version of this host. */
+  /** Completes an `own` entry. An incomplete copy gets this host's version if no old shard is left to report the version. */
   #completed(entry: HandoverEntry): HandoverEntry {
     if (entry.type !== 'own' || entry.copy !== undefined) return entry
     const { version, initial } = this.#program.machine.program

@@ -3,7 +3,7 @@ import { QuorateError } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { specOf } from '../spec.ts'
 
-/** By name. A closed client stays until it is replaced, and rejects calls. */
+/** The clients of each host, by store name. A closed client stays until it is replaced, and rejects calls. */
 const clientsByHost = new WeakMap<Host, Map<string, object>>()
 
 export function addClient(host: Host, name: string, client: object): void {

@@ -11,7 +11,10 @@ type Gateway = { readonly spec: StoreSpec }
 
 const served = new WeakMap<Gateway, { readonly logger: Logger; readonly seen: Set<string> }>()
 
-/** Call it when a store is opened to end users. */
+/**
+ * Enables the warning for a store, and scans the source of its commands. Call this function when the store is opened to end
+ * users.
+ */
 export function watchOutcomeCommands(gateway: Gateway, logger: Logger): void {
   served.set(gateway, { logger, seen: new Set() })
   const names = Object.values(gateway.spec.program.commands)

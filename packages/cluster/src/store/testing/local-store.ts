@@ -66,7 +66,7 @@ export class LocalStore {
     return () => void this.#listeners.delete(listener)
   }
 
-  /** The new definition keeps the task functions that it does not bring itself. */
+  /** Upgrades all shards to a new definition. Task functions that the new definition lacks are carried over. */
   async upgrade(next: StoreSpec): Promise<void> {
     const { program, partitioner, tasks } = this.spec
     if (

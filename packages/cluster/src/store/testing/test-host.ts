@@ -8,7 +8,10 @@ import type { TestContext } from './local-store.ts'
 import type { Attempt } from '@quorate/runtime/internal'
 import { ManualClock } from './manual-clock.ts'
 
-/** An endless chain would never yield to the event loop, so the test's own timeout could not end it. */
+/**
+ * Limits the rounds of timers and tasks at one instant. An endless chain would never yield to the event loop, so the test's
+ * own timeout could not end it.
+ */
 const ROUNDS_PER_INSTANT_MAX = 2_000
 /** Created at import, before a test installs fake timers. */
 const realClock = systemClock()
@@ -66,7 +69,7 @@ export class TestHost {
     })
   }
 
-  /** A missing store is a mistake of the test, which retries and the `failed` command would hide. */
+  /** Records a missing store as a failure of the test. Otherwise retries and the `failed` command would hide the mistake. */
   #storeForTask(definition: StoreDefinition): LocalStore {
     try {
       return this.storeOf(definition)
@@ -98,8 +101,9 @@ export class TestHost {
   }
 
   /**
-   * A function that waits for real I/O looks like one that the test holds back on purpose. Each attempt therefore gets a
-   * short real time, and then counts as hanging until it is aborted, or the test advances the clock again.
+   * Waits for the running task attempts. A task that waits for real I/O looks like one that the test holds back on purpose.
+   * Each attempt therefore gets a short span of real time, and then counts as hanging until it is aborted or the test
+   * advances the clock again.
    */
   async #awaitAttempts(hanging: WeakSet<Attempt>): Promise<void> {
     for (;;) {

@@ -18,7 +18,7 @@ export interface TimerFilter {
   readonly after?: string | undefined
   readonly shard?: ShardId | undefined
   readonly key?: string | undefined
-  /** The start of the ids. */
+  /** A prefix that the ids must have. */
   readonly prefix?: string | undefined
   readonly user?: string | undefined
   readonly state?: string | undefined
@@ -30,7 +30,7 @@ export interface TimerFilter {
 /** What an operator can do with a failure. */
 export type FailureAction = 'retry' | 'dismiss'
 
-/** What has become of one page of failures. */
+/** The result of retrying or dismissing one page of failures. */
 export interface ResolvedPage {
   readonly count: number
   /** The failures that cannot be retried, and stay. */
@@ -130,7 +130,7 @@ export function resolveNotSupported(): QuorateError {
   return new QuorateError('NOT_SUPPORTED', message)
 }
 
-/** Ignoring a field of a later release could select the wrong timer. */
+/** Checks the shard and rejects unknown fields, because ignoring a field of a later release could select the wrong timer. */
 function checkCommon(shard: ShardId, shards: number, unknown: object): void {
   checkInteger('the shard', shard, 0, shards - 1, 'INVALID_ARGUMENT')
   const [field] = Object.keys(unknown)

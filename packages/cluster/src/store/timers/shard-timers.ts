@@ -16,7 +16,10 @@ import type { TimerFilter, TimerPage, TimerRef, TimerRow } from './protocol.ts'
 /** A page ends once its ids, keys and details of failures have this many characters. */
 const IDS_LENGTH_MAX = 65_536
 
-/** Responds with a page, which is linearizable for records in memory. It runs no function of the store, so any version of the state will do. */
+/**
+ * Responds with a page, which is linearizable for records in memory. The listing runs no function of the store, so it works
+ * with any version of the state.
+ */
 export async function listShardTimers(
   replica: ReadReplica,
   { machine }: Pick<ProgramReplica, 'machine'>,
@@ -49,7 +52,7 @@ export async function listShardTimers(
   return encodeUtf8(JSON.stringify(pageOf(rows, limit)))
 }
 
-/** Cancels in a batch of commands. A separate entry would always be stale on a busy shard. */
+/** Cancels a timer within a batch of commands. A separate log entry would always be stale on a busy shard. */
 export async function cancelShardTimer(
   program: Pick<ProgramReplica, 'submit'>,
   request: Uint8Array,
@@ -78,7 +81,7 @@ function isAfter(row: TimerRow, other: Pick<TimerRef, 'id' | 'key'>): boolean {
   return row.id === other.id ? (row.key ?? '') > (other.key ?? '') : row.id > other.id
 }
 
-/** Holds at most twice `count` rows, since a shard can have hundreds of thousands. */
+/** Selects the first `count` rows by id. It holds at most twice that many, since a shard can have hundreds of thousands. */
 class FirstById {
   readonly #count: number
   readonly #kept: TimerRow[] = []

@@ -58,7 +58,10 @@ export class StoreTimers implements TimerAdmin {
     )
   }
 
-  /** A cursor names a shard by its position, which each step of a reshard changes. It therefore ends with the version of the routes. */
+  /**
+   * Reads a page, and appends the version of the routes to its cursor. A cursor names a shard by its position, which each
+   * step of a reshard changes, so a cursor of another version is refused.
+   */
   #paging<Page extends Pick<TimerPage, 'next'>>(
     filter: TimerFilter,
     timeoutMs: number,
@@ -88,7 +91,7 @@ export class StoreTimers implements TimerAdmin {
     )
   }
 
-  /** A reshard can change the position of a key's shard between two requests. */
+  /** Derives the shard from the key, because a reshard can change the position of a key's shard between two requests. */
   #byKey<Ref extends Pick<TimerFilter, 'key' | 'shard'>>(ref: Ref): Ref {
     const shard =
       typeof ref.key === 'string' ? positionOf(this.#context.routes.layouts(), ref.key) : undefined
@@ -113,7 +116,7 @@ export class StoreTimers implements TimerAdmin {
           this.#ask<TimerPage>(serving, TAGS.listTimers, { ...filter, shard }, left()),
         )
       for (const ofShard of await Promise.all(pages)) {
-        // A leader of release 0.4.0 ignores `id` and `name`.
+        // Filter again, because a leader of release 0.4.0 ignores `id` and `name`.
         rows.push(...ofShard.rows.filter((row) => matchesFilter(row, filter)))
         const page = pageOf(rows, filter.limit)
         if (page.next !== undefined) return page
@@ -128,7 +131,7 @@ export class StoreTimers implements TimerAdmin {
     checkRef(timer, serving.shards)
     const left = this.#countdown(timeoutMs)
     if (!(await this.#context.exists({ timeoutMs }))) return false
-    // A retry could cancel a timer that a command has scheduled in the meantime.
+    // Send the request only once, because a retry could cancel a timer that a command has scheduled in the meantime.
     const options = { ...left(), once: true }
     return (await this.#ask<{ value: boolean }>(serving, TAGS.cancelTimer, timer, options)).value
   }

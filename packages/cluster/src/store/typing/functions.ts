@@ -94,7 +94,7 @@ type Outputs<List extends readonly unknown[]> = {
   -readonly [At in keyof List]: SchemaType<List[At], 'output'>
 }
 
-/** A list of unknown length is left to the host. */
+/** A schema list of unknown length cannot be checked at compile time, and is left to the host. */
 type SchemaRule<Fn, List> = List extends readonly unknown[]
   ? number extends List['length']
     ? unknown
