@@ -34,7 +34,7 @@ import { tableOf } from '../routing/layouts.ts'
 import type { HostRoutes } from './reshard/host-routes.ts'
 import { ShardHandover } from './reshard/shard-handover.ts'
 
-/** A replica that lags for longer is not compared: the shards after this one wait meanwhile. */
+/** A replica that lags for longer is not compared, because it would delay the comparison of the remaining shards. */
 const LAG_MAX_MS = 15_000
 /** Snapshots are frequent for records on disk: a restart reads the whole log, and truncating the log copies no records. */
 const DISK_SNAPSHOTS = { everyBytes: 4_194_304, everyEntries: 10_000 }

@@ -28,7 +28,10 @@ export function withToken(dialer: ClientDialer, getToken: GetToken, logger: Logg
   }
 }
 
-/** A function that throws may only be offline, so the client retries. One that returns no token has signed out. */
+/**
+ * Calls the token function. If it throws, the device may only be offline, so the client retries. If it returns no token, the
+ * user has signed out.
+ */
 async function freshToken(getToken: GetToken): Promise<string> {
   let token: unknown
   try {
